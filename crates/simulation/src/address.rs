@@ -13,7 +13,8 @@ use crate::{Pass, bounds};
 /// The addresses below this are kept for the nodes that the server starts with.
 const KEPT: u32 = 1 << 13;
 
-/// So many pods fill half of the first range. In a fuller one, finding a free address takes long.
+/// This many pods fill half of the first address range. In a fuller range, finding a free address
+/// takes long.
 const PODS_IN_FIRST_RANGE: usize = 60_000 / bounds::SCALE;
 
 pub(crate) fn nth(offset: u32) -> String {

@@ -14,7 +14,8 @@ use crate::{autoscaler, job, node, outage, placement, state, volume};
 pub struct Affected {
     /// The objects whose controllers must run.
     pub ids: Vec<Id>,
-    /// Whether any unscheduled pod may fit now. They can be too many to try after each change.
+    /// Whether any unscheduled pod may fit now. These pods are not in `ids`, because there can be
+    /// too many to try after each change.
     pub may_fit: bool,
     /// The workload that the changed object belongs to.
     pub workload: Option<Id>,
@@ -93,7 +94,7 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
             found.extend(cluster.get(Resource::Node, "", name));
         }
         Resource::Autoscaler => {
-            // Only the first and the second of a target change whether one is alone.
+            // Two autoscalers are enough: a third does not change whether a target has exactly one.
             for target in old.into_iter().chain(new).filter_map(autoscaler::target_of) {
                 found.extend(cluster.find(&Index::Scaling(target)).take(2));
             }
@@ -125,8 +126,8 @@ pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
     Affected { ids: claims.map(|claim| claim.id.clone()).collect(), ..Affected::default() }
 }
 
-/// Adds the objects that read this one, whatever has changed in it. Returns whether all
-/// unscheduled pods do too.
+/// Adds the objects whose controllers read `object`, whatever has changed in it. Returns whether
+/// all unscheduled pods depend on it too.
 fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Object>) -> bool {
     let Id { resource, namespace, name } = &object.id;
     let owner = cluster.controller_of(object);

@@ -51,7 +51,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     pass.set_status(status);
 }
 
-/// Returns the conditions to set.
+/// Applies the autoscaler's limits to `target`, and returns the autoscaler's new conditions.
 fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Vec<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     status.set("currentReplicas", current);
@@ -86,7 +86,7 @@ fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<V
     if desired == current || repeats_at.is_some_and(|time| !pass.has_reached(time)) {
         return None;
     }
-    // A rejection leaves its plan's status out, so it gets a plan of its own.
+    // A plan whose write is rejected writes no status, so this later plan reports the rejection.
     if let Some(failure) = pass.failure.filter(|failure| failure.verb == Verb::Update)
         && conditions::find(status, ABLE)["reason"] != REJECTED
     {
@@ -108,7 +108,7 @@ fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<V
     Some(conditions::new(ABLE, true, "SucceededRescale", &message))
 }
 
-/// Warns of each type of metric, and returns the reason of the first.
+/// Warns that each type of metric is unavailable, and returns the first warning's reason.
 fn miss_metrics(pass: &mut Pass<'_>) -> &'static str {
     let metrics = pass.object.spec().items("metrics").iter();
     let reasons: Vec<_> = metrics

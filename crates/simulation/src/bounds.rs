@@ -17,7 +17,7 @@ const VALUE_BYTES: usize = 100;
 /// Text counts several times, because the store keeps a pod's earlier versions.
 const TEXT_COPIES: usize = 3;
 
-/// The writes of one plan. The next plan follows at once, and sees any change of mind.
+/// The most writes in one plan. The next plan follows at once, and sees any change of the spec.
 pub(crate) const PLAN_MAX: usize = 250 / SCALE;
 /// The ended pods that an owner keeps while it creates more.
 pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
@@ -25,10 +25,12 @@ pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
-/// In a cluster with more pods, their usual steps get no Normal events, which would double the writes and the memory.
+/// In a cluster with more pods than this, routine steps of a pod get no Normal events, which would
+/// double the writes and the memory.
 pub(crate) const PODS_WITH_EVENTS_MAX: usize = 1000;
 
-/// In a cluster with more pods, batches grow faster. Each costs a status and new endpoints.
+/// In a cluster with more pods than this, batches grow faster, because each batch costs a write of
+/// the status and of the endpoints.
 const PODS_WITH_SMALL_BATCHES_MAX: usize = 250;
 
 /// How many objects one plan creates for an owner that has `held`: 1, 2, 4 and so on, or 1, 11, 121.
@@ -38,13 +40,14 @@ pub(crate) fn batch(pods_in_cluster: usize, held: usize) -> usize {
     held * factor + 1
 }
 
-/// The pods, claims and EndpointSlices of one object. It may fill the nodes with ordinary pods.
+/// The most units of pods, claims and EndpointSlices that one object may own. The limit grows with
+/// the number of nodes.
 pub(crate) fn held_max(cluster: &Cluster) -> usize {
     let nodes = cluster.find(&Index::Orphans(Resource::Node, "".into())).len();
     (node::PODS_MAX * nodes).clamp(5000, 40_000) / SCALE
 }
 
-/// The size of a value, which is at least one.
+/// The size of a value in units, at least 1.
 pub(crate) fn units(value: &Value) -> usize {
     bytes(value).div_ceil(UNIT_BYTES)
 }

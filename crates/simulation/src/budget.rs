@@ -1,7 +1,7 @@
-//! Keeps a pass within the bounds.
+//! Limits the writes of one controller pass to the constants in `bounds`.
 //!
-//! A full plan takes no more writes but to the status. To its controller that is the same as a
-//! rejected write, so each controller's invariants hold wherever a plan is cut.
+//! A full plan accepts only status writes. A controller treats a dropped write like a rejected one,
+//! so its invariants hold wherever a plan is cut.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -13,14 +13,14 @@ use crate::{Pass, Verb};
 /// What a pass has used, in units unless it says otherwise.
 #[derive(Default)]
 pub(crate) struct Budget {
-    /// What the rate of creation still allows.
+    /// The units that the rate limit still allows this pass to create.
     allowance: usize,
     /// What each pod costs beyond its size, because each pass matches it against the selector.
     surcharge: usize,
     /// How many objects the owner has, and their size.
     held_count: usize,
     held: usize,
-    /// The same of those that this plan creates.
+    /// How many objects this plan creates, and their size.
     created_count: usize,
     created: usize,
     written: usize,
@@ -95,13 +95,14 @@ impl Pass<'_> {
         true
     }
 
-    /// Whether the owner may have `total` pods as large as the largest of these.
+    /// Whether the owner may have `total` pods of the size of the largest in `pods`.
     pub(crate) fn has_room_for(&self, total: i64, pods: &[&Object]) -> bool {
         let each = pods.iter().map(|pod| pod.units()).max().unwrap_or(1) + self.budget.surcharge;
         usize::try_from(total).is_ok_and(|total| total <= bounds::held_max(self.cluster) / each)
     }
 
-    /// Deletes the oldest ended pods beyond the bound. A finalizer keeps one that is not yet counted.
+    /// Deletes the oldest ended pods beyond the limit. A pod that its Job has not counted yet is
+    /// kept by its finalizer.
     pub(crate) fn trim_ended(&mut self, pods: &[&Object]) {
         let mut ended: Vec<_> = pods
             .iter()

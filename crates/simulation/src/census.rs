@@ -12,9 +12,10 @@ use crate::object::{Id, Object};
 
 /// How many rules are remembered.
 const RULES_MAX: Tunable = Tunable::new(256);
-/// No rule is added to counts that hold more pods than this, because many rules can select the same pods.
+/// No further rule is cached once all counts together hold more pods than this. Many rules can
+/// select the same pods.
 const PODS_MAX: usize = 250_000;
-/// After so many changes of pods, all counts are dropped.
+/// After this many changes of pods, all counts are dropped.
 const CHANGES_MAX: Tunable = Tunable::new(16_384);
 
 /// The pods that one rule selects.
@@ -22,7 +23,7 @@ const CHANGES_MAX: Tunable = Tunable::new(16_384);
 pub(crate) struct Count {
     /// The number of domains, including those without a pod.
     pub(crate) domains: usize,
-    /// Only the domains that have a pod.
+    /// The number of selected pods in each domain that has any.
     pub(crate) pods: BTreeMap<String, usize>,
     domain_of: BTreeMap<Id, String>,
     changes_seen: usize,
@@ -44,13 +45,13 @@ impl Count {
 
 #[derive(Debug, Default)]
 pub(crate) struct Census {
-    /// By the hash of the rule.
+    /// The cached counts, by the hash of their rule.
     counts: BTreeMap<u64, Arc<Count>>,
     changes: Vec<Id>,
 }
 
 impl Census {
-    /// Call it when a pod changes that has or had a node.
+    /// Records the change of a pod that has or had a node.
     pub(crate) fn note_change(&mut self, pod: &Id) {
         if self.changes.len() >= CHANGES_MAX.get() {
             self.clear();
@@ -59,7 +60,7 @@ impl Census {
         }
     }
 
-    /// Call it when a node or a namespace changes.
+    /// Drops all counts. Must be called when a node or a namespace changes.
     pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }
@@ -69,8 +70,8 @@ impl Census {
             || self.counts.values().map(|it| it.domain_of.len()).sum::<usize>() > PODS_MAX
     }
 
-    /// For a new rule, `survey` gives the number of domains and the pods that may count.
-    /// `domain` tells where a pod on a node counts, if it does.
+    /// Returns a rule's current count. For a rule that is not cached, `survey` gives the number of
+    /// domains and the candidate pods. `domain` gives the domain in which a pod counts, if any.
     pub(crate) fn count<'a>(
         &mut self,
         cluster: &'a Cluster,

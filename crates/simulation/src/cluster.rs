@@ -43,7 +43,7 @@ pub(crate) enum Index {
     Ended(String),
     /// Pods that have not ended, and that have a node or are about to.
     Placed(Arc<str>),
-    /// Those of them with required anti-affinity, by the topology key and the hash of each term.
+    /// Placed pods with required anti-affinity, by the topology key and the hash of each term.
     Repelling(String, u64),
     /// Placed pods that are not being deleted, by the hash of their controller's UID and their node.
     Siblings(u64),
@@ -71,7 +71,7 @@ type Found<'a> = Box<dyn ExactSizeIterator<Item = &'a Object> + 'a>;
 #[derive(Debug, Default)]
 pub struct Cluster {
     pub(crate) features: Features,
-    /// For the pods that no annotation steers.
+    /// The rules that choose the outcome of pods without a state annotation.
     pub(crate) rules: Rules,
     /// `--simulate-pod-events`
     pub(crate) has_all_pod_events: bool,
@@ -84,7 +84,7 @@ pub struct Cluster {
     free_slots: Vec<usize>,
     objects: BTreeMap<Id, usize>,
     pod_count: usize,
-    /// How many versions of objects it was given.
+    /// How many versions of objects the cluster has received.
     versions: u64,
     /// The slots of the nodes, by their number of pods and their name.
     by_load: BTreeMap<(usize, String), usize>,
@@ -142,8 +142,8 @@ impl Cluster {
         affected
     }
 
-    /// Chooses the label of a selector under which the index has the fewest others. Workloads often
-    /// share one of their labels, and each pod would be matched against all of them.
+    /// Chooses the label under which a selector is indexed: the one that the fewest other selectors
+    /// use. Workloads often share a label, and each pod would be matched against all of them.
     fn label_to_index(&self, object: &Object) -> usize {
         let Some(selector) = &object.selector else { return 0 };
         if let Some(known) = self.object(&object.id).filter(|it| it.selector == object.selector) {
@@ -164,7 +164,8 @@ impl Cluster {
         }
     }
 
-    /// Keeps other plans from taking the node's room or the address that this one is about to write.
+    /// Reserves the room on a node or the address that `plan` is about to use, so that no other
+    /// plan takes it.
     pub fn reserve(&mut self, id: &Id, plan: &Plan) {
         if let Some(key) = &plan.reserved {
             self.reserve_key(id, key);
@@ -185,7 +186,7 @@ impl Cluster {
         waiting.map(|pod| pod.id.clone()).collect()
     }
 
-    /// Returns whether a binding has failed.
+    /// Ends the plan's reservation, and returns whether its binding has failed.
     pub(crate) fn end_reservation(&mut self, id: &Id, plan: &Plan) -> bool {
         let Some(key) = plan.reserved.as_ref().filter(|_| !plan.keeps_reservation) else {
             return false;
@@ -196,7 +197,8 @@ impl Cluster {
         matches!(key, Index::Running(_)) && self.object(id).is_none_or(|pod| pod.node().is_empty())
     }
 
-    /// Returns whether there was such a reservation. Call it within [`Self::change`].
+    /// Removes the object's matching reservations, and returns whether it had any. Must run within
+    /// [`Self::change`].
     fn unreserve(&mut self, id: &Id, is_it: impl Fn(&Index) -> bool) -> bool {
         let Some(mut keys) = self.reserved.remove(id) else { return false };
         let before = keys.len();
@@ -346,7 +348,7 @@ impl Cluster {
         !pod.has_ended && !self.node_name(pod).is_empty()
     }
 
-    /// The fewest pods that have one of the labels which a selector requires.
+    /// The candidate pods for a selector: the pods with the rarest of the labels that it requires.
     fn labeled<'l>(
         &self,
         namespace: &str,
@@ -384,7 +386,7 @@ impl Cluster {
         }
     }
 
-    /// The objects whose selector matches this one.
+    /// The objects whose selector matches `object`.
     pub(crate) fn selecting<'a>(&'a self, object: &'a Object) -> impl Iterator<Item = &'a Object> {
         labels(object)
             .chain([Default::default()])
@@ -394,7 +396,8 @@ impl Cluster {
             .filter(|other| other.selects(object))
     }
 
-    /// Returns the former version. Call it within [`Self::change`].
+    /// Stores or removes an object, and returns its former version. Must run within
+    /// [`Self::change`].
     fn store(&mut self, id: &Id, new: Option<Box<Object>>) -> Option<Box<Object>> {
         let pods = usize::from(id.resource == Resource::Pod);
         let Some(new) = new else {

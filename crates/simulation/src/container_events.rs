@@ -11,10 +11,11 @@ use crate::{Pass, failed_pull};
 
 /// An owner with more pods gets none of these events, which would double the writes of a rollout.
 const PODS_MAX: usize = 100;
-/// So many containers of each list get them.
+/// The most containers of each list in a pod's spec that get events.
 const CONTAINERS_MAX: usize = 8;
 
-/// Notes what a new status or the deletion changes. Restarts get no event, since a crash loop has no end.
+/// Adds the events for containers that start or stop with this status. Restarts get no event, since
+/// a crash loop has no end.
 pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
     let pod = pass.object;
     let siblings = match pod.controller() {

@@ -19,7 +19,7 @@ const PARSED_MAX: Tunable = Tunable::new(if cfg!(test) { 2 } else { 1024 });
 /// Parses one version of an object. It must return the same value each time.
 pub type Source = Box<dyn Fn() -> Value + Send + Sync>;
 
-/// Tells one parsed value from the earlier and later ones of its object.
+/// Identifies one parse of an object, so that an old queue entry cannot drop a newer value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Ticket(u64);
 

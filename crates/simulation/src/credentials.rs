@@ -15,19 +15,19 @@ use crate::{Pass, Verb, conditions, time};
 pub const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 pub(crate) const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
-/// So long a new Secret waits for its account. Tools create the two at once, in any order.
+/// How long a new Secret waits for its ServiceAccount. Tools create the two at once, in any order.
 const GRACE_SECONDS: i64 = 3;
 
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 const CLIENT_USAGE: &str = "client auth";
 const USAGES: [&str; 3] = [CLIENT_USAGE, "digital signature", "key encipherment"];
 const VALID_SECONDS_MAX: i64 = 365 * 86_400;
-/// For clients whose clocks are behind.
+/// A certificate is valid from this long before it is signed, for clients whose clocks are behind.
 const BACKDATED_SECONDS: i64 = 300;
-/// A certificate that lasts at least so long ends as much earlier as it begins.
+/// If a certificate lasts at least this long, its end is backdated as well as its start.
 const LONG_SECONDS: i64 = 8 * 3600;
-/// Kubernetes deletes a request that has waited so long. A store that had no signer may hold such
-/// requests, and nobody expects them to let their authors in.
+/// Kubernetes deletes a request that is older than this. A store that had no signer may still hold
+/// old requests, and signing them would grant access unexpectedly.
 const REQUEST_SECONDS_MAX: i64 = 86_400;
 
 /// A token or a certificate in PEM, or why there is none.

@@ -9,10 +9,11 @@ use crate::object::{Object, Resource, number};
 use crate::timetable::{self, Timetable};
 use crate::{Millis, Pass, Verb, conditions, job, time};
 
-/// A Job from `kubectl create job --from` lacks it, and does not count as active.
+/// The annotation of a scheduled Job. A Job from `kubectl create job --from` lacks it, and does not
+/// count as active.
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 const MINUTE: Millis = 60_000;
-/// The Jobs of one CronJob that are unfinished or being deleted, in units.
+/// The limit, in units, on a CronJob's Jobs that are unfinished or being deleted.
 pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
 
 /// Upstream: `ControllerV2.syncCronJob`.
@@ -32,13 +33,13 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         status.set("lastScheduleTime", time::format(time));
     }
     pass.plan.status_needs_writes = true;
-    // A Job goes only once the status has what it tells, or it would be started again.
+    // Delete an old Job only after the status has recorded its run, or it would be started again.
     if !pass.set_status(status) {
         trim_history(pass, ended);
     }
 }
 
-/// The time for which a Job is missing. Of several, only the last counts.
+/// The latest scheduled time for which no Job has been started.
 fn due(pass: &mut Pass<'_>) -> Option<Millis> {
     let (cron_job, spec) = (pass.object, pass.object.spec());
     if cron_job.is_deleted || spec.flag("suspend") {

@@ -23,7 +23,8 @@ pub(crate) struct Attachments<'a> {
     handles: BTreeSet<&'a str>,
     /// Whether the pod must avoid nodes without the driver.
     needs_driver: bool,
-    /// Whether that includes nodes without a CSINode, because that of another node lists the driver.
+    /// Whether the pod must also avoid nodes without a CSINode, because another node's CSINode
+    /// lists the driver.
     needs_csi_node: bool,
 }
 

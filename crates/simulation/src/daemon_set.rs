@@ -24,7 +24,7 @@ const TOLERATED: [(&str, &str); 6] = [
 /// The pods that stay on a node.
 #[derive(Clone, Copy)]
 struct Residents<'a> {
-    /// The status counts only this one.
+    /// The node's oldest pod, which is the only one that the DaemonSet's status counts.
     oldest: &'a Object,
     /// During a surge, a node has one updated pod and one outdated pod.
     second: Option<&'a Object>,
@@ -52,7 +52,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     // A surge does not wait for a terminating pod.
     for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
         let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
-        // The pod garbage collector deletes it, unless the node comes back.
+        // The pod garbage collector deletes this pod, unless its node comes back.
         if node.is_none() && lacks_kubelet(cluster, pod) {
             continue;
         }
@@ -133,7 +133,7 @@ fn hand_over(pass: &mut Pass<'_>, residents: Residents<'_>, hash: &str) -> bool 
     is_needed
 }
 
-/// A pod for no node in particular.
+/// A new pod of the DaemonSet, not yet pinned to a node.
 fn new_daemon(pass: &Pass<'_>, hash: &str) -> Value {
     let mut pod = pass.new_pod(pass.object.spec().member("template"));
     let labels = pod["metadata"].ensure("labels");
@@ -168,8 +168,8 @@ fn pinned(mut pod: Value, node: &str) -> Value {
     pod
 }
 
-/// The node that a pod is for. One that was made here stays that node's wherever admission puts it,
-/// because its replacement would be put there too.
+/// The node that a DaemonSet's pod is meant for. A pod that the simulation created counts for that
+/// node even if admission moves it, because a replacement would be moved too.
 pub(crate) fn target(pod: &Value) -> &str {
     let (spec, labels) = (pod.member("spec"), pod.member("metadata").member("labels"));
     let term = &spec.member("affinity")["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];

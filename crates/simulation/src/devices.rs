@@ -21,7 +21,7 @@ pub enum ClaimKind {
 pub struct DeviceClaims(BTreeSet<(ClaimKind, String, String)>);
 
 impl DeviceClaims {
-    /// Adds or removes one. Returns whether it has become usable.
+    /// Adds or removes a claim or template. Returns whether it has become usable.
     pub fn set(&mut self, kind: ClaimKind, namespace: &str, name: &str, is_usable: bool) -> bool {
         let key = (kind, namespace.to_owned(), name.to_owned());
         if !is_usable {
@@ -30,7 +30,7 @@ impl DeviceClaims {
         is_usable && self.0.insert(key)
     }
 
-    /// Removes all of one kind.
+    /// Removes all claims, or all templates.
     pub fn clear(&mut self, kind: ClaimKind) {
         self.0.retain(|key| key.0 != kind);
     }
@@ -44,7 +44,8 @@ impl DeviceClaims {
     }
 }
 
-/// What a pod waits for. A template stands for its claim, unless the status says what was made of it.
+/// The claims and templates that a pod waits for. Once the status names the claim that was made
+/// from a template, that claim replaces the template.
 pub(crate) fn wanted_by(spec: &Value, status: &Value) -> Box<[(ClaimKind, String)]> {
     let made = status.items("resourceClaimStatuses").iter();
     let made: BTreeMap<_, _> = made.map(|it| (it.text("name"), it)).collect();

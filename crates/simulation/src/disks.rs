@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::run::hash;
 
-/// For the hash of each disk's identity, whether the pod needs it for itself alone.
+/// Maps the hash of each disk's identity to whether the pod needs exclusive access.
 #[derive(Debug, Default, Hash)]
 pub(crate) struct Disks(BTreeMap<u64, bool>);
 

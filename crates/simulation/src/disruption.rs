@@ -8,8 +8,8 @@ use serde_json::{Map, json};
 use crate::object::{Object, Resource, Round, count, share};
 use crate::{Cluster, Pass, conditions, time};
 
-/// For so long an evicted pod counts as gone although it is not yet deleted.
-/// The deletion follows within the same request.
+/// How long an evicted pod counts as gone before it is deleted. The deletion follows within the
+/// same request.
 const EVICTION_SECONDS: i64 = 3;
 
 /// Upstream: `DisruptionController.trySync`.

@@ -36,7 +36,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         });
         pass.if_rejected("FailedBinding", format!("{failed}create PVC {name}: "));
         pass.create(Resource::Claim, json!({ "metadata": metadata, "spec": template["spec"] }));
-        // One at a time, so that a rejection names its volume. The new claim causes the next pass.
+        // Create one claim in each pass, so that a rejection names its volume. The new claim causes
+        // the next pass.
         return;
     }
 }

@@ -36,7 +36,8 @@ impl Event {
             "source": { "component": source }, "reportingComponent": source,
             "firstTimestamp": time::format(now), "lastTimestamp": time::format(now), "count": 1,
         });
-        // Load generators measure with this time. Validation then requires the other two fields.
+        // Load generators measure latency with `eventTime`. Validation then requires the other two
+        // fields.
         if *reason == SCHEDULED {
             object.set("eventTime", time::format_micro(now));
             object.set("action", "Binding");
@@ -46,7 +47,7 @@ impl Event {
     }
 }
 
-/// A text that an Event object shares only with its repetitions.
+/// The key by which repeated Events are merged.
 #[must_use]
 pub fn event_identity(event: &Value) -> String {
     identity(event.member("involvedObject"), event.text("reason"), event.text("message"))

@@ -10,7 +10,7 @@ use crate::{Cluster, Millis, Pass, Verb, conditions, node, time};
 
 pub(crate) const TARGET: &str = "DisruptionTarget";
 const BY_TAINT: &str = "DeletionByTaintManager";
-/// If a pod is not deleted so long after it got that condition, its eviction has failed.
+/// If a pod still exists this long after it got `DisruptionTarget`, its eviction has failed.
 const STALE_SECONDS: i64 = 120;
 const REASON: &str = "TaintManagerEviction";
 
@@ -26,9 +26,9 @@ fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
     (!taints.is_empty()).then(|| Demands::of(pod.spec(), cluster.features).stay(taints))?
 }
 
-/// A tolerated time counts from when the controller first sees the taint on the pod's node, so a
-/// restart begins it anew. Only the end of the taint or a toleration without a limit changes it.
-/// Upstream: `processPodOnNode`.
+/// Evicts a pod when its `tolerationSeconds` are over. They count from when the controller first
+/// sees the taint, so a restart resets them. Only removing the taint or tolerating it without a
+/// limit changes the deadline. Upstream: `processPodOnNode`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let pod = pass.object;
     if pod.is_deleted {

@@ -1,7 +1,8 @@
-//! What a controller must find in an object that it has created, or else it would create another.
+//! Checks that admission kept the fields by which a controller recognizes an object that it
+//! created. Without them, the controller would create objects without end.
 //!
-//! That is its name, its owner and the selected labels. For a pod it is also the revision, restart
-//! policy, node, completion index, failure count and Job finalizer.
+//! The fields are the name, the owner and the selected labels. A pod also needs its revision,
+//! restart policy, node, completion index, failure count and Job finalizer.
 
 use api::json::Fields;
 use serde_json::Value;

@@ -18,7 +18,7 @@ pub(crate) fn captures<'a>(glob: &str, all: &'a str) -> Option<Vec<&'a str>> {
     Some(numbers)
 }
 
-/// What follows the literals, which begin at `start` and have a number between each two.
+/// Matches `literals` at `start`, with a number between each pair, and returns the remaining text.
 fn strip<'a>(
     literals: &[&str],
     all: &'a str,
@@ -28,7 +28,7 @@ fn strip<'a>(
     let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
     let (first, others) = literals.split_first()?;
     others.iter().try_fold(all.get(start..)?.strip_prefix(first)?, |text, literal| {
-        // A number is a whole run of digits, which is thus not read again from each of them.
+        // A number must begin at the first digit of a run, so a long run is scanned only once.
         if all.as_bytes()[..all.len() - text.len()].last().is_some_and(u8::is_ascii_digit) {
             return None;
         }

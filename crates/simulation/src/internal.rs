@@ -17,7 +17,7 @@ pub use crate::volume::new_local_path_class;
 pub use crate::waiting::{Offer, Round};
 use crate::{Cluster, Controller, Id, Plan, Resource};
 
-/// Sets the rules for all pods, and the keys without which nothing is signed.
+/// Sets the rules for pod outcomes, and the signer of tokens and certificates.
 pub fn configure(cluster: &mut Cluster, rules: Rules, signer: Option<Arc<dyn Signer>>) {
     (cluster.rules, cluster.signer.0) = (rules, signer);
 }
@@ -52,7 +52,7 @@ pub fn is_optional(resource: Resource) -> bool {
 pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
     cluster.unload_surplus();
     let content = source.map(|source| match id.resource {
-        // One pass can read all of these.
+        // One pass can read every object of these resources, so they stay parsed.
         Resource::Node
         | Resource::Claim
         | Resource::Volume
@@ -64,7 +64,8 @@ pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
     cluster.replace(id, content)
 }
 
-/// Tells for each controller whether it may have work with this object, apart from what it remembers.
+/// Returns a filter for the controllers that may have work with this object. It ignores their
+/// memory of earlier runs.
 pub fn concerned<'a>(cluster: &'a Cluster, id: &Id) -> impl Fn(&Controller) -> bool + use<'a> {
     let object = cluster.object(id);
     move |controller| object.is_some_and(|object| controller.concerns(cluster, object))

@@ -16,9 +16,9 @@ use crate::{
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
-/// For so long, the request that has marked a pod is expected to remove it.
+/// How long the kubelet waits for the DELETE request that marked a pod to remove it.
 const REMOVAL_SECONDS: i64 = 2;
-/// The containers in a spec, and their statuses.
+/// Each list of containers in a pod's spec, with the matching list in its status.
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
     [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")];
 
@@ -94,7 +94,8 @@ pub(crate) fn finish_deletion(pass: &mut Pass<'_>) {
     }
 }
 
-/// A delete marks a pod and then removes it. A stop or a denial in between leaves a pod that waits for nothing.
+/// Whether a pod's deletion was left half done. A DELETE marks the pod and then removes it, and a
+/// shutdown or a denial can come in between.
 fn is_stranded(pass: &mut Pass<'_>) -> bool {
     let pod = pass.object;
     pod.is_deleted
@@ -112,7 +113,7 @@ fn stop(pass: &mut Pass<'_>) -> Option<u8> {
     let takes = wanted(pass).map_or(0, |outcome| outcome.stops_in);
     let grace = number(pod.metadata(), "deletionGracePeriodSeconds").saturating_mul(1000);
     if takes.min(grace) > 0 {
-        // The timestamp is the end of the grace period, and lacks its fraction.
+        // `deletionTimestamp` is the end of the grace period, rounded down to a second.
         let killed = time::after(&pod.metadata()["deletionTimestamp"], Some(1)).unwrap_or(0);
         if !pass.has_reached(killed.saturating_sub((grace - takes).max(0))) {
             return None;
@@ -152,7 +153,7 @@ fn first(pod: &Object) -> &Value {
     &pod.status().member("containerStatuses")[0]
 }
 
-/// `None` if the pod is to be left as it is.
+/// The outcome that the pod should have, or `None` to leave its status alone.
 fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
     let pod = pass.object;
     let (place, state) = if let Some(own) = pod.annotation(ANNOTATION) {
@@ -191,7 +192,7 @@ fn current(pass: &mut Pass<'_>, outcome: Outcome) -> State {
         }
         since = &first(pod)["state"]["running"]["startedAt"];
     }
-    // A timestamp lacks its fraction, and the state must not end early.
+    // Add a second, because timestamps are rounded down and the state must not end early.
     let is_over = time::after(since, Some(1)).is_some_and(|start| pass.has_reached(start + lasts));
     if is_over { next } else { outcome.first }
 }

@@ -8,7 +8,7 @@ use crate::object::Object;
 pub(crate) const PROVISIONER: &str = "rancher.io/local-path";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
-/// Why a claim for a file system cannot have such a volume, if it cannot.
+/// Why the local-path provisioner refuses this file system claim, if it does.
 pub(crate) fn refusal(claim: &Object) -> Option<&'static str> {
     let spec = claim.spec();
     let is_shared = |mode: &Value| mode != "ReadWriteOnce" && mode != "ReadWriteOncePod";

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::Id;
 
-/// Their slots, in the order of their ids. Most keys have one object, for which a map would take 600 bytes.
+/// The objects' slots, ordered by id. Most keys have one object, for which a map would take 600
+/// bytes.
 #[derive(Debug)]
 pub(crate) enum Members {
     One(Id, usize),

@@ -12,12 +12,12 @@ use crate::volume;
 
 const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bind";
 
-/// A pod's claims, with what is the same for every node.
+/// A pod's claims, with the results that do not depend on the node.
 pub(crate) struct Mounts<'a> {
     cluster: &'a Cluster,
     claims: &'a [&'a Object],
     attachments: Vec<Attachments<'a>>,
-    /// Smallest first.
+    /// The claims without a volume, smallest first.
     unbound: Vec<Unbound<'a>>,
 }
 
@@ -56,7 +56,8 @@ impl<'a> Mounts<'a> {
         Some(why.to_owned())
     }
 
-    /// Each claim takes a free volume of its own, or needs a new one. Upstream: `FindPodVolumes`.
+    /// Why the unbound claims cannot all get a volume on this node. Each needs a free volume of its
+    /// own, or a new one. Upstream: `FindPodVolumes`.
     fn shortage(&self, node: &Object) -> Option<&'static str> {
         if self.unbound.iter().all(|it| it.obstacle(self.cluster, node).is_none()) {
             return None;

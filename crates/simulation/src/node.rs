@@ -35,7 +35,8 @@ pub fn named_node(name: &str, index: u32, version: &str, now: Millis) -> Value {
     json!({ "metadata": { "name": name, "labels": labels }, "status": status })
 }
 
-/// Older charts still select these. Upstream: `reconcileNodeLabels`.
+/// Copies the OS and architecture to the beta labels, which older charts still select. Upstream:
+/// `reconcileNodeLabels`.
 fn set_beta_labels(labels: &mut Value) {
     for stable in ["kubernetes.io/os", "kubernetes.io/arch"] {
         if let Some(value) = labels.get(stable).cloned() {
@@ -84,7 +85,8 @@ pub(crate) fn reconcile(pass: &mut Pass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
     if node.is_ready() {
-        // Those that kube-controller-manager has left would evict. `kubectl taint` sets no time.
+        // Remove the taints that kube-controller-manager left, which would evict pods. A taint from
+        // `kubectl taint` has no `timeAdded`, and stays.
         taints.retain(|it| !(UNAVAILABLE.contains(&it.text("key")) && it.has("timeAdded")));
     }
     let has = |condition| conditions::holds(node.status(), condition);
@@ -153,8 +155,8 @@ fn is_failed_as_orphan(pod: &Object) -> bool {
         && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED
 }
 
-/// A pod that names a node which never existed waits for it. One that [`collect_pod`] has failed
-/// goes even if a node of that name is back.
+/// Whether the pod garbage collector must end this pod. A pod whose node never existed keeps
+/// waiting. A pod that [`collect_pod`] has failed is deleted even if its node is back.
 pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
         return !pod.is_deleted && is_failed_as_orphan(pod);

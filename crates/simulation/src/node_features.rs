@@ -28,7 +28,8 @@ impl NodeFeatures {
         ])
     }
 
-    /// A simulated node runs every pod until someone writes its list.
+    /// Whether the node has these features. A simulated node has all of them until someone writes
+    /// its `declaredFeatures`.
     pub(crate) fn are_on(self, node: &Object) -> bool {
         NAMES.into_iter().zip(self.0).filter(|(_, is_needed)| *is_needed).all(|(name, _)| {
             let declared = node.status().items("declaredFeatures");

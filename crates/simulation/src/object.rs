@@ -42,7 +42,7 @@ resources! {
     EndpointSlice "discovery.k8s.io/v1" "EndpointSlice" "endpointslices";
     Budget "policy/v1" "PodDisruptionBudget" "poddisruptionbudgets";
     StorageClass "storage.k8s.io/v1" "StorageClass" "storageclasses";
-    // Those from here on need not be served.
+    // The resources below are optional: the simulation also runs if they are not served.
     ReplicationController "v1" "ReplicationController" "replicationcontrollers";
     ServiceAccount "v1" "ServiceAccount" "serviceaccounts";
     Secret "v1" "Secret" "secrets";
@@ -90,7 +90,7 @@ impl Resource {
         )
     }
 
-    /// Names one of its objects.
+    /// The id of an object of this resource.
     #[must_use]
     pub fn id(self, namespace: &str, name: &str) -> Id {
         Id { resource: self, namespace: namespace.into(), name: name.into() }
@@ -102,7 +102,7 @@ impl Resource {
 pub struct Id {
     /// Its resource.
     pub resource: Resource,
-    /// Empty if it is cluster-scoped.
+    /// The namespace, which is empty for a cluster-scoped object.
     pub namespace: Arc<str>,
     /// Its name.
     pub name: Arc<str>,
@@ -123,7 +123,7 @@ pub(crate) struct Object {
     pub(crate) ready_since: Option<Millis>,
     /// The pods that it selects.
     pub(crate) selector: Option<Box<PodSelector>>,
-    /// Which of the labels that its selector requires is its key in the index.
+    /// The position of the required label under which the selector is indexed.
     pub(crate) indexed_label: usize,
     /// Orders the objects that were created within one second.
     pub(crate) arrival: u64,
@@ -173,7 +173,8 @@ impl Object {
         }
     }
 
-    /// Drops the JSON with this ticket, after taking from it what passes over many objects still need.
+    /// Drops the parsed JSON if it still has this ticket. First caches the values that passes over
+    /// many objects need.
     pub(crate) fn unload(&mut self, ticket: Ticket) {
         if self.content.ticket() != Some(ticket) {
             return;

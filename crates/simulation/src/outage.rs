@@ -6,11 +6,11 @@ use serde_json::Value;
 use crate::object::{Object, Resource};
 use crate::{Cluster, Pass, conditions};
 
-/// Kubernetes gives only the event this reason. In the condition, it tells the mark from a status
-/// that a test has written, which must stay.
+/// The reason in a marked pod's Ready condition. Kubernetes uses it only in the event. Here it
+/// distinguishes our condition from one that a test has written, which must stay.
 const REASON: &str = "NodeNotReady";
 
-/// A node without the condition is only waiting for its kubelet.
+/// Whether a node is not ready. A node without a Ready condition is only waiting for its kubelet.
 pub(crate) fn is_down(node: &Object) -> bool {
     !node.is_ready() && !conditions::find(node.status(), "Ready").is_null()
 }
@@ -36,7 +36,7 @@ pub(crate) fn is_marked(pod: &Object, node: &Object) -> bool {
     let ready = conditions::find(pod.status(), "Ready");
     ready.text("status") == "False"
         && match ready.text("reason") {
-            // A real kube-controller-manager gives none.
+            // A real kube-controller-manager sets no reason.
             "" => is_down(node),
             reason => reason == REASON,
         }

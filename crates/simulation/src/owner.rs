@@ -100,7 +100,7 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// Puts the pods first whose loss matters least. Upstream: `getPodsToDelete`.
+/// Sorts pods so that the best candidates for deletion come first. Upstream: `getPodsToDelete`.
 pub(crate) fn sort_for_deletion(pods: &mut [&Object]) {
     pods.sort_by_cached_key(|&pod| {
         let cost = pod

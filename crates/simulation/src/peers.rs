@@ -18,7 +18,8 @@ use crate::verdicts::Needs;
 /// A topology spread constraint with `DoNotSchedule`.
 #[derive(Debug)]
 struct Spread {
-    /// `None` counts no pod. In kube-scheduler, neither does an empty selector.
+    /// Selects the pods to count. `None` selects no pod, as an empty selector does in
+    /// kube-scheduler.
     pods: Option<Selector>,
     key: String,
     /// How many pods a domain may have beyond the emptiest, before this pod joins it.
@@ -32,7 +33,7 @@ impl Spread {
     fn new(constraint: &Value, labels: &Value) -> Self {
         let pods = constraint.has("labelSelector").then(|| {
             let mut selector = constraint["labelSelector"].clone();
-            // Before 1.34, the server does not merge these into the selector.
+            // Before 1.34, the server does not merge `matchLabelKeys` into the selector.
             for key in constraint.texts("matchLabelKeys").iter().filter(|key| labels.has(key)) {
                 let same = json!({ "key": key, "operator": "In", "values": [labels.text(key)] });
                 selector.push_item("matchExpressions", same);
@@ -62,7 +63,7 @@ pub(crate) struct PeerRules {
     namespace: String,
     affinity: Vec<Term>,
     spreads: Vec<Spread>,
-    /// The same for pods that these rules treat alike, such as those of a workload.
+    /// A hash that is equal for pods with equivalent rules, such as the pods of one workload.
     pub(crate) hash: u64,
 }
 
@@ -91,19 +92,22 @@ impl PeerRules {
                 && self.spreads.iter().any(|it| it.selects(pod)))
     }
 
-    /// One and the same pod must match all terms.
+    /// Whether `pod` satisfies the affinity. A single pod must match all terms.
     fn attracts(&self, cluster: &Cluster, pod: &Object) -> bool {
         !self.affinity.is_empty() && self.affinity.iter().all(|term| term.matches(cluster, pod))
     }
 }
 
-/// The nodes that its rules allow one pod. Upstream: `PodTopologySpread` and `InterPodAffinity`.
+/// Filters nodes by one pod's affinity and topology spread constraints. Upstream:
+/// `PodTopologySpread` and `InterPodAffinity`.
 #[derive(Default)]
 pub(crate) struct Peers<'a> {
-    /// Each topology key, its pods, and the most that a domain may have before this pod joins it.
+    /// For each constraint: its topology key, its pod counts, and the most pods that a domain may
+    /// have before this pod joins it.
     spreads: Vec<(&'a str, Arc<Count>, usize)>,
     affinity: Vec<(&'a str, Arc<Count>)>,
-    /// The first of the pods that attract each other may go to any domain.
+    /// Whether this is the first pod of a group with affinity to itself, which may go to any
+    /// domain.
     is_first: bool,
 }
 

@@ -63,7 +63,8 @@ impl<'a> Demands<'a> {
         fields.required_values().next().map(|(_, name)| name)
     }
 
-    /// A toleration of no seconds does not count, or each evicted pod's successor would come back.
+    /// Whether the pod tolerates the node's taints with these effects. `tolerationSeconds: 0` does
+    /// not count, or each evicted pod's replacement would return to the node.
     pub(crate) fn tolerate_node(&self, node: &Object, effects: &[&str]) -> bool {
         let mut taints = node.spec().items("taints").iter();
         taints
@@ -125,7 +126,7 @@ fn requirement(expression: &Value) -> Requirement {
     requirement
 }
 
-/// A pod's host addresses by port and protocol. The empty one stands for all.
+/// A pod's host addresses by port and protocol. The empty address means all addresses.
 #[derive(Debug, Default, Hash)]
 pub(crate) struct HostPorts(BTreeMap<(i64, String), BTreeSet<String>>);
 

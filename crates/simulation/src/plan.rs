@@ -1,4 +1,4 @@
-//! What a controller decides, and the context in which it does.
+//! A controller's result (`Plan`), and its context while it runs (`Pass`).
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -10,13 +10,14 @@ use crate::event::{Event, FAILED_SCHEDULING};
 use crate::object::{Object, Resource};
 use crate::time::{self, Millis};
 
-/// Only so many writes of a plan get an event. Kubernetes drops events beyond a burst of this size.
+/// Only this many writes of a plan get an event. Kubernetes drops events beyond a burst of this
+/// size.
 const EVENTS_MAX: usize = 25;
 
 /// What a controller wants done.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// In order. After one has failed, only those to a status are still made.
+    /// The writes, in order. After a failure, only status writes are still sent.
     pub writes: Vec<Write>,
     /// Warnings that hold until the object changes.
     pub warnings: Vec<Event>,
@@ -45,7 +46,7 @@ pub struct Plan {
     pub(crate) takes_room: bool,
     /// Whether the reservation outlasts this plan.
     pub(crate) keeps_reservation: bool,
-    /// A time that no object records, and that the next plan is given.
+    /// A deadline that is stored in no object, and is passed on to the next plan.
     pub(crate) deadline: Option<Millis>,
 }
 
@@ -110,7 +111,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) object: &'a Object,
     pub(crate) now: Millis,
     pub(crate) failure: Option<&'a Failure>,
-    /// That of the last plan.
+    /// The previous plan's deadline.
     pub(crate) deadline: Option<Millis>,
     pub(crate) plan: Plan,
     pub(crate) budget: Budget,
@@ -200,7 +201,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Whether a usual step of a pod gets its events. If not, the plan says so.
+    /// Whether routine steps of a pod get events. If not, sets the plan's `omits_events`.
     pub(crate) fn allows_pod_events(&mut self, has_many_siblings: bool) -> bool {
         let is_large = has_many_siblings || self.cluster.pod_count() > bounds::PODS_WITH_EVENTS_MAX;
         self.plan.omits_events = is_large && !self.cluster.has_all_pod_events;
@@ -216,7 +217,7 @@ impl<'a> Pass<'a> {
         self.plan.reports.push(Event { is_warning: false, reason, message: message.into() });
     }
 
-    /// Words the event for a rejected write.
+    /// Sets the event to record if a write is rejected.
     pub(crate) fn if_rejected(&mut self, reason: &'static str, message: String) {
         self.plan.rejection = Some(Event { is_warning: true, reason, message });
     }

@@ -15,7 +15,7 @@ const POLICY: &str = "persistentVolumeReclaimPolicy";
 pub(crate) enum Fate {
     Kept,
     Deleted,
-    /// With the message for its status.
+    /// The volume fails, with this message in its status.
     Failed(String),
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn fate(volume: &Object) -> Fate {
         return Fate::Kept;
     }
     match spec["hostPath"]["path"].as_str() {
-        // The pattern is not anchored.
+        // Kubernetes' pattern is not anchored, so `/tmp/` may be anywhere in the path.
         Some(path) if path.split_once("/tmp/").is_some_and(|(_, rest)| !rest.is_empty()) => {
             Fate::Deleted
         }

@@ -56,7 +56,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         pods.len() != wanted && matches!(failure.verb, Verb::Create | Verb::Delete)
     }) {
         None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
-        // Each attempt has another pod name in its message.
+        // Keep the first message. Each attempt names another pod, which would rewrite the status.
         Some(_) if conditions::holds(&status, REPLICA_FAILURE) => {}
         Some(failure) => {
             let condition =

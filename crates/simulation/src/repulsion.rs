@@ -12,7 +12,8 @@ use crate::object::Object;
 use crate::placement::REQUIRED;
 use crate::term::Term;
 
-/// For so many nodes their own pods are checked. After that it is cheaper to find all pods that repel.
+/// How many nodes are checked by reading their own pods. Beyond that, it is cheaper to find all
+/// conflicting pods at once.
 const NODES_CHECKED_MAX: Tunable = Tunable::new(16).at_least(0);
 
 /// The terms of a pod's required anti-affinity.

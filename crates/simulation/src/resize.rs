@@ -88,7 +88,8 @@ fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static st
     Some("Infeasible").zip(lacking(&[])).or_else(|| Some("Deferred").zip(lacking(&others)))
 }
 
-/// What a pod takes of its node. While its resize is pending, that is what it had before.
+/// How much of a resource a pod occupies on its node. While a resize is pending, the former amount
+/// counts.
 fn held(pod: &Object, resource: &str) -> Quantity {
     if !pod.pod.awaits_resize {
         return pod.request(resource).unwrap_or(Quantity::ZERO);

@@ -10,15 +10,16 @@ use crate::{Pass, Verb};
 pub(crate) const POD_LABEL: &str = "controller-revision-hash";
 
 pub(crate) struct History<'a> {
-    /// Oldest first.
+    /// The revisions of earlier templates, oldest first.
     pub(crate) old: Vec<&'a Object>,
-    /// That of the current template.
+    /// The revision of the current template.
     pub(crate) latest: &'a Object,
 }
 
 impl<'a> History<'a> {
-    /// `None` if the latest revision must be written first. It gets its hash as `hash_label`.
-    /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
+    /// The owner's revisions, or `None` if the latest must be written first. A new revision gets
+    /// its hash in the label `hash_label`. Upstream: `getStatefulSetRevisions` and
+    /// `constructHistory`.
     pub(crate) fn of(pass: &mut Pass<'a>, hash_label: &str) -> Option<Self> {
         let (owner, mut old) = (pass.object, pass.claim(Resource::Revision, |_| true)?);
         old.sort_by_key(|revision| number(revision.value(), "revision"));

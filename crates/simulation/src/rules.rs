@@ -11,7 +11,7 @@ use validation::label_selector::LabelSelector;
 use crate::glob;
 use crate::state::{Outcome, State, StateError, single_spaced};
 
-// The product of these bounds the work for one pod.
+// Together, these limits bound the work of matching one pod.
 const GLOBS_MAX: usize = 128;
 const GLOB_BYTES_MAX: usize = 256;
 const NUMBERS_MAX: usize = 4;
@@ -24,7 +24,7 @@ const DEFAULT: &str = "default";
 const SHELL_COMMANDS: &str = "shell-commands";
 /// Outcomes by command line. A glob without a leading star may follow a blank or a directory.
 const SHELL_RULES: &[(&str, &[&str])] = &[
-    // What these do depends on a result that nobody knows.
+    // The outcome of these commands depends on a result that the simulation cannot know.
     (DEFAULT, &["*|| exit #", "*exit 0 *exit #", "*while * break*done", "*while * exit*done"]),
     ("ready for #s then exit #", &["*sleep # & wait *exit #"]),
     (DEFAULT, &["*& wait *exit #", "*&& exit *exit #"]),
@@ -49,7 +49,7 @@ const SHELL_RULES: &[(&str, &[&str])] = &[
         &["* sleep # echo *", "* sleep # && echo *", "* sleep # & wait*"],
     ),
 ];
-/// After a blank these would be the value of a flag.
+/// Commands that fail. They do not match after a blank, where `false` would be a flag's value.
 const FALSE: [&str; 3] = ["false", "/bin/false", "/usr/bin/false"];
 
 /// Valid rules, of which the first that matches wins.
@@ -107,7 +107,7 @@ impl FromStr for Rule {
         let words = outcome.split(' ').map(|word| if word == DEFAULT { "ready" } else { word });
         Vec::from_iter(words).join(" ").replace('#', "1").parse::<Outcome>()?;
         let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
-        // Without a glob it is one selector, in which `and` may be a value.
+        // Without a glob, the whole text is one label selector, in which `and` may be a value.
         let most = if conditions.contains('~') { usize::MAX } else { 1 };
         for condition in conditions.splitn(most, " and ") {
             let Some((subject, glob)) = condition.split_once('~') else {
@@ -172,7 +172,8 @@ fn shell_rules() -> Vec<Rule> {
     rules
 }
 
-/// A container's texts, by [`Subject`]. A `;` counts as a blank, because no rule can hold one.
+/// A container's image and command line, indexed by [`Subject`]. A `;` becomes a blank, because no
+/// rule can contain a `;`.
 fn subjects(container: &Value) -> [String; 2] {
     let line = [container.texts("command"), container.texts("args")].concat().join(" ");
     [container.text("image").to_owned(), line].map(|mut text| {

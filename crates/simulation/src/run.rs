@@ -19,39 +19,42 @@ use crate::{
 };
 
 const RETRY_MAX: Millis = 10_000;
-/// So many created objects may turn out not to match, although dry runs showed that they would.
+/// The limit on *strays*: created objects that admission changed so that their owner does not
+/// recognize them, even after a good dry run.
 pub(crate) const STRAYS_MAX: usize = 5;
-/// So often in a row the same change is written to an object in which it does not last.
+/// How many times in a row an update is repeated if something keeps undoing it.
 const REPEATS_MAX: usize = 10;
-/// So many characters of a rejection are kept. Each pod may get it, and a webhook's can be huge.
+/// The most characters that are kept of a rejection. A webhook's message can be huge, and every pod
+/// may get it.
 const MESSAGE_MAX: usize = 4096;
 
 /// What a controller knows about its earlier runs on one object. Losing it is safe.
 #[derive(Debug, Default, Clone)]
 pub struct Memory {
-    /// The uid and generation that all this is about. A new spec gets a new start.
+    /// The uid and generation of the object. A new generation resets the counters.
     subject: (String, i64),
     /// How many runs in a row have failed, and the last rejection.
     failures: i64,
     failure: Option<Failure>,
-    /// How many created objects did not match. After the first, a dry run precedes each.
+    /// How many created objects their owner did not recognize. After the first, a dry run precedes
+    /// each create.
     strays: usize,
-    /// The time by which all that was created is within the rate.
+    /// The time at which the rate limit has caught up with all creates so far.
     paid_at: Millis,
     /// The updates of the last plan, by a hash of the uid and the change.
     repeats: BTreeMap<u64, Repeat>,
-    /// That of the last plan.
+    /// The previous plan's deadline.
     deadline: Option<Millis>,
 }
 
 impl Memory {
-    /// Whether the last run has failed, so that the next one has its time.
+    /// Whether the last run has failed, so that a retry is already scheduled.
     #[must_use]
     pub const fn is_retrying(&self) -> bool {
         self.failures > 0
     }
 
-    /// Whether it can still change a run.
+    /// Whether this memory can still affect a run, and so must be kept.
     #[must_use]
     pub fn matters(&self, now: Millis) -> bool {
         self.is_retrying()
@@ -79,7 +82,7 @@ pub struct Step {
     pub is_scale: bool,
     /// Whether this update is authorized as a `patch`.
     pub is_patch: bool,
-    /// It is sent although a request has failed.
+    /// Whether the step is sent even after an earlier request has failed.
     is_due: bool,
     name: String,
     change: Option<u64>,
@@ -101,7 +104,8 @@ pub enum Refusal {
 pub struct Recorded {
     /// The Event.
     pub object: Value,
-    /// Whether it tells of a write, so that a repetition is counted. Each plan repeats the others.
+    /// Whether a repetition raises the Event's count. Only events about writes are counted, because
+    /// every plan repeats the others.
     pub is_counted: bool,
 }
 
@@ -113,9 +117,9 @@ pub struct Run {
     /// The events to record after the writes, besides the plan's reports.
     pub(crate) events: Vec<Event>,
     source: &'static str,
-    /// The node of the kubelet that runs it.
+    /// The node's name, if the controller is a kubelet.
     host: Option<String>,
-    /// The `NoExecute` taints of the node that the pods to be created name.
+    /// The `NoExecute` taints of the node in the new pods' `nodeName`.
     taints: Vec<Value>,
     features: Features,
     steps: VecDeque<Step>,
@@ -123,8 +127,9 @@ pub struct Run {
     creator: Option<Creator>,
     has_written: bool,
     has_failed: bool,
-    /// A pod whose binding was rejected does not fit now, maybe only because of others' attempts.
-    /// It keeps its back-off, or such pods would take turns without a pause.
+    /// Whether a pod whose binding was rejected now fits nowhere, perhaps only because of other
+    /// pods' reservations. It keeps its back-off, or rejected pods would retry in turn without a
+    /// pause.
     is_blocked: bool,
     /// Whether an update is left out, because it was undone again and again.
     pub is_undone: bool,
@@ -143,7 +148,7 @@ impl Run {
         let object = cluster.object(id);
         let subject = object.map(|it| (it.uid().to_owned(), it.generation())).unwrap_or_default();
         if memory.subject != subject {
-            // The rejection stays, so that a condition that reports it does too.
+            // Keep the rejection, so that the condition which reports it stays too.
             let Memory { failure, deadline, .. } =
                 if memory.subject.0 == subject.0 { memory } else { Memory::default() };
             memory = Memory { subject, failure, deadline, ..Memory::default() };
@@ -212,8 +217,8 @@ impl Run {
         self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
     }
 
-    /// Whether it takes room on a node that a [`crate::waiting::Round`] could give to another pod.
-    /// Rounds leave out a pod whose last run has failed, so that one must find its own.
+    /// Whether the run takes room on a node that a [`crate::waiting::Round`] could give to another
+    /// pod. A retry does not count, because rounds skip pods whose last run has failed.
     #[must_use]
     pub fn competes_for_room(&self) -> bool {
         self.plan.takes_room && !self.memory.is_retrying()
@@ -237,13 +242,13 @@ impl Run {
         self.steps.iter().map(|step| step.units).sum()
     }
 
-    /// The node of the kubelet that runs it, if one does.
+    /// The node's name, if the controller is a kubelet.
     #[must_use]
     pub fn host(&self) -> Option<&str> {
         self.host.as_deref()
     }
 
-    /// The most events that it can have after its writes. One of them is for a rejection.
+    /// The most events that the run can record, including one for a rejection.
     #[must_use]
     pub fn events_max(&self) -> usize {
         let of_writes = self.steps.iter().filter(|step| step.write.event.is_some()).count();
@@ -270,14 +275,14 @@ impl Run {
         each.collect()
     }
 
-    /// The writes that are left, but for dry runs and the status.
+    /// The remaining writes, except dry runs and status writes.
     #[cfg(test)]
     pub(crate) fn planned(&self) -> impl Iterator<Item = &Write> {
         let writes = self.steps.iter().filter(|step| !step.is_dry_run).map(|step| &step.write);
         writes.filter(|write| write.verb != Verb::UpdateStatus)
     }
 
-    /// The next request. After a failed one, only those to a status follow.
+    /// The next request. After a failure, only status writes follow.
     pub fn next_step(&mut self) -> Option<Step> {
         loop {
             let mut step = self.steps.pop_front()?;
@@ -304,7 +309,7 @@ impl Run {
         }
     }
 
-    /// Takes the response to a request. Only a creation's object is read.
+    /// Records the response to a request. The returned object is read only for a create.
     pub fn record(&mut self, step: Step, response: Result<Value, Refusal>, now: Millis) {
         let Step { write: Write { verb, resource, event, .. }, is_dry_run, mut name, .. } = step;
         let written = match response {
@@ -344,7 +349,8 @@ impl Run {
         }
         if let Some(why) = missed {
             self.fail(verb, Refusal::Rejected(why));
-            // Any other stray is harmless, but this one would create pods that no Deployment counts.
+            // Delete a stray ReplicaSet, which would create pods that no Deployment counts. Other
+            // strays are harmless.
             if resource == Resource::ReplicaSet && !is_dry_run {
                 let object = json!({ "metadata": written["metadata"] });
                 let write = Write { verb: Verb::Delete, resource, object, event: None };
@@ -367,7 +373,7 @@ impl Run {
         self.has_failed = true;
     }
 
-    /// What to keep for the next run, if anything, and when that is due even if nothing changes.
+    /// Returns the memory to keep, if any, and the time of the next run if nothing changes.
     #[must_use]
     pub fn finish(self, now: Millis) -> (Option<Memory>, Option<Millis>) {
         let Self { plan, mut memory, has_written, has_failed, is_blocked, creator, .. } = self;
@@ -377,7 +383,8 @@ impl Run {
             Some(now + backoff(memory.failures).min(RETRY_MAX))
         } else {
             (memory.failures, memory.failure) = (0, None);
-            // A created object may be deleted before the cluster has seen it, and then wakes nobody.
+            // Run again after a create: an object that is deleted before the cluster has seen it
+            // triggers no run.
             (has_written && (plan.is_full || creator.is_some())).then_some(now)
         };
         (memory.matters(now).then_some(memory), again.into_iter().chain(plan.wake).min())
@@ -402,7 +409,8 @@ impl Step {
     }
 }
 
-/// The `NoExecute` taints that await new pods which name their node. All have the same template.
+/// The `NoExecute` taints of the node in the new pods' `nodeName`. All these pods have the same
+/// template.
 fn taints_ahead(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
     let pod = writes.iter().find(|it| (it.verb, it.resource) == (Verb::Create, Resource::Pod));
     let node =
@@ -417,14 +425,14 @@ fn change_of(cluster: &Cluster, write: &Write) -> Option<u64> {
     }
     let metadata = write.object.member("metadata");
     let live = cluster.get(write.resource, metadata.text("namespace"), metadata.text("name"))?;
-    // No two signatures are the same.
+    // Each signature differs, so count any update of the object as the same change.
     if matches!(write.resource, Resource::Secret | Resource::CertificateRequest) {
         return Some(hash(live.uid()));
     }
     Some(hash((live.uid(), difference(&write.object, live.value()))))
 }
 
-/// A hash of the fields of `wanted` that differ in `live`, whatever they are there.
+/// A hash of the fields of `wanted` that differ in `live`. The values in `live` are not hashed.
 fn difference(wanted: &Value, live: &Value) -> Option<u64> {
     match (wanted, live) {
         _ if is_copy(wanted, live) => None,

@@ -20,13 +20,15 @@ use crate::{Pass, Verb, ephemeral, event, placement, pod_group, volume, waiting,
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
 
-/// The lacking resources that are named for one node. A pod can request tens of thousands.
+/// The most insufficient resources that a message names for one node. A pod can request tens of
+/// thousands.
 const SHORTAGES_MAX: usize = 10;
 
 /// If no more nodes than this have a label that a pod requires, only they are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
 
-/// Once a node fits, a better one is sought only among so many. kube-scheduler also takes a sample.
+/// Once a node fits, the search for a better one ends after this many nodes. kube-scheduler also
+/// takes a sample.
 const COMPARED_MAX: usize = 100;
 
 /// A pod that waits for a ResourceClaim or its PodGroup is not tried, and so gets no condition.
@@ -88,8 +90,8 @@ fn resume(pass: &mut Pass<'_>) {
     }
 }
 
-/// Claims that wait for a consumer are told the node first, and the pod is bound after them. It
-/// keeps its room meanwhile, because their volumes may be tied to that node. Upstream: `assume`.
+/// Binds the pod, after annotating its `WaitForFirstConsumer` claims with the node. The pod's room
+/// stays reserved meanwhile, because the volumes may be tied to that node. Upstream: `assume`.
 fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
     let (pod, node) = (pass.object, node.name());
     pass.plan.reserved = Some(Index::Running(node.to_owned()));
@@ -166,15 +168,17 @@ fn choose<'a>(
         Some(nodes) => Box::new(nodes.into_iter()),
         None => Box::new(suitable(cluster, pod, &demands, verdicts.unsuitable(demanded))),
     };
-    // A node that evicts becomes the emptiest, and would get each evicted pod's successor.
+    // A node that would evict the pod is the last resort. It becomes the emptiest, and would
+    // otherwise get every replacement.
     let mut evicting = None;
     let mut best: Option<(&Object, usize)> = None;
     let others = others.map(|node| (node, cluster.siblings_on(node.name(), pod)));
-    // The node that a claim has selected is taken whatever runs there.
+    // Prefer the node that a claim has selected, however many sibling pods it has.
     let candidates = selected.map(|node| (node, 0)).into_iter().chain(others);
     for (tried, (node, siblings)) in candidates.enumerate() {
         let is_better = best.is_none_or(|(_, fewest)| siblings < fewest);
-        // The cheapest test comes first, because the nodes that it rules out stay the emptiest.
+        // Test affinity and spread first. That is cheapest, and the nodes that fail it stay the
+        // emptiest, so every pod tries them.
         if is_better && peers.objection(node).is_none() && objections(node).is_empty() {
             match demands.stay(placement::evicting_taints(node)) {
                 None => best = Some((node, siblings)),
@@ -225,7 +229,7 @@ fn suitable<'a>(
     })
 }
 
-/// Counts the nodes for each objection.
+/// Builds the message that says how many nodes were ruled out for each reason.
 fn summarize(objections: impl Iterator<Item = String>) -> String {
     let mut reasons = BTreeMap::<String, usize>::new();
     objections.for_each(|reason| *reasons.entry(reason).or_default() += 1);
@@ -239,7 +243,7 @@ fn summarize(objections: impl Iterator<Item = String>) -> String {
     }
 }
 
-/// The objection that does not depend on other pods.
+/// Why the node does not suit the pod, whichever other pods run there.
 fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
     if node.spec().flag("unschedulable")
         && !demands.tolerate("node.kubernetes.io/unschedulable", "NoSchedule", "")

@@ -45,7 +45,7 @@ fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) 
     let (cluster, service) = (pass.cluster, pass.object);
     let groups = by_ports(service, backends(pass, family).into_iter());
     let mut wanted = distribute(&groups, &present);
-    // Each slice repeats the Service's labels and ports.
+    // Each slice repeats the Service's labels and ports, so a large Service gets fewer slices.
     let most = bounds::held_max(cluster);
     if wanted.len() > most.div_ceil(service.units()) {
         wanted.truncate(most.div_ceil(service.units()));
@@ -155,7 +155,7 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
         .take(ENDPOINTS_MAX);
     let groups = by_ports(service, pods)
         .into_iter()
-        // Each subset repeats the Service's ports.
+        // Each subset repeats the Service's ports, so a large Service gets fewer subsets.
         .take(ENDPOINTS_MAX.div_ceil(service.units()))
         .map(|(numbers, pods)| (ports(service, &numbers), pods))
         .filter(|(ports, _)| !ports.is_empty() || service.spec().is_blank("ports"));
@@ -225,7 +225,7 @@ pub(crate) fn balance(pass: &mut Pass<'_>) {
     }
 }
 
-/// The server does not validate `loadBalancerIP`.
+/// Parses `loadBalancerIP`, which the server does not validate.
 fn requested_address(pass: &mut Pass<'_>, wanted: &str) -> Option<String> {
     let Ok(address) = wanted.parse::<IpAddr>() else {
         let message = "Error syncing load balancer: spec.loadBalancerIP is not an IP address";

@@ -105,8 +105,8 @@ fn millis(duration: &str) -> Option<Millis> {
 }
 
 impl Outcome {
-    /// The end of a container ID, which says what is still to come. Rules are read only when a pod
-    /// starts, and the status is where their verdict outlasts a restart.
+    /// Encodes the outcome as the suffix of a container ID. Rules are read only when a pod starts,
+    /// so the status must keep their result across a restart of the server.
     pub(crate) fn id_suffix(self) -> String {
         let Self { first, then, stops_in } = self;
         let then = then.map(|(lasts, next)| format!(" for {lasts}ms then {next}"));

@@ -89,7 +89,7 @@ impl Members<'_> {
             if self.is_ordered || pass.plan.is_full {
                 return false;
             }
-            // Removing pods makes room.
+            // Go on to the next phase, in which removing pods frees some of the budget.
             if pass.budget.is_spent {
                 break;
             }

@@ -41,7 +41,7 @@ pub(crate) struct Summary {
     pub(crate) generation: i64,
     pub(crate) replicas: Option<i32>,
     pub(crate) labels: TextMap,
-    /// Without [`LAST_APPLIED`].
+    /// The annotations, without [`LAST_APPLIED`].
     pub(crate) annotations: TextMap,
     pub(crate) finalizers: Box<[String]>,
     pub(crate) controller: Option<Box<Owner>>,
@@ -94,7 +94,7 @@ pub(crate) struct PodSummary {
     pub(crate) target_node: Box<str>,
     pub(crate) hostname: Option<Box<str>>,
     pub(crate) subdomain: Box<str>,
-    /// Its address in the other IP family than that of `podIP`.
+    /// The pod's second address, if it has both IP families.
     pub(crate) second_address: Option<Box<str>>,
     /// The names of its PersistentVolumeClaims, each once.
     pub(crate) claims: Box<[Box<str>]>,
@@ -113,7 +113,7 @@ pub(crate) struct PodSummary {
     pub(crate) is_unschedulable: bool,
     /// A hash of the message of the condition `PodScheduled`.
     pub(crate) scheduling_message: u64,
-    /// Set when the scheduler first tries it.
+    /// What the pod asks of a node, computed when the scheduler first tries it.
     pub(crate) needs: OnceLock<Needs>,
     /// Whether the condition `DisruptionTarget` holds.
     pub(crate) is_disrupted: bool,

@@ -17,7 +17,8 @@ pub(crate) struct Term {
     namespaces: BTreeSet<String>,
     namespace_selector: Option<Selector>,
     pub(crate) topology_key: String,
-    /// The same for equal terms in one namespace, such as those of a workload's pods.
+    /// A hash that is the same for equal terms in one namespace, such as those of a workload's
+    /// pods.
     pub(crate) hash: u64,
 }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 /// A duration, or a time since the Unix epoch, in milliseconds.
 pub type Millis = i64;
 
-/// The wait after so many failures: 10 ms, doubled each time, up to five minutes.
+/// The wait after this many failures: 10 ms, doubled each time, up to five minutes.
 #[must_use]
 pub fn backoff(failures: i64) -> Millis {
     (5 << failures.clamp(1, 20)).min(300_000)
@@ -20,7 +20,7 @@ pub(crate) fn format(time: Millis) -> Value {
     Timestamp::from_unix_seconds(time / 1000).map(|time| time.to_string()).into()
 }
 
-/// As a `MicroTime`.
+/// Formats a time as a `MicroTime`.
 pub(crate) fn format_micro(time: Millis) -> Value {
     let fraction = format!(".{:03}000Z", time % 1000);
     format(time).as_str().map(|seconds| seconds.replace('Z', &fraction)).into()

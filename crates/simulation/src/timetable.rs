@@ -31,8 +31,8 @@ impl Timetable {
         })
     }
 
-    /// The last time up to `now`, and the first after it. Intervals count from `since`. The cost
-    /// does not depend on how many times were missed.
+    /// The last scheduled time up to `now`, and the next one. Intervals count from `since`. The
+    /// cost does not depend on how many times were missed.
     pub(crate) fn around(&self, since: Millis, now: Millis) -> Option<(Millis, Millis)> {
         match self {
             Self::Every(interval) => {
@@ -61,7 +61,8 @@ pub(crate) fn local_time(spec: &Value, time: Millis) -> Option<String> {
     Some(time.display_with_offset(offset).to_string().replace("+00:00", "Z"))
 }
 
-/// `None` for a date such as 30 February, for which `croner` would search thousands of years.
+/// The schedule in `croner`'s syntax. `None` for a date such as 30 February, for which `croner`
+/// would search thousands of years.
 fn pattern([minutes, hours, days, months, weekdays]: [CronField; 5]) -> Option<String> {
     let list = |field: CronField| {
         let values: Vec<_> = field.values().map(|value| value.to_string()).collect();
@@ -74,7 +75,7 @@ fn pattern([minutes, hours, days, months, weekdays]: [CronField; 5]) -> Option<S
         return None;
     }
     let [days, weekdays] = [by_date, by_weekday].map(|it| it.unwrap_or_else(|| "*".to_owned()));
-    // With a step in the seconds it does as Kubernetes does when the clocks change: a time that is
-    // left out has no run, and one that is repeated has two.
+    // A step in the seconds makes `croner` treat daylight saving time as Kubernetes does: a skipped
+    // time has no run, and a repeated time has two.
     Some(format!("*/60 {} {} {days} {} {weekdays}", list(minutes)?, list(hours)?, list(months)?))
 }

@@ -6,18 +6,19 @@ use api::json::Fields;
 use features::{Features, Gate};
 use serde_json::Value;
 
-/// A key and an effect. An empty one stands for any.
+/// A taint's key and effect. An empty string matches any.
 type Scope<'a> = (&'a str, &'a str);
 
-/// The bounds that admit more than all before them, each with its toleration's position.
+/// Numeric bounds with their tolerations' positions. A bound is kept only if it tolerates more
+/// values than all earlier ones.
 type Widening = Vec<(i64, usize)>;
 
 #[derive(Default)]
 pub(crate) struct Tolerations<'a> {
     all: &'a [Value],
-    /// The position of the first toleration of this value. No value stands for any.
+    /// The position of the first toleration of each value. `None` matches any value.
     by_value: BTreeMap<(Scope<'a>, Option<&'a str>), usize>,
-    /// By the operator `Gt` or `Lt`.
+    /// The numeric tolerations, by scope and operator (`Gt` or `Lt`).
     by_bound: BTreeMap<(Scope<'a>, &'a str), Widening>,
 }
 

@@ -1,6 +1,7 @@
-//! What the scheduler has found out for one pod, kept for the pods that ask for the same.
+//! Caches the scheduler's results for pods with the same requirements.
 //!
-//! Without it, each pod would be compared with all nodes that do not suit it, since those are the emptiest.
+//! Unsuitable nodes stay the emptiest and are tried first, so without the cache every pod would be
+//! compared with all of them.
 
 use std::collections::BTreeMap;
 
@@ -19,11 +20,11 @@ const DEMANDS_MAX: Tunable = Tunable::new(256);
 /// Hashes of what a pod asks for. They outlast its JSON, so a waiting pod need not be parsed again.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Needs {
-    /// What it asks of a node's labels, taints and size.
+    /// What the pod asks of a node's labels, taints and size.
     pub(crate) of_node: u64,
     /// Its host ports, disks, pod affinity and topology spread.
     of_pods: u64,
-    /// What anti-affinity reads.
+    /// The pod's namespace and labels, which anti-affinity reads.
     identity: u64,
     pub(crate) features: NodeFeatures,
 }
@@ -62,7 +63,7 @@ impl Needs {
     }
 }
 
-/// The keys are hashes of what a pod asks for.
+/// Cached scheduling results, by the hash of what a pod asks for.
 #[derive(Debug, Default)]
 pub(crate) struct Verdicts {
     unsuitable: BTreeMap<u64, Slots>,
@@ -72,7 +73,7 @@ pub(crate) struct Verdicts {
 }
 
 impl Verdicts {
-    /// The nodes whose labels, taints or size are known to rule out such a pod.
+    /// The nodes whose labels, taints or size are known to rule out a pod with these demands.
     pub(crate) fn unsuitable(&mut self, demands: u64) -> &mut Slots {
         if self.unsuitable.len() > DEMANDS_MAX.get() {
             self.unsuitable.clear();
@@ -95,7 +96,7 @@ impl Verdicts {
         self.failures.clear();
     }
 
-    /// Call it when the node in this slot changes or is removed.
+    /// Forgets the results for the node in this slot, which has changed or is removed.
     pub(crate) fn forget_node(&mut self, slot: usize) {
         self.unsuitable.values_mut().for_each(|slots| slots.remove(slot));
         self.forget_failures();

@@ -54,7 +54,8 @@ pub(crate) fn is_bound(claim: &Object) -> bool {
     claim.status().text("phase") == "Bound"
 }
 
-/// Whether a claim is bound once its pod has a node. One that names a missing volume is not.
+/// Whether a claim will be bound once its pod has a node. A claim that names a missing volume will
+/// not.
 pub(crate) fn binds_for_pod(cluster: &Cluster, claim: &Object) -> bool {
     waits_for_consumer(cluster, claim)
         && (!claim.spec().has("volumeName") || own_volume(cluster, claim).is_some())
@@ -77,7 +78,8 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
             };
             let selected = claim.annotation(SELECTED_NODE);
             let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
-            // A choice stands while it can be served, or pods for different nodes would fight over it.
+            // Keep the selected node while it can serve the claim, or pods for different nodes
+            // would keep changing it.
             match selected.filter(|selected| can_serve(selected)) {
                 Some(selected) => selected.id == node.id,
                 None => can_serve(node),
@@ -111,7 +113,8 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
         return;
     }
     if let Some(volume) = own_volume(cluster, claim) {
-        // Not even the volume that was provisioned for a claim is chosen with other attributes.
+        // A volume of another attributes class is not chosen, even if it was provisioned for this
+        // claim.
         if claim.spec().has("volumeName") || attributes_class(volume) == attributes_class(claim) {
             bind_to(pass, volume);
         }
@@ -267,7 +270,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     {
         return;
     }
-    // A real one appends the name of its pod.
+    // A real provisioner appends the name of its pod.
     pass.plan.source = Some(format!("{named}_simulated"));
     let selected = claim.annotation(SELECTED_NODE).filter(|_| named == local_path::PROVISIONER);
     if selected.is_some() && spec["volumeMode"] == "Block" {
@@ -345,7 +348,7 @@ fn attributes_refusal(cluster: &Cluster, name: &str, driver: &str) -> Option<Str
 pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
         "" => match claim_of(volume) {
-            // Two that name each other are bound even if they do not fit.
+            // A claim and a volume that name each other are bound even if they do not fit.
             Some(named) if claim.spec().has("volumeName") => named == claim.id,
             Some(named) => named == claim.id && fits(volume, claim),
             None => class_name(volume) == class_name(claim) && fits(volume, claim),

@@ -20,16 +20,16 @@ const BACKOFF_MIN: Millis = 1000;
 const BACKOFF_MAX: Millis = 10_000;
 /// The back-off also grows with the waiting pods, so that all together cause few writes.
 const BACKOFF_PER_POD: Millis = 50;
-/// After so long, kube-scheduler tries any pod again.
+/// After this long, kube-scheduler tries any pod again.
 const WAIT_MAX: Millis = 300_000;
 
 /// Offers the free room to the unscheduled pods, by priority and then by age.
 #[derive(Debug, Default)]
 pub struct Round {
-    /// The next pod is the last.
+    /// The remaining pods, in reverse order.
     pods: Vec<Id>,
-    /// The hash of the message for each of the needs that no node has met. If placing
-    /// another pod helps these, its binding causes another round.
+    /// Maps the hash of each unmet set of needs to the hash of its message. If placing another pod
+    /// could meet those needs, its binding causes another round.
     unmet: BTreeMap<u64, u64>,
 }
 
@@ -114,7 +114,8 @@ pub(crate) fn report(pass: &mut Pass<'_>, message: String) {
     pass.plan.deadline = Some(pass.now);
 }
 
-/// A pod waits as long again as it has `waited`, which doubles its back-off.
+/// The next back-off. It is as long as the pod has already `waited`, within limits, so it doubles
+/// each time.
 fn backoff(cluster: &Cluster, waited: Millis) -> Millis {
     let shared = Millis::try_from(cluster.load_of("")).map_or(WAIT_MAX, |it| it * BACKOFF_PER_POD);
     waited.clamp(BACKOFF_MIN, BACKOFF_MAX).max(shared).min(WAIT_MAX)

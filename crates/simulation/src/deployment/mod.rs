@@ -22,9 +22,9 @@ const HISTORY_BYTES_MAX: usize = 2000;
 
 /// The ReplicaSets of a Deployment.
 struct Sets<'a> {
-    /// Oldest first.
+    /// The ReplicaSets of earlier templates, oldest first.
     old: Vec<&'a Object>,
-    /// That of the current template.
+    /// The ReplicaSet of the current template.
     new: Option<&'a Object>,
     /// The name and hash that `new` has, or will get.
     name: String,
@@ -85,7 +85,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
     let revision = sets.next_revision().to_string();
     if (creates || sets.new.is_some()) && deployment.annotation(REVISION) != Some(&revision) {
-        // Through the status, because an update of an annotation would count as a new generation.
+        // Write the annotation through `status`, because an ordinary update would raise the
+        // generation.
         let mut object = deployment.value().clone();
         object["metadata"].ensure("annotations").set(REVISION, revision);
         object.set("status", status);

@@ -10,7 +10,7 @@ use crate::object::{Object, number};
 pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mut Size)]) {
     let mut left = most - active.iter().map(|(_, size)| size.replicas).sum::<i64>();
     let grows = left > 0;
-    // Of two with the same size, the newer grows first and the older shrinks first.
+    // Of two ReplicaSets with the same size, the newer grows first and the older shrinks first.
     active.sort_by(|(one, _), (other, _)| one.created().cmp(other.created()));
     if grows {
         active.reverse();
@@ -30,7 +30,7 @@ pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mu
     }
 }
 
-/// The part of `most` that a ReplicaSet had of the former limit, to the nearest replica.
+/// A ReplicaSet's new size: the same fraction of `most` that it had of the former limit, rounded.
 fn scaled(deployment: &Object, set: &Object, most: i64) -> i64 {
     let noted = set.annotation(MAX).and_then(|noted| noted.parse::<i64>().ok());
     match noted.filter(|noted| *noted > 0).unwrap_or(number(deployment.status(), "replicas")) {

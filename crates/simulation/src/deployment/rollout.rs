@@ -1,4 +1,4 @@
-//! The arithmetic of the two strategies.
+//! Computes the replica counts for the strategies `RollingUpdate` and `Recreate`.
 
 use api::json::Fields;
 
@@ -10,9 +10,9 @@ pub(super) struct Size {
     pub(super) replicas: i64,
     pub(super) active: i64,
     pub(super) available: i64,
-    /// Terminating pods count here.
+    /// Whether the ReplicaSet has any pods, including terminating ones.
     pub(super) has_pods: bool,
-    /// Its controller may still be working towards an earlier count.
+    /// Whether the ReplicaSet's controller may still be working towards an earlier count.
     pub(super) is_busy: bool,
 }
 
@@ -30,7 +30,7 @@ impl Bounds {
         let (rolling, recreates) =
             (strategy.member("rollingUpdate"), strategy.text("type") == "Recreate");
         let surge = share(&rolling["maxSurge"], desired, Round::Up);
-        // Both may be rounded to 0, which would allow no step.
+        // `maxSurge` and `maxUnavailable` may both be rounded to 0, which would block the rollout.
         let unavailable = share(&rolling["maxUnavailable"], desired, Round::Down)
             .max(i64::from(surge == 0 && !recreates));
         Self {
@@ -41,8 +41,9 @@ impl Bounds {
         }
     }
 
-    /// Takes one step towards the last ReplicaSet. Returns whether that one may exist yet.
-    /// Upstream: `rolloutRolling` and `rolloutRecreate`.
+    /// Moves replicas one step towards the new ReplicaSet, which is last in `sizes`. Returns
+    /// whether the new ReplicaSet may be created yet. Upstream: `rolloutRolling` and
+    /// `rolloutRecreate`.
     pub(super) fn step(&self, sizes: &mut [Size]) -> bool {
         let sum = |of: fn(&Size) -> i64| sizes.iter().map(of).sum::<i64>();
         let room = self.most - sum(|size| size.replicas.max(size.active));
@@ -63,7 +64,7 @@ impl Bounds {
         if grown != new.replicas {
             new.replicas = grown;
         } else if !new.is_busy {
-            // Old pods that are not available may yet become so, and stay while they are needed.
+            // Unavailable old pods may still become available, so they stay while they are needed.
             let unavailable = |old: &Size| old.replicas - old.available;
             let removable = spare + old.iter().map(unavailable).sum::<i64>();
             shrink(old, removable, unavailable);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::object::{Object, number, shortened};
 
-/// Both a label and an annotation.
+/// The key of the label and of the annotation that hold a pod's index.
 pub(super) const KEY: &str = "batch.kubernetes.io/job-completion-index";
 const VARIABLE: &str = "JOB_COMPLETION_INDEX";
 
@@ -45,12 +45,12 @@ pub(super) fn assign(pod: &mut Value, job: &Object, index: i64) {
     }
 }
 
-/// A set of indexes, as ranges in order that do not touch.
+/// A set of indexes, as sorted ranges that neither overlap nor adjoin.
 #[derive(Default)]
 pub(super) struct Indexes(Vec<Range<i64>>);
 
 impl Indexes {
-    /// The indexes below `end` in a list such as `0-2,5`, and `more`.
+    /// Parses a list such as `0-2,5`, keeps the indexes below `end`, and adds `more`.
     pub(super) fn new(list: &str, more: impl Iterator<Item = i64>, end: i64) -> Self {
         let listed = list.split(',').filter_map(|range| {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
@@ -85,7 +85,7 @@ impl Indexes {
         self.0.get(next).is_some_and(|range| range.contains(&index))
     }
 
-    /// All other indexes, from 0 on.
+    /// The indexes that are not in the set, in ascending order.
     pub(super) fn missing(&self) -> impl Iterator<Item = i64> {
         let starts = [0].into_iter().chain(self.0.iter().map(|range| range.end));
         let ends = self.0.iter().map(|range| range.start).chain([i64::MAX]);

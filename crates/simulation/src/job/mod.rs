@@ -62,14 +62,14 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
     tally.counted.iter().for_each(|pod| untrack(pass, pod));
     let Some(verdict) = verdict else { return run_pods(pass, &tally, &pods, active) };
-    // Under the other policy a terminating pod has already been counted as failed.
+    // Under `TerminatingOrFailed`, a terminating pod has already been counted as failed.
     if verdict["type"] == SUCCEEDING && spec["podReplacementPolicy"] == "Failed" {
         for pod in pods.iter().filter(|pod| pod.is_deleted && !pod.has_ended && is_tracked(pod)) {
             untrack(pass, pod);
         }
     }
     for pod in active {
-        // The pods that a success leaves over do not count as failed.
+        // Pods that still run when the Job succeeds do not count as failed.
         if verdict["type"] == SUCCEEDING {
             untrack(pass, pod);
         }
@@ -204,7 +204,7 @@ fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active
                 pass.update(pod, |pod| pod["metadata"].push_item("finalizers", FINALIZER.into()));
             }
         } else {
-            // Without its finalizer it does not count as failed.
+            // Remove the finalizer first, so that the deleted pod does not count as failed.
             untrack(pass, pod);
             pass.delete_pod(pod);
         }
@@ -235,7 +235,8 @@ fn create_pods(
     {
         return;
     }
-    // Kubernetes keeps a Job's ended pods, and tests read them. They go only if not all would fit.
+    // Kubernetes keeps a Job's ended pods, and tests read them. Delete them only if the Job's pods
+    // would exceed the limit.
     let successes = spec.int("completions").unwrap_or(number(spec, "parallelism"));
     // The tally lacks the failures that a policy ignores.
     let failures = tally.failed.max(count(pods, |pod| pod.phase() == "Failed"));
@@ -262,7 +263,7 @@ fn create_pods(
     }
 }
 
-/// What a new pod needs in order to be counted.
+/// The fields that admission must leave in a new pod for the Job to count it.
 pub(crate) fn marks(pod: &Value) -> Marks {
     let metadata = pod.member("metadata");
     vec![
@@ -295,8 +296,8 @@ pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
     untrack(pass, pass.object);
 }
 
-/// No Job expires sooner after its creation. A real pod takes seconds, and Helm relies on that: it
-/// waits in vain for a hook that is gone before its watch begins.
+/// The shortest time from a Job's creation to its expiry. A real pod takes seconds, and Helm relies
+/// on that: it waits in vain for a hook that is gone before its watch begins.
 const LIFETIME_SECONDS_MIN: i64 = 5;
 
 /// Deletes a Job `ttlSecondsAfterFinished` after its end.

@@ -7,13 +7,13 @@ use super::indexes::Indexes;
 use crate::conditions;
 use crate::object::{Object, number};
 
-/// What follows from a failed pod.
+/// What the Job does about a failed pod.
 #[derive(PartialEq, Eq)]
 pub(super) enum Action {
     Count,
     Ignore,
     FailIndex,
-    /// With the message of the Job's condition.
+    /// Fails the Job, with this message in its condition.
     FailJob(String),
 }
 

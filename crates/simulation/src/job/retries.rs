@@ -42,7 +42,8 @@ pub(super) fn next_attempt(pod: &Object) -> Millis {
     pod.pod.finished.unwrap_or(0) + time::backoff(earlier_failures(pod) + 1)
 }
 
-/// Passes the counts on to a new pod. Upstream: `addIndexFailureCountAnnotation`.
+/// Copies the index's failure counts into a new pod's annotations. Upstream:
+/// `addIndexFailureCountAnnotation`.
 pub(super) fn annotate(pod: &mut Value, job: &Object, predecessor: Option<&Object>) {
     let (counted, ignored) = predecessor.map_or((0, 0), |failed| {
         let is_ignored = policies::on_failure(job, failed) == Action::Ignore;

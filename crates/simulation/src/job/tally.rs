@@ -27,7 +27,8 @@ pub(super) struct Tally<'a> {
     pub(super) fatal: Option<String>,
     /// The pods that the status accounts for, and that still have their finalizer.
     pub(super) counted: Vec<&'a Object>,
-    /// By index, the failed pods that [keep theirs](super::retries), and are not in the status yet.
+    /// By index, the failed pods that [keep their finalizer](super::retries) and are not in the
+    /// status yet.
     pub(super) predecessors: BTreeMap<i64, &'a Object>,
 }
 

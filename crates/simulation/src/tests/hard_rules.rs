@@ -232,7 +232,7 @@ fn pods_of_one_node_share_a_disk_only_to_read_it() {
         let second = model.pod("second", on_node(&wanted));
         if !fits {
             model.assert_waits(&second, "1 node(s) had no available disk");
-            // The remembered failure is not that of a pod without the disk.
+            // The cached scheduling failure must not apply to a pod without the disk.
             model.pod("plain", on_node(&json!({ "emptyDir": {} })));
             assert_eq!(model.settled_loads(), [2, 0, 0, 0]);
             model.delete(&first, true);

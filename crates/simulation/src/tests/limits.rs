@@ -163,7 +163,7 @@ impl Model {
         self.workload(resource, spec);
     }
 
-    /// Runs until so much time has passed, or nothing is left.
+    /// Runs until `duration` has passed, or no work is left.
     pub(super) fn pass_time(&mut self, duration: Millis, check: &impl Fn(&Self)) {
         let end = self.now + duration;
         for step in 0.. {
@@ -184,7 +184,7 @@ impl Model {
         resources.iter().flat_map(|it| self.cluster.list(*it, "")).map(Object::units).sum()
     }
 
-    /// Only a Job that has billions of pods to go may work on.
+    /// Whether a Job with a huge `completions` is running. Nothing else may keep working.
     fn has_work(&self) -> bool {
         self.cluster.list(Resource::Job, "").any(|job| number(job.spec(), "completions") > 1000)
             && self.pods(|pod| pod.has_ended) > 0

@@ -32,7 +32,7 @@ use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, ne
 
 type Key = (Id, usize);
 
-/// Some tests have little memory.
+/// The most events that the model keeps, because some tests run with a memory limit.
 const EVENTS_MAX: usize = 500;
 
 thread_local! {
@@ -46,7 +46,7 @@ struct Request<'a> {
     resource: Resource,
     object: &'a mut Value,
     is_dry_run: bool,
-    /// It differs between any two requests that have a write between them.
+    /// A number that changes with every write.
     stamp: u64,
     pods: usize,
 }
@@ -67,7 +67,7 @@ struct Model {
     admission: Admission,
     /// Whether every twentieth write fails as if another had come first.
     has_conflicts: bool,
-    /// Whether that includes bindings.
+    /// Whether bindings get these conflicts too.
     fails_bindings: bool,
     /// The size of all that controllers have created.
     created: usize,
@@ -98,7 +98,7 @@ impl Model {
         };
         for index in 0..4 {
             model.create(Resource::Node, new_node(index, "v1", model.now));
-            // With their Leases, so that `created` counts only what a test causes.
+            // Create each node's Lease too, so that `created` counts only what a test causes.
             let metadata = json!({ "namespace": LEASES, "name": format!("node-{index}") });
             model.create(Resource::Lease, json!({ "metadata": metadata }));
         }

@@ -55,7 +55,7 @@ fn the_mark_of_a_real_controller_manager_stays_until_the_node_is_ready() {
     model.settle(&|_| ());
     assert_eq!(model.ready(), 2);
 
-    // On a ready node, the same condition is a test's own.
+    // On a ready node, this condition counts as written by a test, and stays.
     model.write_readiness(&pods[0], "False");
     model.settle(&|_| ());
     assert_eq!(model.ready(), 1);

@@ -38,7 +38,7 @@ impl Model {
         self.may_fit |= affected.may_fit;
     }
 
-    /// A pod for node-0, and those of its claims that are missing.
+    /// Creates a pod for node-0, and any of its claims that do not exist.
     fn pod_with_claims(&mut self, name: &str, claims: &[&str]) -> Id {
         let mut volumes = Vec::new();
         for name in claims {

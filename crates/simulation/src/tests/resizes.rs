@@ -19,7 +19,7 @@ fn resize_to(model: &mut Model, pod: &Id, cpu: &str) -> Value {
     json!([conditions::find(status, resize::PENDING)["reason"], allocated["cpu"]])
 }
 
-/// Each has 12 of the node's 32 CPUs.
+/// Two pods that each request 12 of the node's 32 CPUs.
 fn two_pods() -> (Model, [Id; 2]) {
     let mut model = Model::new(0);
     let spec = json!({ "nodeName": "node-0", "containers": containers("12") });

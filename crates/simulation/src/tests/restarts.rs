@@ -30,7 +30,7 @@ impl Model {
         }
     }
 
-    /// As a start does.
+    /// Creates `node-0` if it is missing, as the server does when it starts.
     fn add_missing_node(&mut self) {
         if self.cluster.get(Resource::Node, "", "node-0").is_none() {
             self.create(Resource::Node, new_node(0, "v1", self.now));
