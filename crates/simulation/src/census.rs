@@ -12,7 +12,7 @@ use crate::object::{Id, Object};
 
 /// How many rules are remembered.
 const RULES_MAX: Tunable = Tunable::new(256);
-/// No further rule is cached once all counts together hold more pods than this. Many rules can
+/// A new rule clears the cache if all counts together hold more pods than this. Many rules can
 /// select the same pods.
 const PODS_MAX: usize = 250_000;
 /// After this many changes of pods, all counts are dropped.

@@ -24,7 +24,7 @@ pub(crate) struct Needs {
     pub(crate) of_node: u64,
     /// Its host ports, disks, pod affinity and topology spread.
     of_pods: u64,
-    /// The pod's namespace and labels, which anti-affinity reads.
+    /// The pod's namespace, labels and terms, which decide anti-affinity.
     identity: u64,
     pub(crate) features: NodeFeatures,
 }
