@@ -1,4 +1,6 @@
 //! JSON merge patches (RFC 7386).
+//!
+//! Upstream: `MergePatch` in `gopkg.in/evanphx/json-patch.v4`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
 //! The match criteria of a webhook, policy or binding: rules and selectors.
+//!
+//! Upstream: `Matcher.Matches` in `k8s.io/apiserver/pkg/admission/plugin/policy/matching`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
 //! MutatingAdmissionPolicies and their bindings, applied one after the other.
+//!
+//! Upstream: `Plugin.Admit` in `k8s.io/apiserver/pkg/admission/plugin/policy/mutating`.
 
 mod apply;
 

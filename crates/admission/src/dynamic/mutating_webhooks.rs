@@ -1,4 +1,7 @@
 //! Mutating webhooks, called in sequence.
+//!
+//! Upstream: `mutatingDispatcher.Dispatch` in
+//! `k8s.io/apiserver/pkg/admission/plugin/webhook/mutating`.
 
 use std::sync::Arc;
 

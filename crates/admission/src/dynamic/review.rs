@@ -1,4 +1,7 @@
 //! `AdmissionReview`: builds requests and parses responses.
+//!
+//! Upstream: `CreateAdmissionObjects` and `VerifyAdmissionResponse` in
+//! `k8s.io/apiserver/pkg/admission/plugin/webhook/request`.
 
 pub(super) mod fields;
 

@@ -1,4 +1,6 @@
 //! The rules of webhooks and policies: operations, groups, versions, resources and scope.
+//!
+//! Upstream: `Matcher.Matches` in `k8s.io/apiserver/pkg/admission/plugin/webhook/predicates/rules`.
 
 use serde_json::Value;
 

@@ -1,4 +1,6 @@
 //! ValidatingAdmissionPolicies and their bindings.
+//!
+//! Upstream: `dispatcher.Dispatch` in `k8s.io/apiserver/pkg/admission/plugin/policy/validating`.
 
 mod audit;
 

@@ -1,4 +1,7 @@
 //! Validating webhooks, called concurrently.
+//!
+//! Upstream: `validatingDispatcher.Dispatch` in
+//! `k8s.io/apiserver/pkg/admission/plugin/webhook/validating`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! PersistentVolumeClaimResize: a claim grows only if its StorageClass allows that.
+//!
+//! Upstream: `persistentVolumeClaimResize.Validate` in
+//! `plugin/pkg/admission/storage/persistentvolume/resize`.
 
 use kinds::admission::check_expansion;
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin};

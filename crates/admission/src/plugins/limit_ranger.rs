@@ -1,4 +1,6 @@
 //! LimitRanger: defaults the resources of pods, and checks those of pods and claims.
+//!
+//! Upstream: `LimitRanger.Admit` and `LimitRanger.Validate` in `plugin/pkg/admission/limitranger`.
 
 use features::Change;
 use kinds::admission::fill_limits;

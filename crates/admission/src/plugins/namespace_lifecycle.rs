@@ -1,5 +1,7 @@
 //! NamespaceLifecycle: new objects need a namespace that exists and is not terminating, and the
 //! system namespaces cannot be deleted.
+//!
+//! Upstream: `Lifecycle.Admit` in `k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle`.
 
 use api::status::{Cause, GroupResource, Status};
 use registry::admission::{

@@ -1,4 +1,6 @@
 //! NamespaceAutoProvision: a create in a namespace that does not exist first creates the namespace.
+//!
+//! Upstream: `Provision.Admit` in `plugin/pkg/admission/namespace/autoprovision`.
 
 use api::status::Status;
 use registry::Subresource;

@@ -1,4 +1,6 @@
 //! NodeRestriction: a kubelet may write only its own Node and the objects that belong to it.
+//!
+//! Upstream: `Plugin.Admit` in `plugin/pkg/admission/noderestriction`.
 
 use api::status::{GroupResource, Status};
 use auth::User;

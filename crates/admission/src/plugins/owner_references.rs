@@ -1,5 +1,7 @@
 //! OwnerReferencesPermissionEnforcement: an owner reference must not let a user delete an object,
 //! or hold up a deletion, without the permission for that.
+//!
+//! Upstream: `gcPermissionsEnforcement.Validate` in `plugin/pkg/admission/gc`.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! PodSecurity: enforces the Pod Security Standards that a namespace's labels select.
+//!
+//! Upstream: `Plugin.Validate` in `plugin/pkg/admission/security/podsecurity`.
 
 use std::sync::Arc;
 use std::time::Duration;

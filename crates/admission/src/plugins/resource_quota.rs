@@ -7,6 +7,8 @@
 //! Contention: a namespace's lock is held for one commit for each charged quota, and one for the
 //! object. A webhook on `resourcequotas/status` is called under the lock. A recount decodes the
 //! objects before it takes the lock, and under it only those that changed meanwhile.
+//!
+//! Upstream: `QuotaAdmission.Validate` in `k8s.io/apiserver/pkg/admission/plugin/resourcequota`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};

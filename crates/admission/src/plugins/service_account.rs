@@ -1,4 +1,6 @@
 //! ServiceAccount: a new pod needs its service account, and gets its token volume.
+//!
+//! Upstream: `Plugin.Admit` and `Plugin.Validate` in `plugin/pkg/admission/serviceaccount`.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! PodTopologyLabels: a pod gets the zone and region of its node when it is assigned to one.
+//!
+//! Upstream: `Plugin.Admit` in `plugin/pkg/admission/podtopologylabels`.
 
 use api::json::Fields;
 use features::Gate;

@@ -1,5 +1,7 @@
 //! `FieldsV1`, the notation of sets in `managedFields`: `f:<field>`, `k:<key fields>`,
 //! `v:<value>`, `i:<index>`, and `.` for the node itself.
+//!
+//! Upstream: `Set.ToJSON` and `Set.FromJSON`.
 
 use api::internal::{Order, push_object, push_string, push_value};
 use serde_json::{Map, Value};

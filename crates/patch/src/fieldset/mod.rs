@@ -1,4 +1,6 @@
 //! Sets of fields of an object, and their notation in `managedFields`.
+//!
+//! Upstream: `fieldpath.Set` in structured-merge-diff.
 
 mod element;
 pub(crate) mod fields_v1;

@@ -2,6 +2,8 @@
 //!
 //! It is implemented here because the total size of copies is limited, indices may be negative, and
 //! the objects that a patch touches get sorted fields.
+//!
+//! Upstream: `Patch.Apply` in `gopkg.in/evanphx/json-patch.v4`.
 
 mod apply;
 mod node;

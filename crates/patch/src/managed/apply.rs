@@ -1,4 +1,6 @@
 //! Server-side apply.
+//!
+//! Upstream: `FieldManager.Apply` and `Updater.Apply`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

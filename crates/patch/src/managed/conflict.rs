@@ -1,4 +1,6 @@
 //! Conflicts of an apply with other managers.
+//!
+//! Upstream: `NewConflictError`.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,6 @@
 //! The entries of `managedFields`, decoded.
+//!
+//! Upstream: `DecodeManagedFields`.
 
 use std::collections::BTreeMap;
 

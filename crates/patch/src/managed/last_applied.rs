@@ -1,4 +1,6 @@
 //! The `last-applied-configuration` annotation of client-side `kubectl apply`.
+//!
+//! Upstream: `lastAppliedManager` and `lastAppliedUpdater`.
 
 use serde_json::{Map, Value};
 

@@ -3,6 +3,8 @@
 //! [`apply()`] is server-side apply, and [`update`] tracks ownership for all other writes. Objects
 //! include `apiVersion` and `kind`. Neither function resets fields: the caller must copy the
 //! endpoint's reset fields from the live object.
+//!
+//! Upstream: `FieldManager` in `k8s.io/apimachinery/pkg/util/managedfields`.
 
 pub(crate) mod apply;
 mod conflict;

@@ -1,5 +1,7 @@
 //! A write to the `scale` subresource is tracked on the Scale. Its managers are those of the
 //! parent's replicas field.
+//!
+//! Upstream: `ScaleHandler`.
 
 use serde_json::Value;
 

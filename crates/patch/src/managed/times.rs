@@ -1,4 +1,6 @@
 //! The `managedFields` timestamps of no-op writes.
+//!
+//! Upstream: `IgnoreManagedFieldsTimestampsTransformer`.
 
 use api::json::find;
 use serde_json::Value;

@@ -1,4 +1,6 @@
 //! Writes that are not applies.
+//!
+//! Upstream: `FieldManager.Update` and `Updater.Update`.
 
 use std::borrow::Cow;
 

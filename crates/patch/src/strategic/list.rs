@@ -1,4 +1,6 @@
 //! Merging lists.
+//!
+//! Upstream: `mergeSlice`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
 //! Merging maps.
+//!
+//! Upstream: `mergeMap`.
 
 use std::collections::BTreeSet;
 

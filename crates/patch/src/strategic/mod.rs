@@ -1,5 +1,7 @@
 //! Strategic merge patches: merge patches with directives, and with list merge keys from the
 //! schema.
+//!
+//! Upstream: `StrategicMergeMapPatch` in `k8s.io/apimachinery/pkg/util/strategicpatch`.
 
 mod directive;
 mod list;

@@ -1,4 +1,6 @@
 //! Orders merged lists: patched items follow the patch, and others keep their relative position.
+//!
+//! Upstream: `normalizeElementOrder`.
 
 use serde_json::Value;
 

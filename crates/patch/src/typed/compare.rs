@@ -1,4 +1,6 @@
 //! Schema-aware diff of two values.
+//!
+//! Upstream: `TypedValue.Compare`.
 
 use api::json::find;
 use api::schema::TypeDef;

@@ -1,4 +1,6 @@
 //! Computes the field set of a value.
+//!
+//! Upstream: `TypedValue.ToFieldSet`.
 
 use api::schema::TypeDef;
 use serde_json::{Map, Value};

@@ -1,4 +1,6 @@
 //! The merge step of server-side apply.
+//!
+//! Upstream: `TypedValue.Merge`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

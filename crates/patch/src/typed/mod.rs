@@ -1,6 +1,8 @@
 //! Schema-aware operations on objects: field sets, comparison, merging and pruning.
 //!
 //! Values need not be in canonical form, because applied objects are used as sent.
+//!
+//! Upstream: `typed.TypedValue` in structured-merge-diff.
 
 mod atomic;
 mod compare;

@@ -1,4 +1,6 @@
 //! Removes or extracts a set of fields from an object.
+//!
+//! Upstream: `TypedValue.RemoveItems` and `TypedValue.ExtractItems`.
 
 use api::schema::TypeDef;
 use serde_json::{Map, Value};

@@ -1,4 +1,6 @@
 //! Structural validation of a value against its schema.
+//!
+//! Upstream: `TypedValue.Validate`.
 
 use std::collections::BTreeSet;
 use std::fmt;

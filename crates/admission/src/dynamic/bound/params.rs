@@ -1,4 +1,6 @@
 //! Policy parameters: the objects that a binding's `paramRef` selects.
+//!
+//! Upstream: `CollectParams` in `k8s.io/apiserver/pkg/admission/plugin/policy/generic`.
 
 use std::sync::Arc;
 

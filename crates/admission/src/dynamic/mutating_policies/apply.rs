@@ -1,4 +1,7 @@
 //! Applies a policy's mutation: an apply configuration or a JSON patch.
+//!
+//! Upstream: `applyConfigPatcher.Patch` and `jsonPatcher.Patch` in
+//! `k8s.io/apiserver/pkg/admission/plugin/policy/mutating/patch`.
 
 use std::sync::Arc;
 
