@@ -309,11 +309,11 @@ fn named_schema(name: &str, dialect: Dialect) -> Value {
         }
         INT_OR_STRING => {
             let int_or_string =
-                json!({ "description": "A number or text.", "format": "int-or-string" });
+                json!({ "description": "An integer or a string.", "format": "int-or-string" });
             with_types(int_or_string, ["integer", "string"], dialect)
         }
         PATCH => json!({
-            "description": "A change to an object, in the form that the Content-Type says.",
+            "description": "A patch, in the format that Content-Type names.",
             "type": "object",
         }),
         _ if name.starts_with("io.k8s.apiextensions-apiserver.") => {

@@ -61,7 +61,7 @@ pub(crate) fn group(group: &str) -> Option<PathItem> {
         format!("/apis/{group}/"),
         format!("get{}APIGroup", naming::group_pascal(group)),
         naming::group_camel(group),
-        "Tells the versions of this group.",
+        "Lists the versions of this group.",
         object_of::<ApiGroup>(media::OBJECT),
     )
 }
@@ -91,7 +91,7 @@ pub(crate) fn version() -> Option<PathItem> {
         "/version/".to_owned(),
         "getCodeVersion".to_owned(),
         "version".to_owned(),
-        "Tells the version of the server.",
+        "Returns the version of the server.",
         object_of::<Info>(media::JSON),
     )
 }
@@ -101,7 +101,7 @@ pub(crate) fn openid_configuration() -> Option<PathItem> {
         "/.well-known/openid-configuration/".to_owned(),
         "getServiceAccountIssuerOpenIDConfiguration".to_owned(),
         "WellKnown".to_owned(),
-        "Tells who issues the tokens of service accounts, as OpenID Connect discovery has it.",
+        "Returns the OpenID Connect discovery document for service account tokens.",
         Body { media_types: media::JSON, content: Content::Text },
     )
 }

@@ -93,22 +93,22 @@ pub(crate) fn name(kind: &str) -> Parameter {
     Parameter { description: Cow::Owned(format!("The name of the {kind}.")), ..path("name", "") }
 }
 
-pub(crate) const NAMESPACE: Parameter = path("namespace", "The namespace, by its name.");
+pub(crate) const NAMESPACE: Parameter = path("namespace", "The name of the namespace.");
 
 /// The `{path}` parameter of a proxy subresource: the rest of the URL.
-pub(crate) const PROXY_PATH: Parameter = path("path", "The path to ask for behind the proxy.");
+pub(crate) const PROXY_PATH: Parameter = path("path", "The path that the proxy requests.");
 
 const DRY_RUN: Parameter = query(
     "dryRun",
     ParameterType::String,
-    "`All` goes through every step but the last: nothing is stored. Nothing else is allowed.",
+    "`All`, the only valid value, processes the request without storing the result.",
 );
 
 /// The `pretty` parameter, which all resource operations except connect accept.
 pub(crate) const PRETTY: Parameter = query(
     "pretty",
     ParameterType::String,
-    "`true` or `1` has the answer indented. Browsers and curl get it so unless they say `false`.",
+    "Set to `true` or `1` to indent the response. That is the default for browsers and curl.",
 );
 
 /// The query parameters of create, update and patch.
@@ -117,14 +117,15 @@ pub(crate) const WRITE: [Parameter; 3] = [
     query(
         "fieldManager",
         ParameterType::String,
-        "Who is recorded as the manager of the fields that change: up to 128 printable letters. \
-         The first part of the User-Agent when left out; server-side apply does not allow that.",
+        "The manager that is recorded for the changed fields, of at most 128 printable \
+         characters. Required for server-side apply; otherwise defaults to the first part of the \
+         User-Agent.",
     ),
     query(
         "fieldValidation",
         ParameterType::String,
-        "What becomes of fields that are unknown or given twice: `Strict` fails, `Warn` (when left \
-         out) drops them with a warning, `Ignore` drops them.",
+        "How unknown and duplicate fields are handled: `Strict` rejects the request, `Warn` (the \
+         default) drops them with a warning, and `Ignore` drops them silently.",
     ),
 ];
 
@@ -142,25 +143,25 @@ pub(crate) const DELETE: [Parameter; 5] = [
     query(
         "gracePeriodSeconds",
         ParameterType::Integer,
-        "How many seconds the object may take to end; 0 means at once. The kind decides when left \
-         out.",
+        "The seconds that the object has to terminate; 0 means at once. The default depends on \
+         the kind.",
     ),
     query(
         "ignoreStoreReadErrorWithClusterBreakingPotential",
         ParameterType::Boolean,
-        "Whether to delete an object even if what is stored of it cannot be read. Finalizers and \
-         preconditions are then passed over, so that things may be left behind.",
+        "Deletes an object even if its stored data is unreadable. This skips finalizers and \
+         preconditions, so cleanup may not happen.",
     ),
     query(
         "orphanDependents",
         ParameterType::Boolean,
-        "Whether dependents stay. Older way of saying `propagationPolicy`; never send both.",
+        "Whether to keep dependents. Superseded by `propagationPolicy`; do not set both.",
     ),
     query(
         "propagationPolicy",
         ParameterType::String,
-        "What becomes of dependents: `Orphan` keeps them, `Background` removes them afterwards, \
-         `Foreground` removes them first. The kind decides when left out.",
+        "How dependents are handled: `Orphan` keeps them, `Background` deletes them afterwards, \
+         `Foreground` deletes them first. The default depends on the kind.",
     ),
 ];
 
@@ -169,51 +170,53 @@ pub(crate) const SELECT: [Parameter; 9] = [
     query(
         "continue",
         ParameterType::String,
-        "The token from the page before, to get the next one. The other parameters have to stay \
-         the same. An old token may fail with 410; the answer may hold one to go on with.",
+        "The previous page's `metadata.continue`, to get the next page. Keep the other parameters \
+         the same. An expired token gets a 410, which may include a new token.",
     ),
     query(
         "fieldSelector",
         ParameterType::String,
-        "Only objects with these fields, such as `metadata.name=a`. All when left out.",
+        "Selects objects by their fields, such as `metadata.name=a`. The default is all objects.",
     ),
     query(
         "labelSelector",
         ParameterType::String,
-        "Only objects with these labels, such as `app=a,tier in (b, c)`. All when left out.",
+        "Selects objects by their labels, such as `app=a,tier in (b, c)`. The default is all \
+         objects.",
     ),
     query(
         "limit",
         ParameterType::Integer,
-        "The most objects to put on a page. The answer says how to get the next one. Without it \
-         everything comes at once.",
+        "The maximum number of objects on a page. If more remain, the response has a token in \
+         `metadata.continue`. By default there is no limit.",
     ),
     query(
         "resourceVersion",
         ParameterType::String,
-        "The revision to read, as `resourceVersionMatch` says; for a watch, the revision after \
-         which events start.",
+        "For a list, the revision to read; see `resourceVersionMatch`. For a watch, the revision \
+         after which events start.",
     ),
     query(
         "resourceVersionMatch",
         ParameterType::String,
-        "How `resourceVersion` counts: `Exact` or `NotOlderThan`.",
+        "Whether the result must be at `resourceVersion` (`Exact`) or may be newer \
+         (`NotOlderThan`).",
     ),
     query(
         "sendInitialEvents",
         ParameterType::Boolean,
-        "Whether a watch begins with the objects there are, as `ADDED` events up to a bookmark \
-         that says so. Needs `resourceVersionMatch=NotOlderThan`.",
+        "Whether a watch begins with an `ADDED` event for each existing object, followed by a \
+         bookmark. Requires `resourceVersionMatch=NotOlderThan`.",
     ),
     query(
         "shardSelector",
         ParameterType::String,
-        "Only the part of the objects that this expression selects by hash.",
+        "Selects a shard: the objects whose hash matches this expression.",
     ),
     query(
         "timeoutSeconds",
         ParameterType::Integer,
-        "How many seconds the request may take, whatever happens.",
+        "Ends the request after this many seconds, even if it is still active.",
     ),
 ];
 
@@ -227,7 +230,7 @@ pub(crate) const WATCH: [Parameter; 2] = [
     query(
         "watch",
         ParameterType::Boolean,
-        "Sends the changes one by one as they happen instead of a list.",
+        "Streams changes as they happen, instead of returning a list.",
     ),
 ];
 

@@ -204,7 +204,7 @@ impl Resource {
             fields: vec![
                 list_field(
                     "kind",
-                    "The kind of list this is, which tells what its items are.",
+                    "The list's type, such as `PodList`.",
                     text(),
                     Presence::OmitZero,
                     0,
@@ -218,18 +218,12 @@ impl Resource {
                 ),
                 list_field(
                     "metadata",
-                    "What the server says about the list as a whole.",
+                    "The list's revision and pagination.",
                     ListMeta::shape(),
                     Presence::Always,
                     1,
                 ),
-                list_field(
-                    "items",
-                    "The objects that were asked for, each of them as a whole.",
-                    items,
-                    Presence::Nullable,
-                    2,
-                ),
+                list_field("items", "The listed objects.", items, Presence::Nullable, 2),
             ],
             atomic: false,
             open: false,
