@@ -2,6 +2,9 @@
 //!
 //! Requests share no global lock: the configuration is swapped atomically, and each level has its
 //! own lock. A request that reaches a retired level is classified again.
+//!
+//! A level that is removed from the configuration is retired once it has served its remaining
+//! requests.
 
 mod admission;
 #[cfg(test)]

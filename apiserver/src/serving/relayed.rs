@@ -1,4 +1,7 @@
 //! Responses that come from a kubelet, a pod or an aggregated API server, and may last long.
+//!
+//! An upgrade that is passed on runs in its connection's task and keeps that connection's slot, as
+//! a WebSocket watch does. It is counted here, and ended at shutdown.
 
 use std::sync::Arc;
 

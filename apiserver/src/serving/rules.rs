@@ -3,6 +3,11 @@
 //!
 //! LimitRanges, quotas and the parameters of policies are not here, because admission reads them from
 //! the caches.
+//!
+//! All requests wait for RBAC, except most reads of `system:masters`. All wait for flow control,
+//! except health checks and `system:masters`. Writes and requests for subresources wait for
+//! admission. Access reviews and kubelets wait for the Node authorizer's graph, but a kubelet's
+//! requests for its Lease, Node, Events or the status of pods do not.
 
 use std::time::Duration;
 

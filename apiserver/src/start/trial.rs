@@ -2,6 +2,9 @@
 //!
 //! Only a running server can tell whether it takes a manifest, which may depend on those before it
 //! and on what is stored. The trial finds that out before the real start writes anything.
+//!
+//! A start with `--load` or `--runtime-config` thus builds and populates a server twice, so neither
+//! step may read a file.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,6 +8,9 @@
 //!
 //! The crate does no I/O and reads no clock. No expression or input makes it panic, and the cost of
 //! an evaluation is bounded.
+//!
+//! The third-party `cel` crate is used only to parse, because costs and errors must be
+//! kube-apiserver's.
 
 pub mod admission;
 pub mod authentication;

@@ -1,5 +1,8 @@
 //! Conversion to and from the request's version through a CRD's conversion webhook, and from a
 //! former storage version. Other conversions happen when the object is read.
+//!
+//! With a webhook, the cache holds objects as stored and each read converts them, so no cache waits
+//! for a webhook.
 
 use std::sync::{Arc, Weak};
 

@@ -1,4 +1,6 @@
 //! Decodes what goes into a cache, and fills a new cache while the feed goes on.
+//!
+//! While a cache is filled, the changes to its objects are kept without a limit.
 
 use std::future::poll_fn;
 use std::sync::Arc;

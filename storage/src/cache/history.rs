@@ -1,4 +1,7 @@
 //! The recent changes of a cache, each of them decoded or [packed](super::packing).
+//!
+//! A watch resumes from this history alone, so a hot loop on one resource gives no 410 to the
+//! watches of a quiet resource.
 
 use std::collections::VecDeque;
 use std::collections::vec_deque::Iter;

@@ -1,4 +1,8 @@
 //! Divides the memory for history between the caches.
+//!
+//! Old versions are also bounded in the index (`engine`) and for each watcher (`queue`). The index
+//! and the histories share an object's bytes, unless it is encrypted or reading changes it. In the
+//! worst case the limits add up, and parsed metadata and protobuf forms come on top.
 
 /// The most that the histories and snapshots of all caches may hold together.
 pub(super) const ALL_HISTORY_BYTES_MAX: u64 = 192 << 20;

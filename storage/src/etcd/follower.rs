@@ -4,6 +4,9 @@
 //! it.
 //!
 //! Contention: one task follows etcd. In one step it applies one watch response of about 1.5 MiB.
+//!
+//! After a restore of etcd, all revisions are raised above the old ones, so no other crate sees a
+//! revision go back. The caches are filled again, and end their watches.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! The value of one version. An overwritten one is rarely read and resembles its successor, so it can be kept as a
 //! difference. In a rollout of pods that saves most of the history's memory.
+//!
+//! A version that is kept as a difference still counts with its full size.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;

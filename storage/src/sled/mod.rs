@@ -7,6 +7,10 @@
 //!
 //! While writes arrive concurrently, a batch grows for about 2 ms at most. A lone write does not
 //! wait.
+//!
+//! sled's own cache holds the last few thousand writes whole, until the next rewrite. After a
+//! failed write, the store is read-only until its files hold all that was acknowledged. A log that
+//! has lost its end is rejected, not repaired.
 
 mod directory;
 mod disk;

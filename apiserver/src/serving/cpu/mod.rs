@@ -1,5 +1,15 @@
 //! Shares the CPU between requests. API Priority and Fairness gives a request seats; this gives it
 //! a thread. [`registry::internal::work`] explains steps and turns.
+//!
+//! A list, a `deletecollection` and a watch's initial events give up their turn between objects.
+//! Neither the work on one object nor the search for a selector's matches is interrupted. Responses
+//! are encoded in turns of their own, so they wait only for other responses. When a client leaves,
+//! its request gets no further turn unless it is committing a write. Without Priority and Fairness,
+//! all users form one level.
+//!
+//! The number of turns also bounds the memory of large writes. But a write holds its object without
+//! a turn while it waits for a webhook or etcd, and between slow policies. Only seats bound the
+//! number of those writes.
 
 mod busy_users;
 mod jobs;

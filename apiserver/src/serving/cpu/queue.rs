@@ -3,6 +3,8 @@
 //! 1. Among priority levels, and then among the users of that level, the one with the fewest running turns
 //!    goes first. Among equals, the one that has lately used the least CPU time does.
 //! 2. A user's work that has begun goes before that user's new work. Otherwise the order is that of arrival.
+//!
+//! A `deletecollection` that has begun gets no such precedence.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

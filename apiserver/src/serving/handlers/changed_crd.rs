@@ -1,4 +1,7 @@
 //! Makes a request wait while its resource's CRD has changed and is not in force yet.
+//!
+//! A request that got its seats before the change keeps them for a second. It then waits without
+//! them, and passes flow control again.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! Resolves request paths to routes.
+//!
+//! axum routes only the non-resource paths. Resource paths change with every CRD and have
+//! kube-apiserver's own 404s and 405s, so they are looked up in the catalog.
 
 use std::sync::Arc;
 

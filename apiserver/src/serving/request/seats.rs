@@ -1,4 +1,8 @@
 //! What API Priority and Fairness keeps on a request.
+//!
+//! Seats are dropped with the response: for a large one when the client has read it, and for a
+//! watch after its initial events. A write keeps them a little longer, for the work of notifying
+//! watchers.
 
 use std::sync::Arc;
 use std::time::Duration;

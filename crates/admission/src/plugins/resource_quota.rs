@@ -9,6 +9,9 @@
 //! objects before it takes the lock, and under it only those that changed meanwhile.
 //!
 //! Upstream: `QuotaAdmission.Validate` in `k8s.io/apiserver/pkg/admission/plugin/resourcequota`.
+//!
+//! If the built-in controller runs, a write that adds to a changed limit's usage waits until that
+//! is counted. Among replicas, it gets a 429 until the leader has counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};

@@ -3,6 +3,9 @@
 //! Contention: one task serves all CRDs. In one step it compiles the changed CRDs, writes their
 //! names, and makes one pass over all CRDs. Other tasks fill their caches. The catalog is swapped
 //! without a lock.
+//!
+//! A resource is served before its CRD becomes `Established`, and stops being served before the
+//! CRD's last finalizer is removed.
 
 pub(crate) mod api_services;
 mod cleanup;

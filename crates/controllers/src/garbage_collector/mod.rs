@@ -2,6 +2,8 @@
 //!
 //! [`graph`] and [`verdict`] are pure and decide; [`events`] feeds the graph and [`act`] writes.
 //! All durable state is in finalizers and owner references, so it resumes after a restart.
+//!
+//! The graph comes from the caches, and each write names a uid.
 
 mod act;
 mod edges;

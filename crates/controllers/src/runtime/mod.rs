@@ -1,6 +1,10 @@
 //! Runs a controller: events become keys, and each key is reconciled until it is done.
 //!
 //! Nothing here is generic over the controller, so that it is compiled once.
+//!
+//! Other keys go on while a write waits for admission, so an object that cannot be written blocks
+//! neither the others nor the start. The garbage collector, the CRD controller and the simulation
+//! order their own work.
 
 mod attempt;
 #[cfg(test)]

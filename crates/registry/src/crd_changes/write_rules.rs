@@ -1,4 +1,7 @@
 //! Tells the changes of a CRD that can affect a write from those that cannot.
+//!
+//! Names, printer columns, selectable fields, deprecation and a schema's documentation affect no
+//! write.
 
 use kinds::definition::accepted_names;
 use kinds::internal::awaits_ca_bundle;

@@ -5,6 +5,9 @@
 //! outside the lock. A node port adds a pass over the cached ports of all Services, which the first
 //! one after a start has to decode. The periodic repair takes the lock only for addresses that look
 //! wrong.
+//!
+//! Only one replica can create an IPAddress. Node ports have no such object, so a write that takes
+//! one passes a [`Fence`]: it conflicts if another write has passed since it read the ports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

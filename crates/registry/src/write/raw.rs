@@ -1,4 +1,6 @@
 //! Raw JSON fields in writes. They are compared byte for byte ([`kinds::raw`]).
+//!
+//! Their text travels beside the object into the store, as `RawTexts`.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Reservations that plugins and hooks hold across the commit.
+//!
+//! Validating webhooks and policies see a Service's new addresses and ports before these are
+//! reserved. If another write takes one, they run again with other values.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
 //! Cluster mode: whether the program is the API server of a real cluster, and what its flags mean then.
+//!
+//! In cluster mode, a start generates no CA, keys, users or roles for them.
 
 use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,6 +1,9 @@
 //! Policy parameters: the objects that a binding's `paramRef` selects.
 //!
 //! Upstream: `CollectParams` in `k8s.io/apiserver/pkg/admission/plugin/policy/generic`.
+//!
+//! If parameters need a conversion webhook, each matching request waits for it. With a `selector`,
+//! all objects of their kind in the namespace are converted.
 
 use std::sync::Arc;
 

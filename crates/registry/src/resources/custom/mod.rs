@@ -1,4 +1,6 @@
 //! Builds the [`Resource`]s that serve a CRD's objects. Crate [`custom`] interprets the CRD.
+//!
+//! A version's schema tree, CEL rules, discovery and OpenAPI are built when first needed.
 
 pub(crate) mod ca_bundle;
 mod convert;
