@@ -65,9 +65,9 @@ fn run() -> Command {
     Command::new(RUN)
         .about("Run a command against a temporary server")
         .long_about(
-            "Start a server in memory on a free port, run COMMAND with KUBECONFIG set, and exit \
-             with its exit code. Signals are forwarded to COMMAND. Without --data-dir, nothing \
-             is left on disk.",
+            "Start a server on a free port, run COMMAND with KUBECONFIG set, and exit \
+             with its exit code. Signals are forwarded to COMMAND. Objects are kept in memory, \
+             or on disk with --data-dir.",
         )
         .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
         // Deferred, or every start would build all flags twice.

@@ -114,7 +114,10 @@ fn other_flags() -> [String; 8] {
             .to_owned(),
         table(["flag", "why"], refused),
         "## Accepted without effect".to_owned(),
-        "The server checks the type of the value, and logs a warning.".to_owned(),
+        "The server checks the type of the value, and logs a warning. As an exception, \
+         `--min-compatibility-version` does change \
+         [a feature gate's default](kubernetes-versions.md#feature-gates)."
+            .to_owned(),
         table(["flag", "value"], ignored),
     ]
 }
