@@ -10,6 +10,14 @@
 //! has a failure. Then come a round of controllers, a round of many costly lists, and on sled
 //! enough overwrites to test the bound on disk use. At the end, each user must be served without a
 //! 429.
+//!
+//! On an overloaded machine, a compaction can stall etcd and fail the run. In the kept `etcd.log`,
+//! small writes then take seconds. If the server floods etcd instead, `readStateIndex` is many
+//! hundreds above `appliedIndex`.
+//!
+//! To extend the run, add a choice or a property, never the scenario of a known fault, which
+//! belongs in an ordinary test. Start processes and create temporary folders through
+//! `e2e/src/harness`, which removes them after an interrupt.
 
 mod choices;
 pub(crate) mod clients;

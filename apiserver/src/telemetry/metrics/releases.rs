@@ -215,7 +215,7 @@ mod tests {
         assert!(CHANGES.iter().rev().is_sorted_by_key(|(since, ..)| *since));
     }
 
-    /// `docs/development/testing.md` says how the levels are recorded.
+    /// `e2e/recordings.md` says how the levels are recorded.
     #[test]
     fn the_latest_release_has_the_stability_levels_of_its_libraries() {
         let recorded = include_str!("../../../tests/data/metric-levels.txt").lines();

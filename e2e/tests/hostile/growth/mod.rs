@@ -1,4 +1,30 @@
 //! Finds costs that are the product of two parts of linked objects: see `docs/development/growth.md`.
+//!
+//! # How it works
+//!
+//! A sample is a few linked objects, such as a role, its binding and an access review.
+//!
+//! 1. Dry runs find each list, map and string of the sample that the server allows to grow.
+//! 2. All of them grow at once, in four ways: with repeated items, with distinct items, with long
+//!    names too, and beyond what is valid.
+//! 3. The objects are created, updated and deleted. In between, a user and a node send a request
+//!    that is forbidden.
+//! 4. Valgrind counts the blocks of machine code that the server executes, in its controllers too.
+//!    The test fails if four times the items take more than five times the blocks, in six attempts.
+//! 5. A server restarts on the large objects of all samples. That may take no more than the first
+//!    start and their trials together.
+//!
+//! Memory is not measured. It shows only as the work of filling it. The number of a CRD's versions
+//! stays fixed.
+//!
+//! # Adding a sample
+//!
+//! When the server begins to follow or evaluate a kind, add a sample to `e2e/data/growth.json`.
+//! Write `x-` in each name that may vary (`x_` in CEL), and `1000` for such a number.
+//! A list repeats its first item, or gets renamed copies of its last. Under `fixed`, name the
+//! fields that must not grow, each with the reason.
+//! Set `paced` if the kind's controller pauses between passes. To find the cause of a failure, move
+//! fields there until the sample passes.
 
 mod counted;
 mod enlarge;

@@ -1,5 +1,5 @@
 //! Compares CEL rules and custom resources with what the oracle of each release responded.
-//! `docs/development/testing.md` says how to record them.
+//! `e2e/recordings.md` says how to record them.
 //!
 //! The inputs in `data/oracle` are `rules.txt` (CEL rules, each compiled, estimated, and evaluated
 //! on `subject.json`), `schemas.jsonl` (a schema of `spec`, with `specs` to create and other
