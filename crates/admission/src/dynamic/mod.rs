@@ -2,9 +2,6 @@
 //!
 //! A change replaces the snapshot `Compiled`, which shares all unchanged objects with the one before. A
 //! request takes the current snapshot and runs the webhooks and policies that match.
-//!
-//! Webhooks do not see writes of webhook configurations, and policies do not see writes of
-//! policies.
 
 mod bound;
 mod call;
