@@ -8,7 +8,7 @@ use settings::config::Settings;
 use tokio::sync::watch;
 
 use crate::connections::{ClientAuthorities, ServerTls, TlsError, TlsReloader};
-use crate::identity::pki::{self, CaBundle, Pki, Reloadable};
+use crate::identity::pki::{self, CaBundle, Pki, PkiFileGroup};
 use crate::identity::reloading::{self, ReloadedFiles};
 use https::crypto;
 
@@ -123,7 +123,7 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<S
         Err(why) => why,
     };
     // A broken file must not keep a CA trusted that was removed from another.
-    let new = Reloadable::ALL.into_iter().fold(None, |new: Option<(Pki, ServerTls)>, part| {
+    let new = PkiFileGroup::ALL.into_iter().fold(None, |new: Option<(Pki, ServerTls)>, part| {
         let base = new.as_ref().map_or(old, |(pki, _)| pki);
         accept(base.clone().reread_supported(part, config)).ok().flatten().or(new)
     });

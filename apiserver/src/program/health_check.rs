@@ -13,7 +13,7 @@ use system::os;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
-use crate::serving::health::Probed;
+use crate::serving::health::HealthSources;
 use crate::serving::server::Server;
 
 /// The variable with the socket's name.
@@ -60,8 +60,8 @@ async fn keep_answering(listener: tokio::net::UnixListener, server: Arc<Server>)
             tokio::time::sleep(PAUSE).await;
             continue;
         };
-        let probed = Probed { storage: &*server.backend, draining: &server.draining };
-        let failed = server.health.failed_readiness_checks(probed).join(", ");
+        let sources = HealthSources { storage: &*server.backend, draining: &server.draining };
+        let failed = server.health.failed_readiness_checks(sources).join(", ");
         let answer = if failed.is_empty() { READY } else { &failed };
         // The answer fits the socket's buffer, so a client that does not read delays nobody.
         drop(stream.write_all(answer.as_bytes()).await);

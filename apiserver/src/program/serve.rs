@@ -10,7 +10,7 @@ use tokio::runtime::Builder;
 use crate::start::{self, Ready, StartedServer};
 
 /// Worker threads for the controllers and the watch cache. Connections run on the threads of
-/// `Workers`.
+/// `ConnectionThreads`.
 const OWN_THREADS: usize = 2;
 
 /// `complete` runs while the server takes requests, and its failure stops the server.

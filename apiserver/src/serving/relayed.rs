@@ -19,8 +19,6 @@ use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::stream_limit::{StreamLimit, StreamPermit};
 use crate::telemetry::metrics::StreamMetrics;
 
-pub(crate) use self::BackendRelays as Relays;
-
 /// The open connections to backends.
 pub(crate) struct BackendRelays {
     limit: StreamLimit,

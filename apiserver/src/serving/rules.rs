@@ -21,8 +21,6 @@ use tokio::time::Instant;
 
 use super::holds::ManifestHolds;
 
-pub(crate) use self::RulesInForce as Rules;
-
 /// How long a request waits for all changed rules together before it gets a 429.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 

@@ -14,7 +14,7 @@ use crate::connections::{
     ConnectionInfo, ConnectionThreads, IncomingBody, RequestHandler as _, Shutdown,
 };
 use crate::serving::filters::FilterChain;
-use crate::start::{self, Ready, Setup};
+use crate::start::{self, Ready, ServerSetup};
 
 const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
 
@@ -26,8 +26,11 @@ pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
     flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
     flags.push(tokens.path().into());
     let settings = settings::flags::parse_temporary(flags).unwrap();
-    let setup =
-        Setup { clock: Arc::new(SystemClock), workers: ConnectionThreads::default(), tokens: None };
+    let setup = ServerSetup {
+        clock: Arc::new(SystemClock),
+        workers: ConnectionThreads::default(),
+        tokens: None,
+    };
     Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap().0
 }
 

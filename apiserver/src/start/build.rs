@@ -30,13 +30,15 @@ use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{installation, migration};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
-use crate::serving::cpu::Cpu;
+use crate::serving::cpu::CpuScheduler;
 use crate::serving::loopback;
 use crate::serving::nonresource::{AboutServer, build_info};
-use crate::serving::relayed::Relays;
-use crate::serving::rules::Rules;
-use crate::serving::{draining::Draining, flow_control::FlowControl};
-use crate::serving::{health::Health, server::Server, skew::SkewWarning, watch_lag::WatchLag};
+use crate::serving::relayed::BackendRelays;
+use crate::serving::rules::RulesInForce;
+use crate::serving::{draining::ShutdownDrain, flow_control::FlowControl};
+use crate::serving::{
+    health::HealthChecks, server::Server, skew::SkewWarning, watch_lag::WatchLag,
+};
 use crate::telemetry::metrics::{About, Counting};
 use crate::telemetry::write_record::WriteRecord;
 use crate::telemetry::{audit::Audit, create_log::CreateLog, object_counts::ObjectCounts};
@@ -202,16 +204,16 @@ pub(super) async fn build(
         gates,
         request_timeout: config.request_timeout,
         min_request_timeout: config.min_request_timeout,
-        health: Health::new(config.priority_and_fairness),
+        health: HealthChecks::new(config.priority_and_fairness),
         audit,
-        draining: Draining::new(config.shutdown, config.request_timeout, shutdown.clone()),
+        draining: ShutdownDrain::new(config.shutdown, config.request_timeout, shutdown.clone()),
         goaway_chance: config.goaway_chance,
         rules_observer: metrics.validation_observer(),
-        relays: Relays::new(shutdown.refusing.child_token(), metrics.streams()),
-        cpu: Arc::new(Cpu::new(metrics.stalls())),
+        relays: BackendRelays::new(shutdown.refusing.child_token(), metrics.streams()),
+        cpu: Arc::new(CpuScheduler::new(metrics.stalls())),
         metrics,
         stop: shutdown.refusing.child_token(),
-        rules: Rules::default(),
+        rules: RulesInForce::default(),
         rehearsal,
         aggregator,
         backend,

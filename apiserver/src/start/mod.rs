@@ -35,17 +35,17 @@ use self::load::RETRIES_MAX;
 use self::prepare::{PreparedStart, ServerCertificates, on_another_thread, prepare};
 pub use self::ready::Ready;
 pub(crate) use self::started::StartedServer;
-use crate::connections::{Shutdown, Workers, secure_serving};
+use crate::connections::{ConnectionThreads, Shutdown, secure_serving};
 use crate::data::{cluster_keys, store};
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig, Pki};
 pub use crate::serving::server::Server;
 
 /// What a server is handed besides its flags.
-pub(crate) struct Setup {
+pub(crate) struct ServerSetup {
     pub(crate) clock: Arc<dyn Clock>,
     /// The threads for connections.
-    pub(crate) workers: Workers,
+    pub(crate) workers: ConnectionThreads,
     /// Bearer tokens besides those that flags configure.
     pub(crate) tokens: Option<Box<dyn TokenAuthenticator>>,
 }
@@ -82,19 +82,19 @@ pub(crate) async fn start_program(
     shutdown: Shutdown,
     clock: Arc<dyn Clock>,
 ) -> Result<(Ready, StartedServer), StartError> {
-    let mut workers = Workers::start().map_err(StartError::Threads)?;
+    let mut workers = ConnectionThreads::start().map_err(StartError::Threads)?;
     if settings.cluster_mode.is_some() {
         // The first few connections stay on this runtime, which saves waking another thread.
         workers = workers.only_for_many();
     }
-    start_with(settings, shutdown, Setup { clock, workers, tokens: None }).await
+    start_with(settings, shutdown, ServerSetup { clock, workers, tokens: None }).await
 }
 
 /// Takes a server from its settings to the point where it can serve.
 pub(crate) async fn start_with(
     settings: &Settings,
     shutdown: Shutdown,
-    setup: Setup,
+    setup: ServerSetup,
 ) -> Result<(Ready, StartedServer), StartError> {
     let started = Box::pin(prepare_and_build(settings, shutdown, setup)).await;
     started.map_err(|error| match store::full_disk_hint(&settings.config) {
@@ -106,7 +106,7 @@ pub(crate) async fn start_with(
 async fn prepare_and_build(
     settings: &Settings,
     shutdown: Shutdown,
-    setup: Setup,
+    setup: ServerSetup,
 ) -> Result<(Ready, StartedServer), StartError> {
     https::crypto::install_default();
     let config = &settings.config;

@@ -10,8 +10,8 @@ use settings::{checks, config::Settings, files};
 
 use super::build::ServerParts;
 use super::load::LoadPlan;
-use super::{Setup, StartError, trial};
-use crate::connections::{Listener, Shutdown, secure_serving};
+use super::{ServerSetup, StartError, trial};
+use crate::connections::{Shutdown, TlsListener, secure_serving};
 use crate::data::cluster_keys;
 use crate::data::encryption::{StoreEncryption, UnreadableLeftovers};
 use crate::data::store::LazyStore;
@@ -23,7 +23,7 @@ use crate::telemetry::{create_log::CreateLog, metrics::Counting, write_record::W
 pub(super) struct PreparedStart {
     pub(super) parts: ServerParts,
     pub(super) plan: Arc<LoadPlan>,
-    pub(super) listener: Listener,
+    pub(super) listener: TlsListener,
     pub(super) store: LazyStore,
     pub(super) encryption: Arc<StoreEncryption>,
     /// The stored objects that no key decrypts. `None` if there is no store yet.
@@ -72,7 +72,7 @@ impl ConfigFiles {
 pub(super) async fn prepare(
     settings: &Settings,
     shutdown: &Shutdown,
-    setup: Setup,
+    setup: ServerSetup,
 ) -> Result<PreparedStart, StartError> {
     let config = &settings.config;
     checks::check_flags(settings).map_err(StartError::flag)?;
@@ -173,12 +173,12 @@ fn writes_logs(settings: &Settings) -> bool {
 }
 
 /// Binds the address of the flags. The returned address has the real port if they ask for port 0.
-fn listen(settings: &Settings, pki: &Pki) -> Result<(Listener, SocketAddr), StartError> {
+fn listen(settings: &Settings, pki: &Pki) -> Result<(TlsListener, SocketAddr), StartError> {
     let config = &settings.config;
     let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;
     let address = SocketAddr::new(config.bind_address, config.secure_port);
     let failed = |cause| StartError::Listen { address, cause };
-    let listener = Listener::bind(address, tls).map_err(failed)?.with_bounds(config.connections);
+    let listener = TlsListener::bind(address, tls).map_err(failed)?.with_bounds(config.connections);
     let bound = listener.local_address().map_err(failed)?;
     Ok((listener, bound))
 }

@@ -10,10 +10,10 @@ use settings::config::{Config, VERSION};
 use storage::Backend;
 use tokio::sync::watch;
 
-use crate::connections::{Listener, Shutdown, Workers, secure_serving};
+use crate::connections::{ConnectionThreads, Shutdown, TlsListener, secure_serving};
 use crate::data::encryption::StoreEncryption;
 use crate::identity::pki::Pki;
-use crate::serving::{filters::Service, server::Server};
+use crate::serving::{filters::FilterChain, server::Server};
 use crate::telemetry::logging;
 
 /// How long the audit log may take to write its last events.
@@ -24,8 +24,8 @@ const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// A server that is ready to serve.
 pub struct Ready {
     pub(crate) server: Arc<Server>,
-    pub(super) listener: Listener,
-    pub(super) workers: Workers,
+    pub(super) listener: TlsListener,
+    pub(super) workers: ConnectionThreads,
     pub(super) shutdown: Shutdown,
     /// The server's URL.
     pub url: String,
@@ -81,7 +81,7 @@ impl Ready {
         let listener_shutdown = Shutdown { immediate, ..shutdown.clone() };
         // The listener gets only a clone of `workers`, so that the connection threads stay until
         // the audit log is closed: streams that are cut off still write audit events.
-        let service = Service(Arc::clone(&server));
+        let service = FilterChain(Arc::clone(&server));
         listener.with_workers(workers.clone()).run(service, listener_shutdown).await;
 
         if let Some(mut task) = endpoints_task {

@@ -15,7 +15,7 @@ use crate::Registry;
 use crate::objects::{Object, ObjectEntry};
 use crate::resources::Resource;
 use crate::resources::custom::BatchSize;
-use crate::work::{self, Cost};
+use crate::work::{self, CpuCost};
 
 /// The stored size of the objects that are converted together. As values they take about twenty
 /// times as much memory.
@@ -111,7 +111,7 @@ pub async fn as_read(
         if batch.is_empty() {
             return Ok(entries);
         }
-        work::announce(Cost::parsing(bytes)).await;
+        work::announce(CpuCost::parsing(bytes)).await;
         let stored = batch.iter().map(|index| Arc::clone(&entries[*index])).collect();
         let converted = Box::pin(convert(registry, resource, stored, &mut call_size)).await?;
         for (index, converted) in batch.into_iter().zip(converted) {

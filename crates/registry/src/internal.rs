@@ -20,7 +20,7 @@ pub use crate::resources::custom::ca_bundle::check_servable;
 pub use crate::resources::disabled::{is_disabled, is_group_disabled};
 pub use crate::resources::missing::{is_version_missing, missing_versions_of};
 pub use crate::runtime_config::with_later_versions;
-pub use crate::write::committing::Committing;
+pub use crate::write::committing::UncancellableWrite;
 pub use crate::write::label_source::LabelSource;
 pub use custom::internal::{RuleWork, time_rules_with};
 
@@ -93,7 +93,7 @@ pub mod parts {
         is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message, push_metadata,
         without_managed_fields,
     };
-    pub use crate::objects::rows::{Row, row, row_cost, row_fields};
+    pub use crate::objects::rows::{TableRow, row, row_cost, row_fields};
 }
 
 /// Whether the resource is a version of a CRD that has others too, served or not.
@@ -110,14 +110,15 @@ pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback
 /// Keeps requests from being served with an older CRD.
 pub mod crd_changes {
     pub use crate::crd_changes::{
-        CrdState, Needs, end_watches_if_retired, retire, set_in_force, wait_for_crd, was_overtaken,
+        CrdRequirement, CrdState, end_watches_if_retired, retire, set_in_force, wait_for_crd,
+        was_overtaken,
     };
 }
 
 /// Keeps long work off the threads of connections.
 pub mod work {
     pub use crate::work::{
-        Cost, RunsOn, Step, announce, end_step, run_controller, run_step, without_turns,
+        CpuCost, RunsOn, StepState, announce, end_step, run_controller, run_step, without_turns,
     };
 }
 

@@ -27,9 +27,9 @@ const PARSED_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 /// An amount of CPU work. The unit is one byte of an object that is decoded, changed and validated.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Cost(usize);
+pub struct CpuCost(usize);
 
-impl Cost {
+impl CpuCost {
     /// No work worth counting.
     pub const NONE: Self = Self(0);
     /// Work that is not known to be short.
@@ -60,7 +60,7 @@ impl Cost {
     }
 }
 
-impl Add for Cost {
+impl Add for CpuCost {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
@@ -68,7 +68,7 @@ impl Add for Cost {
     }
 }
 
-impl std::iter::Sum for Cost {
+impl std::iter::Sum for CpuCost {
     fn sum<I: Iterator<Item = Self>>(costs: I) -> Self {
         costs.fold(Self::NONE, Add::add)
     }
@@ -87,9 +87,9 @@ pub enum RunsOn {
 
 /// What the current step, which is one poll of a future, has done so far.
 #[derive(Debug, Clone, Copy)]
-pub struct Step {
+pub struct StepState {
     place: RunsOn,
-    planned: Cost,
+    planned: CpuCost,
     parsed_bytes: usize,
     evaluating_since: Option<Instant>,
     /// Whether the following steps need turns.
@@ -101,11 +101,11 @@ pub struct Step {
 }
 
 thread_local! {
-    static STEP: Cell<Option<Step>> = const { Cell::new(None) };
+    static STEP: Cell<Option<StepState>> = const { Cell::new(None) };
 }
 
 /// Changes the current step; `None` outside of one.
-fn with_step<T>(change: impl FnOnce(&mut Step) -> T) -> Option<T> {
+fn with_step<T>(change: impl FnOnce(&mut StepState) -> T) -> Option<T> {
     let mut step = STEP.get()?;
     let result = change(&mut step);
     STEP.set(Some(step));
@@ -113,7 +113,7 @@ fn with_step<T>(change: impl FnOnce(&mut Step) -> T) -> Option<T> {
 }
 
 /// Ends a step, also if it panics.
-struct StepGuard(Option<Step>);
+struct StepGuard(Option<StepState>);
 
 impl Drop for StepGuard {
     fn drop(&mut self) {
@@ -122,11 +122,11 @@ impl Drop for StepGuard {
 }
 
 /// Runs one step. `needs_turns` is what the previous step reported.
-pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, Step) {
+pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, StepState) {
     let has_left_thread = place == RunsOn::Turn;
-    let begun = Step {
+    let begun = StepState {
         place,
-        planned: Cost::NONE,
+        planned: CpuCost::NONE,
         parsed_bytes: 0,
         evaluating_since: None,
         needs_turns,
@@ -148,9 +148,9 @@ pub async fn run_controller<F: Future>(controller: F) -> F::Output {
 
 /// Says that the caller is about to do this much work. If that is too much for the current step,
 /// the step ends, and the work is done in a turn. Outside a request it does nothing.
-pub async fn announce(cost: Cost) {
+pub async fn announce(cost: CpuCost) {
     let ends_step = with_step(|step| {
-        let has_worked = step.planned > Cost::NONE;
+        let has_worked = step.planned > CpuCost::NONE;
         step.planned = step.planned + cost;
         step.needs_turns |= step.planned.is_long();
         match step.place {
@@ -170,7 +170,7 @@ pub async fn announce(cost: Cost) {
 /// theirs, which costs memory.
 pub(crate) async fn take_turn() {
     if !has_turn() {
-        announce(Cost::LONG).await;
+        announce(CpuCost::LONG).await;
     }
     let has_lasted_long = with_step(|step| {
         step.needs_turns = true;
@@ -200,7 +200,7 @@ pub async fn end_step() {
 pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
     let planned = with_step(|step| {
         let planned = std::mem::take(&mut step.planned);
-        if std::mem::take(&mut step.needs_turns) { planned.max(Cost::LONG) } else { planned }
+        if std::mem::take(&mut step.needs_turns) { planned.max(CpuCost::LONG) } else { planned }
     });
     let output = waiting.await;
     announce(planned.unwrap_or_default()).await;
@@ -255,15 +255,15 @@ mod tests {
 
     #[test]
     fn short_work_stays_on_the_connections_thread() {
-        assert_eq!(places(announce(Cost(SHORT_MAX.get()))), [RunsOn::Connection]);
-        assert_eq!(places(announce(Cost::LONG)), [RunsOn::Connection, RunsOn::Turn]);
+        assert_eq!(places(announce(CpuCost(SHORT_MAX.get()))), [RunsOn::Connection]);
+        assert_eq!(places(announce(CpuCost::LONG)), [RunsOn::Connection, RunsOn::Turn]);
     }
 
     #[test]
     fn many_objects_are_cut_into_turns() {
         let objects = async {
             for _ in 0..6 {
-                announce(Cost::parsing(100 * 1024)).await;
+                announce(CpuCost::parsing(100 * 1024)).await;
             }
         };
         assert_eq!(places(objects), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn, RunsOn::Turn]);
@@ -283,7 +283,7 @@ mod tests {
     async fn a_large_write_keeps_its_turn_for_the_expressions_of_policies() {
         for bytes in [1, 1 << 20] {
             let write = async {
-                announce(Cost::parsing(bytes)).await;
+                announce(CpuCost::parsing(bytes)).await;
                 for _ in 0..20 {
                     assert!(crate::blocking::evaluate(has_turn).await);
                 }
@@ -295,7 +295,7 @@ mod tests {
     #[test]
     fn waiting_for_a_body_takes_no_turns() {
         let request = async {
-            announce(Cost::LONG).await;
+            announce(CpuCost::LONG).await;
             without_turns(end_step()).await;
         };
         assert_eq!(
@@ -307,9 +307,9 @@ mod tests {
     #[test]
     fn the_cost_of_a_body_adds_to_the_cost_announced_earlier() {
         let request = async {
-            announce(Cost(SHORT_MAX.get())).await;
+            announce(CpuCost(SHORT_MAX.get())).await;
             without_turns(end_step()).await;
-            announce(Cost::parsing(1)).await;
+            announce(CpuCost::parsing(1)).await;
         };
         assert_eq!(places(request), [RunsOn::Connection, RunsOn::Connection, RunsOn::Turn]);
     }

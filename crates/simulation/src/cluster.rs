@@ -155,7 +155,7 @@ impl Cluster {
     }
 
     /// Drops the JSON of the objects that were parsed longest ago.
-    pub(crate) fn unload_surplus(&mut self) {
+    pub(crate) fn drop_oldest_parsed_json(&mut self) {
         while let Some((id, ticket)) = self.parsed.take_surplus() {
             if let Some(object) = self.objects.get(&id).and_then(|slot| self.slots[*slot].as_mut())
             {

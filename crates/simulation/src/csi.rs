@@ -48,7 +48,7 @@ impl<'a> Attachments<'a> {
     }
 
     /// Upstream: `CSILimits.Filter`.
-    pub(crate) fn objection(&self, cluster: &Cluster, node: &Object) -> Option<String> {
+    pub(crate) fn unschedulable_reason(&self, cluster: &Cluster, node: &Object) -> Option<String> {
         let csi_node = cluster.references.get(CsiNode, "", node.name());
         let Some(entry) = csi_node.and_then(|it| installed(it, self.driver)) else {
             return (self.needs_csi_node || (self.needs_driver && csi_node.is_some()))

@@ -43,7 +43,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 }
 
 /// Why its ephemeral volumes keep a pod from being scheduled.
-pub(crate) fn objection(cluster: &Cluster, pod: &Object) -> Option<String> {
+pub(crate) fn unschedulable_reason(cluster: &Cluster, pod: &Object) -> Option<String> {
     if !pod.pod.has_ephemeral_volumes {
         return None;
     }

@@ -50,7 +50,7 @@ pub fn is_optional(resource: Resource) -> bool {
 
 /// [`Cluster::set`], which leaves it to the caller when to try the unscheduled pods again.
 pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
-    cluster.unload_surplus();
+    cluster.drop_oldest_parsed_json();
     let content = source.map(|source| match id.resource {
         // One pass can read every object of these resources, so they stay parsed.
         Resource::Node
@@ -80,7 +80,7 @@ pub fn has_version(cluster: &Cluster, id: &Id, uid: &str, resource_version: &str
 
 /// [`Cluster::release`]. Returns whether unscheduled pods may fit now.
 pub fn release(cluster: &mut Cluster, id: &Id, plan: &Plan) -> bool {
-    cluster.unload_surplus();
+    cluster.drop_oldest_parsed_json();
     cluster.end_reservation(id, plan)
 }
 

@@ -42,8 +42,10 @@ impl<'a> Mounts<'a> {
         Self { cluster, claims, attachments: Attachments::of(cluster, claims), unbound }
     }
 
-    pub(crate) fn objection(&self, node: &Object) -> Option<String> {
-        if let Some(why) = self.attachments.iter().find_map(|it| it.objection(self.cluster, node)) {
+    pub(crate) fn unschedulable_reason(&self, node: &Object) -> Option<String> {
+        if let Some(why) =
+            self.attachments.iter().find_map(|it| it.unschedulable_reason(self.cluster, node))
+        {
             return Some(why);
         }
         let why = match self.claims.iter().find(|it| !volume::can_mount(self.cluster, it, node)) {

@@ -162,7 +162,7 @@ impl<'a> Peers<'a> {
         Self { spreads, affinity, is_first }
     }
 
-    pub(crate) fn objection(&self, node: &Object) -> Option<&'static str> {
+    pub(crate) fn unschedulable_reason(&self, node: &Object) -> Option<&'static str> {
         for (key, count, most) in &self.spreads {
             let Some(domain) = node.labels().value_of(key) else {
                 return Some(

@@ -50,9 +50,9 @@ impl<'a> Repelled<'a> {
         !self.domains.is_empty()
     }
 
-    pub(crate) fn objection(&self, node: &Object) -> Option<&'static str> {
+    pub(crate) fn unschedulable_reason(&self, node: &Object) -> Option<&'static str> {
         self.nodes_checked.update(|count| count + 1);
-        let objections = node.labels().pairs().filter_map(|(key, value)| {
+        let unschedulable_reasons = node.labels().pairs().filter_map(|(key, value)| {
             let ruled_out = self.domains.get(key)?;
             if self.nodes_checked.get() <= NODES_CHECKED_MAX.get()
                 && self.cluster.nodes_labeled(key, value).len() == 1
@@ -66,7 +66,7 @@ impl<'a> Repelled<'a> {
             }
             ruled_out.get_or_init(|| self.values_ruled_out(key)).get(value).copied()
         });
-        objections.min().map(|whose| match whose {
+        unschedulable_reasons.min().map(|whose| match whose {
             Whose::Own => "didn't match pod anti-affinity rules",
             Whose::Other => "didn't satisfy existing pods anti-affinity rules",
         })

@@ -117,7 +117,7 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
 
 /// The pod's claims, or why it cannot be scheduled with them.
 fn claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, String> {
-    if let Some(why) = ephemeral::objection(cluster, pod) {
+    if let Some(why) = ephemeral::unschedulable_reason(cluster, pod) {
         return Err(why);
     }
     let claims =
@@ -160,8 +160,9 @@ fn choose<'a>(
 
     let peers = Peers::new(cluster, pod, &demands, &mut verdicts.census);
     let mounts = Mounts::new(cluster, claims);
-    let objections =
-        |node: &Object| objections(cluster, pod, node, &demands, &mounts, &peers, &repelled);
+    let unschedulable_reasons = |node: &Object| {
+        unschedulable_reasons(cluster, pod, node, &demands, &mounts, &peers, &repelled)
+    };
     let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
     let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
     let others: Box<dyn Iterator<Item = &Object>> = match few_candidates(cluster, &demands) {
@@ -179,7 +180,10 @@ fn choose<'a>(
         let is_better = best.is_none_or(|(_, fewest)| siblings < fewest);
         // Test affinity and spread first. That is cheapest, and the nodes that fail it stay the
         // emptiest, so every pod tries them.
-        if is_better && peers.objection(node).is_none() && objections(node).is_empty() {
+        if is_better
+            && peers.unschedulable_reason(node).is_none()
+            && unschedulable_reasons(node).is_empty()
+        {
             match demands.stay(placement::evicting_taints(node)) {
                 None => best = Some((node, siblings)),
                 Some(_) => evicting = evicting.or(Some(node)),
@@ -190,7 +194,7 @@ fn choose<'a>(
         }
     }
     best.map(|(node, _)| node).or(evicting).ok_or_else(|| {
-        let why = summarize(cluster.list(Resource::Node, "").flat_map(objections));
+        let why = summarize(cluster.list(Resource::Node, "").flat_map(unschedulable_reasons));
         if claims.is_empty() {
             verdicts.note_failure(needs, why.clone());
         }
@@ -230,9 +234,9 @@ fn suitable<'a>(
 }
 
 /// Builds the message that says how many nodes were ruled out for each reason.
-fn summarize(objections: impl Iterator<Item = String>) -> String {
+fn summarize(unschedulable_reasons: impl Iterator<Item = String>) -> String {
     let mut reasons = BTreeMap::<String, usize>::new();
-    objections.for_each(|reason| *reasons.entry(reason).or_default() += 1);
+    unschedulable_reasons.for_each(|reason| *reasons.entry(reason).or_default() += 1);
     let mut reasons: Vec<_> =
         reasons.iter().map(|(reason, nodes)| format!("{nodes} {reason}")).collect();
     reasons.sort();
@@ -259,7 +263,7 @@ fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
 }
 
 /// Why the pod cannot run on a node, by the first filter that objects.
-fn objections(
+fn unschedulable_reasons(
     cluster: &Cluster,
     pod: &Object,
     node: &Object,
@@ -274,11 +278,13 @@ fn objections(
         "didn't have free ports for the requested pod ports"
     } else if lacks_disk(cluster, pod, node) {
         "had no available disk"
-    } else if let Some(why) = mounts.objection(node) {
+    } else if let Some(why) = mounts.unschedulable_reason(node) {
         return vec![why];
     } else if !zone::suits(cluster, pod, node) {
         "had no available volume zone"
-    } else if let Some(reason) = peers.objection(node).or_else(|| repelled.objection(node)) {
+    } else if let Some(reason) =
+        peers.unschedulable_reason(node).or_else(|| repelled.unschedulable_reason(node))
+    {
         reason
     } else if !Needs::of(pod).features.are_on(node)
         && cluster.features.on(Gate::NodeDeclaredFeatures)

@@ -67,7 +67,7 @@ impl Round {
 
     /// Reserves a node for the pod, if one suits it.
     pub fn offer(&mut self, cluster: &mut Cluster, id: &Id) -> Offer {
-        cluster.unload_surplus();
+        cluster.drop_oldest_parsed_json();
         // A gang was complete when the round began. Its first pods may have ended since.
         let Some(pod) = cluster.object(id).filter(|pod| scheduler::lacks_node(cluster, pod)) else {
             return Offer::Unchanged;

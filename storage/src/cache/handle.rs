@@ -227,7 +227,9 @@ impl<D: Decoder> Cache<D> {
                 self.state.lock().keep(list);
                 entries
             }
-            ListLookup::TooOld => return Ok(PastList::Stored(StoredList { cache: self, revision })),
+            ListLookup::TooOld => {
+                return Ok(PastList::Stored(StoredList { cache: self, revision }));
+            }
         };
         Ok(PastList::Cached(List { entries, revision }))
     }

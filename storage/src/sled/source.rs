@@ -59,7 +59,9 @@ impl RecoverySources {
         sources.push(RecoverySource::LogAlone);
         // Its own snapshot also lets sled skip damage that no checksum shows, such as a lost file.
         sources.extend(needless);
-        if has_rewritten { sources.push(RecoverySource::Rewritten); }
+        if has_rewritten {
+            sources.push(RecoverySource::Rewritten);
+        }
         Ok(Self { likeliest: sources.remove(0), others: sources, is_certain })
     }
 }

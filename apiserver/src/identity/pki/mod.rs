@@ -28,7 +28,7 @@ pub use identities::{
 pub use kubeconfig::{Identity, Kubeconfig};
 pub use names::{hostname, reachable};
 pub use prepare::Pki;
-pub(crate) use prepare::Reloadable;
+pub(crate) use prepare::PkiFileGroup;
 pub(crate) use rsa::PendingRsaKey;
 pub(crate) use store::UnsavedFiles;
 

@@ -46,13 +46,13 @@ pub struct Pki {
 
 /// Files that are reloaded together.
 #[derive(Clone, Copy)]
-pub(crate) enum Reloadable {
+pub(crate) enum PkiFileGroup {
     Serving,
     ClientCas,
     FrontProxyCas,
 }
 
-impl Reloadable {
+impl PkiFileGroup {
     pub(crate) const ALL: [Self; 3] = [Self::Serving, Self::ClientCas, Self::FrontProxyCas];
 }
 
@@ -169,7 +169,7 @@ impl Pki {
     /// See [`Error`].
     pub fn reread(&self, config: &Config) -> Result<Self, Error> {
         let all = |pki: Self, part| pki.reread_part(part, config);
-        let new = Reloadable::ALL.into_iter().try_fold(self.clone(), all)?;
+        let new = PkiFileGroup::ALL.into_iter().try_fold(self.clone(), all)?;
         new.check_front_proxies(config)?;
         Ok(new)
     }
@@ -178,17 +178,17 @@ impl Pki {
     /// some of their CAs are trusted. Failing instead would keep a removed CA trusted.
     pub(crate) fn reread_supported(
         mut self,
-        part: Reloadable,
+        part: PkiFileGroup,
         config: &Config,
     ) -> Result<Self, Error> {
         let clients = self.client_authorities.clone();
         let proxies = self.front_proxy_authorities.clone();
         match (part, &config.client_ca_file, &config.front_proxy) {
-            (Reloadable::ClientCas, Some(path), _) => {
+            (PkiFileGroup::ClientCas, Some(path), _) => {
                 self.client_authorities = supported_cas(path)?;
                 self.client_authorities.text.push_str(&self.made_authority);
             }
-            (Reloadable::FrontProxyCas, _, Some(proxy)) => {
+            (PkiFileGroup::FrontProxyCas, _, Some(proxy)) => {
                 let file = supported_cas(&proxy.client_ca_file)?;
                 self.front_proxy_authorities = Some(file).filter(|file| !file.text.is_empty());
             }
@@ -222,18 +222,18 @@ impl Pki {
     }
 
     /// Reloads one group of files, without checking it against the others.
-    fn reread_part(mut self, part: Reloadable, config: &Config) -> Result<Self, Error> {
+    fn reread_part(mut self, part: PkiFileGroup, config: &Config) -> Result<Self, Error> {
         let reread = |file: PemFile| {
             if file.path.as_os_str().is_empty() { Ok(file) } else { store::read(&file.path) }
         };
         match part {
-            Reloadable::Serving => {
+            PkiFileGroup::Serving => {
                 (self.certificate, self.key) = (reread(self.certificate)?, reread(self.key)?);
             }
-            Reloadable::ClientCas => {
+            PkiFileGroup::ClientCas => {
                 self.client_authorities = client_authorities(&self.made_authority, config)?;
             }
-            Reloadable::FrontProxyCas => {
+            PkiFileGroup::FrontProxyCas => {
                 self.front_proxy_authorities = front_proxy_authorities(config)?;
             }
         }

@@ -25,7 +25,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use https::internal::LogLimit;
-use registry::internal::work::{self, RunsOn, Step};
+use registry::internal::work::{self, RunsOn, StepState};
 use system::os::thread_cpu_time;
 use tuning::Tunable;
 
@@ -34,8 +34,6 @@ pub(crate) use self::jobs::{CpuJob, StreamJob};
 use self::queue::{UserLane, WorkProgress};
 use self::turns::CpuTurns;
 use crate::telemetry::metrics::StallCounter;
-
-pub(crate) use self::CpuScheduler as Cpu;
 
 /// The most cores that run long work at once. More would mostly raise the memory use of large
 /// writes.
@@ -155,7 +153,7 @@ impl CpuScheduler {
         needs_turns: bool,
         future: Pin<&mut F>,
         context: &mut Context<'_>,
-    ) -> (Poll<F::Output>, Step) {
+    ) -> (Poll<F::Output>, StepState) {
         let clock = if needs_turns { None } else { Some(StepClock::start()) };
         let (polled, step) = work::run_step(place, needs_turns, || future.poll(context));
         if let Some(slow) = clock.and_then(StepClock::stop) {

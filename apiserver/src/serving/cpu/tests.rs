@@ -289,7 +289,7 @@ async fn only_a_long_step_on_the_connections_thread_counts_as_a_stall() {
     let metrics = &ready.server.metrics;
     // `advance` moves the paused clock within the step, before it yields.
     let in_turn = async {
-        registry::internal::work::announce(registry::internal::work::Cost::LONG).await;
+        registry::internal::work::announce(registry::internal::work::CpuCost::LONG).await;
         tokio::time::advance(STALL_MIN).await;
     };
     cpu.run(&TestJob, pin!(in_turn)).await;

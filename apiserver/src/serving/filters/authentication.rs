@@ -15,7 +15,7 @@ use crate::identity::access::token_annotations;
 use crate::serving::request::{AuthenticatedRequest, ReceivedRequest, RequestWithDeadline};
 use crate::serving::response::RequestFailure;
 use crate::serving::server::Server;
-use crate::telemetry::audit::{Audited, NotStored, Part, Waiting};
+use crate::telemetry::audit::{AuditEventNotStored, AuditedRequest, AwaitedStep, Part};
 use crate::telemetry::metrics::Filter;
 
 /// Keys and values for the request's audit events.
@@ -38,10 +38,10 @@ pub(super) async fn authenticate(
     {
         // A token that no local authenticator knows may still be an OIDC token, or known to a webhook.
         let notes = &request.received.record.audit;
-        notes.waits_for(Waiting::Authentication, phases.phase_start);
+        notes.waits_for(AwaitedStep::Authentication, phases.phase_start);
         let audited = request.received.audited(&request.info);
         found.outcome = Box::pin(review_token(server, audited, &token, now)).await?;
-        notes.waits_for(Waiting::Other, phases.phase_start);
+        notes.waits_for(AwaitedStep::Other, phases.phase_start);
     }
     let took = phases.lap();
     for warning in found.warnings {
@@ -68,7 +68,7 @@ pub(super) async fn authenticate(
     if let Some(audit) = &server.audit {
         let begun =
             Box::pin(audit.begin(received.audited(&request.info), &user, annotations)).await;
-        begun.map_err(|NotStored| {
+        begun.map_err(|AuditEventNotStored| {
             let uri = go_quote(&received.parts.uri.to_string());
             let text = format!("Internal Server Error: {uri}: failed to store audit event\n");
             RequestFailure::Text { code: 500, text }
@@ -177,7 +177,7 @@ fn check_credentials(server: &Server, request: &RequestWithDeadline, now: i64) -
 /// Checks a token with the authenticators that may have to wait: the OIDC issuers and the webhook.
 async fn review_token(
     server: &Server,
-    request: Audited<'_>,
+    request: AuditedRequest<'_>,
     token: &str,
     now: i64,
 ) -> Result<Outcome, RequestFailure> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api::status::Status;
 use registry::internal::in_context;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use tokio::time::Instant;
 
 use super::{commit, find_route};
@@ -14,7 +14,7 @@ use crate::serving::nonresource;
 use crate::serving::request::{AuthorizedRequest, ReplayableRequest};
 use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
-use crate::telemetry::audit::Waiting;
+use crate::telemetry::audit::AwaitedStep;
 use crate::telemetry::metrics::Endpoint;
 
 /// Calls the handler of the route. A request that is expected to need much CPU time, or whose user
@@ -39,7 +39,7 @@ pub(super) async fn dispatch(
 async fn follow_crd(
     server: &Arc<Server>,
     mut request: AuthorizedRequest,
-    announced: Cost,
+    announced: CpuCost,
     endpoint: &Arc<Endpoint>,
 ) -> Result<HandlerReply, RequestFailure> {
     loop {
@@ -105,7 +105,7 @@ fn is_write_verb(verb: &str) -> bool {
 fn note_long_running(server: &Server, request: &AuthorizedRequest, endpoint: &Arc<Endpoint>) {
     let record = &request.record;
     if endpoint.is_watch() {
-        record.audit.waits_for(Waiting::Watch, Instant::now());
+        record.audit.waits_for(AwaitedStep::Watch, Instant::now());
     }
     if endpoint.is_long_running() {
         let watching = server.metrics.requests.watching(endpoint, record.received);

@@ -12,7 +12,7 @@ use crate::serving::request::AuthenticatedRequest;
 use crate::serving::response::RequestFailure;
 use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
-use crate::telemetry::audit::{Part, Waiting};
+use crate::telemetry::audit::{AwaitedStep, Part};
 use crate::telemetry::metrics::Filter;
 
 /// Replaces the user by the one in the `Impersonate-*` headers, if there are any. Fails if the
@@ -37,12 +37,12 @@ pub(super) async fn apply_impersonation(
             };
             Deferred::new(&**chain).settle(check).await
         };
-        record.audit.waits_for(Waiting::Impersonation, phases.phase_start);
+        record.audit.waits_for(AwaitedStep::Impersonation, phases.phase_start);
         server.rules.rbac.wait(end_of_wait(request.deadline)).await?;
         // The request has no seats yet, so a bounded pool limits how many checks wait at once.
         let checked = waiting.of(user).run(Box::pin(check)).await?;
         let impersonated = checked?;
-        record.audit.waits_for(Waiting::Other, phases.phase_start);
+        record.audit.waits_for(AwaitedStep::Other, phases.phase_start);
         *user = Arc::new(impersonated.user);
         strip_headers(headers);
         record.audit.impersonate(user, impersonated.constraint);

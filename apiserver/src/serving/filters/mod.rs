@@ -25,7 +25,7 @@ use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, STRICT_TRANSPORT_SECURITY};
 use http::{Method, Request, Response, Version};
 use https::header_text;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use tokio::time::Instant;
 use tracing::{Instrument as _, Span};
 
@@ -49,8 +49,8 @@ use crate::serving::request::{
 use crate::serving::response::{self, HandlerReply, RequestFailure};
 use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
-use crate::telemetry::audit::{Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
-use crate::telemetry::metrics::{Endpoint, Filter, Sent};
+use crate::telemetry::audit::{AwaitedStep, Part, REASON, REASON_OF_FAILURE, Trail};
+use crate::telemetry::metrics::{Endpoint, Filter, LabelInputs};
 
 // The name of earlier releases.
 #[doc(hidden)]
@@ -105,7 +105,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     let completing = pin!(complete(server, &record, outcome, trail));
     let mut response = if is_long {
         let in_a_turn = pin!(async {
-            work::announce(Cost::LONG).await;
+            work::announce(CpuCost::LONG).await;
             completing.await
         });
         server.cpu.run_response(&*record, in_a_turn).await
@@ -198,7 +198,7 @@ async fn process(
 fn authenticate_for_audit(server: &Server, request: RequestWithDeadline, record: &RequestContext) {
     let mut phases = PhaseTimer::start();
     if let Some(Err(_)) = authenticate(server, request, &mut phases).now_or_never() {
-        record.audit.waits_for(Waiting::Authentication, phases.phase_start);
+        record.audit.waits_for(AwaitedStep::Authentication, phases.phase_start);
     }
 }
 
@@ -319,7 +319,7 @@ fn route_and_endpoint(
 ) -> (RequestRoute, Arc<Endpoint>) {
     let RequestWithDeadline { received, info, .. } = request;
     let route = find_route(server, &received.connection, &info.path);
-    let sent = Sent {
+    let sent = LabelInputs {
         method: &received.parts.method,
         info,
         content_type: header_text(&received.parts.headers, &CONTENT_TYPE),
@@ -345,13 +345,13 @@ async fn wait_for_seats(
     phases: &mut PhaseTimer,
 ) -> Result<HeldSeats, RequestFailure> {
     let record = &authenticated.request.received.record;
-    record.audit.waits_for(Waiting::Seats, phases.phase_start);
+    record.audit.waits_for(AwaitedStep::Seats, phases.phase_start);
     let waiting = server.metrics.requests.waiting(endpoint);
     let seats =
         server.flow_control.acquire_seats(seat_request(authenticated, phases.phase_start)).await;
     waiting.end();
     let took = phases.lap();
-    record.audit.waits_for(Waiting::Authorization, phases.phase_start);
+    record.audit.waits_for(AwaitedStep::Authorization, phases.phase_start);
     if let Some(classified) = record.turn.get() {
         record.audit.took(Part::ApfQueueWait, classified.waited);
     }
@@ -389,7 +389,7 @@ async fn authorize(
         let took = phases.lap();
         server.metrics.requests.decided(verdict, took);
         record.audit.took(Part::Authorization, took);
-        record.audit.waits_for(Waiting::Other, phases.phase_start);
+        record.audit.waits_for(AwaitedStep::Other, phases.phase_start);
         if failure.is_some() {
             // A webhook failed, so there is no decision to record.
             record.annotate(REASON, REASON_OF_FAILURE);

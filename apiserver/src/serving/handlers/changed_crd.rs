@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use api::status::Status;
 use auth::request_info::RequestInfo;
-use registry::internal::crd_changes::{Needs, wait_for_crd, was_overtaken};
+use registry::internal::crd_changes::{CrdRequirement, wait_for_crd, was_overtaken};
 use registry::internal::{check_servable, work};
 use tokio::time::Instant;
 
@@ -44,9 +44,9 @@ pub(crate) async fn wait(
     give_up: Instant,
 ) -> Result<(), Status> {
     let needs = if is_single_write(info) && !record.accept.contains("Table") {
-        Needs::WriteRules { version: &info.api_version }
+        CrdRequirement::WriteRules { version: &info.api_version }
     } else {
-        Needs::All
+        CrdRequirement::All
     };
     wait_for_crd(&server.catalog, &info.api_group, &info.resource, needs, give_up).await
 }

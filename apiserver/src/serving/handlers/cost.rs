@@ -3,7 +3,7 @@
 
 use http::Method;
 use registry::catalog::Served;
-use registry::internal::work::Cost;
+use registry::internal::work::CpuCost;
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 
@@ -26,10 +26,10 @@ pub(crate) fn expected_cost(
     served: &Served,
     request: &AuthorizedRequest,
     route: &RequestRoute,
-) -> Cost {
+) -> CpuCost {
     match route {
         RequestRoute::Objects(ResourceRoute::Stored { resource, namespace, name, kind }) => {
-            let Some(store) = served.stores.of(resource) else { return Cost::NONE };
+            let Some(store) = served.stores.of(resource) else { return CpuCost::NONE };
             let object_bytes = || {
                 let entry = store.cache.peek(&resource.key(namespace, name));
                 entry.map_or(0, |entry| entry.bytes)
@@ -40,10 +40,10 @@ pub(crate) fn expected_cost(
                     &Method::GET,
                 )
                 | (PathKind::Collection, &Method::DELETE) => selection_cost(store, request),
-                (PathKind::Object, &Method::GET) => Cost::NONE,
-                (PathKind::Subresource(_), &Method::GET) => Cost::scanning(object_bytes()),
-                _ if has_slow_writes(resource, *kind) => Cost::LONG,
-                (PathKind::Collection, _) => Cost::NONE,
+                (PathKind::Object, &Method::GET) => CpuCost::NONE,
+                (PathKind::Subresource(_), &Method::GET) => CpuCost::scanning(object_bytes()),
+                _ if has_slow_writes(resource, *kind) => CpuCost::LONG,
+                (PathKind::Collection, _) => CpuCost::NONE,
                 (
                     PathKind::Object
                     | PathKind::Subresource(_)
@@ -53,8 +53,8 @@ pub(crate) fn expected_cost(
                         | SubresourceAction::Bind,
                     ),
                     _,
-                ) => Cost::parsing(object_bytes()),
-                _ => Cost::LONG,
+                ) => CpuCost::parsing(object_bytes()),
+                _ => CpuCost::LONG,
             }
         }
         RequestRoute::Objects(ResourceRoute::Review(
@@ -63,12 +63,12 @@ pub(crate) fn expected_cost(
             | ReviewKind::SelfSubjectAccess
             | ReviewKind::SubjectAccess
             | ReviewKind::LocalSubjectAccess(_),
-        )) => Cost::NONE,
-        RequestRoute::Other if is_short_path(&request.info.path) => Cost::NONE,
+        )) => CpuCost::NONE,
+        RequestRoute::Other if is_short_path(&request.info.path) => CpuCost::NONE,
         // These handlers ask for a turn themselves, if their document is not built yet.
-        RequestRoute::GroupVersion { .. } => Cost::NONE,
-        RequestRoute::Other if is_cached_document(&request.info.path) => Cost::NONE,
-        _ => Cost::LONG,
+        RequestRoute::GroupVersion { .. } => CpuCost::NONE,
+        RequestRoute::Other if is_cached_document(&request.info.path) => CpuCost::NONE,
+        _ => CpuCost::LONG,
     }
 }
 
@@ -81,11 +81,11 @@ fn is_short_path(path: &str) -> bool {
 }
 
 /// In the worst case, each term of the selectors is tried on each object of the resource.
-fn selection_cost(store: &ObjectStore, request: &AuthorizedRequest) -> Cost {
+fn selection_cost(store: &ObjectStore, request: &AuthorizedRequest) -> CpuCost {
     let (objects, _) = store.cache.size();
     let selectors = ["labelSelector", "fieldSelector"].map(|name| request.query.text(name).len());
     let bytes_per_object = 16 + selectors.iter().sum::<usize>();
-    Cost::copying(objects.saturating_mul(bytes_per_object))
+    CpuCost::copying(objects.saturating_mul(bytes_per_object))
 }
 
 fn has_slow_writes(resource: &Resource, kind: PathKind) -> bool {

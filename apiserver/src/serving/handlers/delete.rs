@@ -8,7 +8,7 @@ use std::time::Duration;
 use api::status::{Details, Status};
 use codec::{accept, body};
 use registry::conversion;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
 use registry::resources::Resource;
@@ -115,7 +115,7 @@ pub(super) async fn delete_collection(
                 timeout(allowed, call.store.cache.pace_deletion(entry.key.as_str())).await;
             pauses.sum += before.elapsed();
         }
-        work::announce(Cost::parsing(entry.bytes)).await;
+        work::announce(CpuCost::parsing(entry.bytes)).await;
         delete_listed(&mut call, entry, &listed_as, &list_options, &options, &mut has_collector)
             .await?;
     }

@@ -20,7 +20,7 @@ use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
 use registry::conversion;
 use registry::errors;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use registry::objects::{Object, ObjectEntry};
 use validation::field::{Error, ErrorList};
 use validation::text::go_quote;
@@ -210,7 +210,7 @@ impl ResourceRequest<'_> {
                 break;
             }
             step = (2 * step).min(STORED_STEP_MAX.get());
-            work::announce(read.iter().map(|entry| Cost::scanning(entry.bytes)).sum()).await;
+            work::announce(read.iter().map(|entry| CpuCost::scanning(entry.bytes)).sum()).await;
         }
         Ok(ListPage { entries: PageEntries::Picked(entries.into()), meta })
     }

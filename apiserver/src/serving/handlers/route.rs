@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::action::SubresourceAction;
 use super::components;
 use super::review::ReviewKind;
-use crate::telemetry::metrics::Target;
+use crate::telemetry::metrics::RouteKind;
 use registry::Subresource;
 use registry::internal::{is_disabled, is_group_disabled};
 use registry::resources::{Resource, Resources};
@@ -41,12 +41,12 @@ pub(crate) enum ResourceRoute {
 
 impl RequestRoute {
     /// The kind of route, for the labels of request metrics.
-    pub(crate) fn metrics_target(&self) -> Target {
+    pub(crate) fn metrics_target(&self) -> RouteKind {
         match self {
             Self::Objects(ResourceRoute::Stored { kind: PathKind::Unknown, .. }) => {
-                Target::UnknownSubresource
+                RouteKind::UnknownSubresource
             }
-            Self::Objects(ResourceRoute::Stored { resource, name, .. }) => Target::Resource {
+            Self::Objects(ResourceRoute::Stored { resource, name, .. }) => RouteKind::Resource {
                 is_built_in: resource.is_typed(),
                 is_named: !name.is_empty(),
                 removed_release: resource
@@ -55,14 +55,14 @@ impl RequestRoute {
                     .map(|deprecation| deprecation.removed_release.unwrap_or_default()),
             },
             Self::Objects(ResourceRoute::Review(_)) => {
-                Target::Resource { is_built_in: true, is_named: false, removed_release: None }
+                RouteKind::Resource { is_built_in: true, is_named: false, removed_release: None }
             }
-            Self::Objects(ResourceRoute::Components { name }) => Target::Resource {
+            Self::Objects(ResourceRoute::Components { name }) => RouteKind::Resource {
                 is_built_in: true,
                 is_named: !name.is_empty(),
                 removed_release: Some(""),
             },
-            _ => Target::Other,
+            _ => RouteKind::Other,
         }
     }
 }

@@ -8,7 +8,7 @@ use codec::accept::Transform;
 use expressions::internal::ShardSelector;
 use features::{Change, Gate};
 use registry::internal::has_several_versions;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
 use registry::resources::{Resource, field_text, needs_whole};
 use storage::cache::{Attribute, Filter};
@@ -30,7 +30,7 @@ impl ResourceRequest<'_> {
         if text.is_empty() || !features.on(Gate::ShardedListAndWatch) {
             return Ok(());
         }
-        work::announce(Cost::LONG).await;
+        work::announce(CpuCost::LONG).await;
         let status =
             if features.has(Change::RevisedShards) { Status::bad_request } else { Status::other };
         let shards = ShardSelector::parse(text).map_err(|error| status(error.to_string()))?;

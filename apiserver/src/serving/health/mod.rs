@@ -16,8 +16,6 @@ use validation::text::go_quote;
 #[doc(hidden)]
 pub use self::HealthChecks as Health;
 
-pub(crate) use self::HealthSources as Probed;
-
 /// kube-apiserver's checks, in its order. Checks of components that this server lacks always pass.
 const CHECKS: &str = include_str!("health_checks.txt");
 

@@ -30,7 +30,7 @@ use crate::serving::relayed::PendingUpgrade;
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::{HandlerReply, RequestFailure, UnfinishedBody};
 use crate::serving::server::Server;
-use crate::telemetry::audit::Waiting;
+use crate::telemetry::audit::AwaitedStep;
 
 /// The timeout for an aggregated server's discovery document. It is short, because clients read all
 /// such documents before their first request.
@@ -198,7 +198,7 @@ pub(super) async fn forward(
     } else {
         None
     };
-    request.record.audit.waits_for(Waiting::AggregatedServer, Instant::now());
+    request.record.audit.waits_for(AwaitedStep::AggregatedServer, Instant::now());
     if let Some(upgrading) = PendingUpgrade::of(&mut request) {
         return Box::pin(upgrade(server, request, upgrading, &remote)).await;
     }

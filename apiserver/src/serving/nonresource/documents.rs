@@ -9,7 +9,7 @@ use http::header::{
 use http::{Response, StatusCode};
 use registry::documents::{Aggregated, Documents};
 use registry::internal::kept;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use serde_json::{Value, json};
 
 use crate::serving::health::{HealthChecks, HealthEndpoint};
@@ -91,7 +91,7 @@ pub(super) async fn aggregated(
                 response::compressed_and_cached(documents, path, record, content_type, body).await
             }
             _ => {
-                work::announce(Cost::LONG).await;
+                work::announce(CpuCost::LONG).await;
                 response::compressed(record, 200, content_type, encode())
             }
         }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use api::status::Status;
 use http::{HeaderName, Method};
 use registry::internal::kept;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use serde_json::Value;
 
 use crate::serving::handlers::check_accept;
@@ -67,7 +67,7 @@ async fn groups(
     // Aggregated groups change independently of the catalog, so a document that lists them is not
     // cached.
     if !server.aggregator.listing().is_empty() {
-        work::announce(Cost::LONG).await;
+        work::announce(CpuCost::LONG).await;
         let Some(accepted) = accepted else {
             return document_reply(request, Some(aggregated::groups(server)));
         };

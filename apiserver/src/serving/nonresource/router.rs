@@ -14,7 +14,7 @@ use axum::{Extension, Router};
 use http::{Request, Uri};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use tower::ServiceExt as _;
 
 use super::{aggregated, openapi};
@@ -89,7 +89,7 @@ pub(crate) async fn serve(
     request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     if let Some(api_service) = aggregated::api_service(server, &request.info.path) {
-        work::announce(Cost::LONG).await;
+        work::announce(CpuCost::LONG).await;
         let record = Arc::clone(&request.record);
         let info = Arc::clone(&request.info);
         let forwarded = Box::pin(aggregated::forward(server, request, &api_service)).await;

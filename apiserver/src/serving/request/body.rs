@@ -9,7 +9,7 @@ use api::status::Status;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
 use https::internal::{BodyError, CheckedBody};
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 
 use super::RequestContext;
 use crate::connections::IncomingBody;
@@ -97,7 +97,8 @@ pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
     if let Some(shared) = &body.shared {
         shared.get_or_init(|| whole.clone());
     }
-    let cost = if body.format.may_expand(&whole) { Cost::LONG } else { Cost::parsing(whole.len()) };
+    let cost =
+        if body.format.may_expand(&whole) { CpuCost::LONG } else { CpuCost::parsing(whole.len()) };
     work::announce(cost).await;
     Ok(whole)
 }

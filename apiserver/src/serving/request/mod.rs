@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use self::seats::HeldSeats;
 use crate::connections::{ConnectionInfo, IncomingBody};
-use crate::telemetry::audit::Audited;
+use crate::telemetry::audit::AuditedRequest;
 use api::status::{Reason, Status};
 use codec::accept::{Accepted, Offer, negotiate};
 use query::Query;
@@ -73,8 +73,8 @@ impl ReceivedRequest {
     }
 
     /// The request as the audit log sees it.
-    pub(crate) fn audited<'a>(&'a self, info: &'a RequestInfo) -> Audited<'a> {
-        Audited {
+    pub(crate) fn audited<'a>(&'a self, info: &'a RequestInfo) -> AuditedRequest<'a> {
+        AuditedRequest {
             notes: &self.record.audit,
             audit_id: &self.record.audit_id,
             head: &self.parts,

@@ -55,7 +55,7 @@ pub struct RequestContext {
     accept_encoding: String,
     pretty: bool,
     is_patch: bool,
-    /// How many `Committing` guards its write holds.
+    /// How many `UncancellableWrite` guards its write holds.
     committing_guards: AtomicI32,
     /// Whether it has passed authorization.
     pub(crate) is_authorized: AtomicBool,
@@ -190,12 +190,12 @@ mod tests {
 
     #[test]
     fn a_write_is_committing_until_its_outermost_guard_ends() {
-        use registry::internal::Committing;
+        use registry::internal::UncancellableWrite;
 
         let (parts, ()) = http::Request::new(()).into_parts();
         let record = RequestContext::new(&parts, &Query::default(), Instant::now());
-        let eviction = Committing::begin(&record);
-        drop(Committing::begin(&record));
+        let eviction = UncancellableWrite::begin(&record);
+        drop(UncancellableWrite::begin(&record));
         assert!(record.is_committing());
         drop(eviction);
         assert!(!record.is_committing());

@@ -22,7 +22,7 @@ use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
 use registry::documents::Documents;
 use registry::internal::kept;
-use registry::internal::work::Cost;
+use registry::internal::work::CpuCost;
 pub(crate) use streamed::{BodyDeadline, ChunkSource, UnfinishedBody, stream_if_large};
 
 // The names of earlier releases.
@@ -194,24 +194,28 @@ impl From<Status> for RequestFailure {
 pub(crate) fn cost(
     record: &RequestContext,
     outcome: &Result<HandlerReply, RequestFailure>,
-) -> Cost {
+) -> CpuCost {
     let is_audited = record.audit.tells(audit::Level::Request);
     let encoded = |body: &[u8]| {
-        if is_audited || needs_gzip(record, body) { Cost::scanning(body.len()) } else { Cost::NONE }
+        if is_audited || needs_gzip(record, body) {
+            CpuCost::scanning(body.len())
+        } else {
+            CpuCost::NONE
+        }
     };
     let response = match outcome {
         Ok(HandlerReply::Json { text, accepted, .. }) => {
             let is_converted =
                 accepted.media_type != MediaType::Json || accepted.pretty || record.pretty();
-            if is_converted { Cost::parsing(text.len()) } else { encoded(text) }
+            if is_converted { CpuCost::parsing(text.len()) } else { encoded(text) }
         }
         Ok(HandlerReply::Protobuf { body, .. }) => encoded(body),
         Ok(HandlerReply::Text { text, .. }) => encoded(text.as_bytes()),
-        Err(RequestFailure::Status(status)) => Cost::parsing(status.message.len()),
-        _ => Cost::NONE,
+        Err(RequestFailure::Status(status)) => CpuCost::parsing(status.message.len()),
+        _ => CpuCost::NONE,
     };
     let audited_bytes = if is_audited { record.body_bytes.get().copied() } else { None };
-    response + Cost::scanning(audited_bytes.unwrap_or(0))
+    response + CpuCost::scanning(audited_bytes.unwrap_or(0))
 }
 
 /// Builds the response to a request.

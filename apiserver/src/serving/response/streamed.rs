@@ -8,7 +8,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use codec::MediaType;
 use http::Version;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use tokio::time::Instant;
 use tuning::Tunable;
 
@@ -111,7 +111,7 @@ impl<S: ChunkSource> ChunkSender<S> {
         }
         let chunk = Bytes::from(std::mem::take(&mut self.chunk));
         let Some(gzip) = &mut self.gzip else { return Ok(Some(chunk)) };
-        work::announce(Cost::scanning(chunk.len())).await;
+        work::announce(CpuCost::scanning(chunk.len())).await;
         let mut compressed = Vec::with_capacity(chunk.len());
         gzip.push(&chunk, &mut compressed)?;
         if self.source.has_ended() {

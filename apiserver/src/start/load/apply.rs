@@ -17,12 +17,12 @@ use validation::text::go_quote;
 
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault, dump};
-use crate::connections::{Arriving, Connection as _, ConnectionInfo};
-use crate::serving::filters::Service;
+use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
+use crate::serving::filters::FilterChain;
 use crate::serving::server::Server;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
-use registry::internal::crd_changes::{Needs, wait_for_crd};
+use registry::internal::crd_changes::{CrdRequirement, wait_for_crd};
 use registry::internal::serving::{self, KindLocation};
 use registry::objects::metadata;
 
@@ -53,7 +53,7 @@ pub(super) struct ObjectChange {
 
 /// Applies manifests.
 pub(crate) struct ManifestLoader<'a> {
-    pub(crate) service: Service,
+    pub(crate) service: FilterChain,
     pub(crate) connection: Arc<ConnectionInfo>,
     pub(crate) catalog: &'a Catalog,
     /// The enabled controllers. The loader waits for no others.
@@ -68,7 +68,7 @@ impl<'a> ManifestLoader<'a> {
     /// the user of `connection`.
     pub(crate) fn new(server: &'a Arc<Server>, connection: Arc<ConnectionInfo>) -> Self {
         Self {
-            service: Service(Arc::clone(server)),
+            service: FilterChain(Arc::clone(server)),
             connection,
             catalog: &server.catalog,
             controllers: &server.settings.config.controllers,
@@ -198,7 +198,7 @@ impl<'a> ManifestLoader<'a> {
         &self,
         manifest: &Manifest,
         action: ManifestAction,
-    ) -> Result<Request<Arriving>, ManifestFault> {
+    ) -> Result<Request<IncomingBody>, ManifestFault> {
         let api_version = manifest.api_version();
         let kind = manifest.kind();
         let served = self.catalog.now();
@@ -237,7 +237,7 @@ impl<'a> ManifestLoader<'a> {
             .uri(uri)
             .header(CONTENT_TYPE, content_type)
             .header(USER_AGENT, FIELD_MANAGER)
-            .body(Arriving::whole(object.to_string().into()))
+            .body(IncomingBody::whole(object.to_string().into()))
             .map_err(|error| ManifestFault::Malformed(error.to_string()))
     }
 
@@ -270,7 +270,8 @@ impl<'a> ManifestLoader<'a> {
         poll(CONTROLLER_WAIT_MAX, is_decided).await;
         let (plural, group) = name.split_once('.').unwrap_or_default();
         let give_up = tokio::time::Instant::now() + CONTROLLER_WAIT_MAX;
-        let _in_time = wait_for_crd(self.catalog, group, plural, Needs::All, give_up).await;
+        let _in_time =
+            wait_for_crd(self.catalog, group, plural, CrdRequirement::All, give_up).await;
     }
 
     /// Waits briefly for each namespace's default objects. Otherwise it would be left to chance

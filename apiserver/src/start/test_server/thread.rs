@@ -9,10 +9,10 @@ use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
 use super::users::TokenUsers;
-use crate::connections::{Shutdown, Workers};
+use crate::connections::{ConnectionThreads, Shutdown};
 use crate::identity::pki::Kubeconfig;
 use crate::start::load::RETRIES_MAX;
-use crate::start::{self, Setup, StartError};
+use crate::start::{self, ServerSetup, StartError};
 
 /// There are few worker threads, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;
@@ -56,9 +56,9 @@ async fn serve(
     stop: &CancellationToken,
     report: impl FnOnce(Result<Kubeconfig, StartError>),
 ) {
-    let setup = Setup {
+    let setup = ServerSetup {
         clock: Arc::new(SystemClock),
-        workers: Workers::default(),
+        workers: ConnectionThreads::default(),
         tokens: Some(Box::new(users)),
     };
     let starting = Box::pin(start::start_with(settings, Shutdown::default(), setup));

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use audit::{Event, line};
-use registry::internal::work::Cost;
+use registry::internal::work::CpuCost;
 use settings::config::AuditFormat;
 
 use super::writer::failed;
@@ -47,5 +47,5 @@ impl AuditEncoding {
 /// Whether an event of this size takes so long to encode or send that other events must not queue
 /// behind it.
 pub(super) fn is_large(bytes: usize) -> bool {
-    Cost::scanning(bytes).is_long()
+    CpuCost::scanning(bytes).is_long()
 }

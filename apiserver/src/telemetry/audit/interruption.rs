@@ -9,7 +9,7 @@ use super::parts::Part;
 
 /// What a request is waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Waiting {
+pub(crate) enum AwaitedStep {
     Authentication,
     Impersonation,
     Seats,
@@ -27,7 +27,7 @@ pub(super) enum InterruptionResult {
     Status(Box<Status>),
 }
 
-impl Waiting {
+impl AwaitedStep {
     pub(super) fn logged(self, has_timed_out: bool) -> InterruptionResult {
         match self {
             Self::Authentication => InterruptionResult::Status(Box::new(Status::unauthorized())),

@@ -42,7 +42,7 @@ use https::header_text;
 
 pub use audit::Level;
 pub use ending::Ending;
-pub(crate) use interruption::Waiting;
+pub(crate) use interruption::AwaitedStep;
 pub use notes::Notes;
 pub(crate) use notes::{REASON, REASON_OF_FAILURE};
 pub use parts::{Part, Parts};
@@ -59,7 +59,7 @@ const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 
 /// The parts of a request that its audit events describe.
-pub(crate) struct Audited<'a> {
+pub(crate) struct AuditedRequest<'a> {
     pub(crate) notes: &'a Notes,
     pub(crate) audit_id: &'a str,
     pub(crate) head: &'a Head,
@@ -69,7 +69,7 @@ pub(crate) struct Audited<'a> {
 }
 
 /// The `RequestReceived` event could not be written in mode `blocking-strict`.
-pub(crate) struct NotStored;
+pub(crate) struct AuditEventNotStored;
 
 /// The audit policy and its backends.
 pub struct Audit {
@@ -126,10 +126,10 @@ impl Audit {
     /// Starts auditing an authenticated request and logs its `RequestReceived` event.
     pub(crate) async fn begin(
         &self,
-        request: Audited<'_>,
+        request: AuditedRequest<'_>,
         user: &Arc<User>,
         annotations: Vec<(String, String)>,
-    ) -> Result<(), NotStored> {
+    ) -> Result<(), AuditEventNotStored> {
         self.note(
             &request,
             Some(user),
@@ -144,30 +144,33 @@ impl Audit {
         }
         self.metrics.rejected();
         notes.end();
-        Err(NotStored)
+        Err(AuditEventNotStored)
     }
 
     /// Starts auditing a request that is rejected before its user is known. Its only event is
     /// logged with the response.
-    pub(crate) fn begin_rejected(&self, request: &Audited<'_>) {
+    pub(crate) fn begin_rejected(&self, request: &AuditedRequest<'_>) {
         self.note(request, None, AuditStages::Refused);
     }
 
     /// Returns a guard to hold while authentication waits, so that the request has an event even if
     /// it ends there.
-    pub(crate) fn unidentified<'a>(&'a self, request: Audited<'a>) -> UnidentifiedRequestGuard<'a> {
+    pub(crate) fn unidentified<'a>(
+        &'a self,
+        request: AuditedRequest<'a>,
+    ) -> UnidentifiedRequestGuard<'a> {
         UnidentifiedRequestGuard { audit: self, request: Some(request) }
     }
 
-    fn note(&self, request: &Audited<'_>, user: Option<&Arc<User>>, course: AuditStages) {
+    fn note(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>, course: AuditStages) {
         let plan = self.policy.plan(user.map(Arc::as_ref), request.info);
         self.metrics.level(plan.level);
         let subject = || (self.facts(request, user), ObjectRef::of_request(request.info));
         request.notes.begin(plan, course, subject);
     }
 
-    fn facts(&self, request: &Audited<'_>, user: Option<&Arc<User>>) -> Facts {
-        let Audited { audit_id, head, info, peer, received, .. } = *request;
+    fn facts(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>) -> Facts {
+        let AuditedRequest { audit_id, head, info, peer, received, .. } = *request;
         let text = |name: &HeaderName| header_text(&head.headers, name);
         let passed = Instant::now().saturating_duration_since(received);
         Facts {
@@ -194,7 +197,7 @@ impl Audit {
 /// Starts auditing a request as rejected when it is dropped.
 pub(crate) struct UnidentifiedRequestGuard<'a> {
     audit: &'a Audit,
-    request: Option<Audited<'a>>,
+    request: Option<AuditedRequest<'a>>,
 }
 
 impl UnidentifiedRequestGuard<'_> {

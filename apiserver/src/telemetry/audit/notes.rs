@@ -14,7 +14,7 @@ use registry::internal::{RequestContext, WriteDependency};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::interruption::{InterruptionResult, Waiting};
+use super::interruption::{AwaitedStep, InterruptionResult};
 use super::parts::{Part, Parts};
 use codec::json;
 
@@ -60,7 +60,7 @@ struct CollectedAuditData {
     response_object: Option<Bytes>,
     hides_response: bool,
     /// What the request waits for, and since when.
-    waiting: Option<(Waiting, Instant)>,
+    waiting: Option<(AwaitedStep, Instant)>,
     ended: bool,
 }
 
@@ -147,7 +147,7 @@ impl Notes {
     }
 
     /// Records the response body in JSON, for a response that is not a JSON
-    /// [`crate::serving::response::Reply`].
+    /// [`crate::serving::response::HandlerReply`].
     pub fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::RequestResponse) {
             let text = text();
@@ -174,7 +174,7 @@ impl Notes {
     }
 
     /// Notes what the request waits for from now on.
-    pub(crate) fn waits_for(&self, waiting: Waiting, since: Instant) {
+    pub(crate) fn waits_for(&self, waiting: AwaitedStep, since: Instant) {
         self.noted.lock().waiting = Some((waiting, since));
     }
 
@@ -190,7 +190,7 @@ impl Notes {
     /// Records the result of the interrupted step unless there is a response status, and returns
     /// whether it did.
     pub(super) fn interrupt(&self) -> bool {
-        let (waiting, since) = self.noted.lock().waiting.unwrap_or((Waiting::Other, self.at));
+        let (waiting, since) = self.noted.lock().waiting.unwrap_or((AwaitedStep::Other, self.at));
         let logged = waiting.logged(self.has_timed_out());
         let is_first = self.answer(|| match &logged {
             InterruptionResult::Code(code) => Outcome::of_code(*code),
@@ -205,7 +205,7 @@ impl Notes {
         if let Some(part) = waiting.part() {
             self.took(part, since.elapsed());
         }
-        if waiting == Waiting::Authorization {
+        if waiting == AwaitedStep::Authorization {
             self.annotate(REASON, REASON_OF_FAILURE);
         }
         true

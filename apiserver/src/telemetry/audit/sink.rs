@@ -5,7 +5,7 @@ use std::sync::Arc;
 use audit::Event;
 use futures_util::future::join_all;
 use registry::blocking;
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use settings::config::AuditMode;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, OwnedPermit};
@@ -32,7 +32,7 @@ impl AuditSinks {
     pub(super) async fn put(&self, event: Event) -> impl Future<Output = bool> + Send + use<> {
         let is_long = is_large(event.size_bytes());
         if is_long {
-            work::announce(Cost::scanning(event.size_bytes())).await;
+            work::announce(CpuCost::scanning(event.size_bytes())).await;
         }
         let lines = blocking::run(is_long, move || self.encode(&event));
         let mut slots = Vec::new();

@@ -34,7 +34,7 @@ const DOCUMENTS: [&str; 11] = [
 
 /// The kind of route that a request took. It decides which parts of the path may become labels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Target {
+pub(crate) enum RouteKind {
     Resource {
         is_built_in: bool,
         /// Whether the path names an object.
@@ -50,7 +50,7 @@ pub(crate) enum Target {
 
 /// The parts of a request that decide its labels, besides its route.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Sent<'a> {
+pub(crate) struct LabelInputs<'a> {
     pub(crate) method: &'a Method,
     pub(crate) info: &'a RequestInfo,
     pub(crate) content_type: &'a str,
@@ -101,9 +101,9 @@ pub struct Endpoint {
 impl Endpoint {
     /// The labels of a request routed to `target`. Names of unknown resources are omitted.
     pub(crate) fn of<'a>(
-        sent: Sent<'_>,
+        sent: LabelInputs<'_>,
         dry_runs: impl Iterator<Item = &'a str>,
-        target: Target,
+        target: RouteKind,
     ) -> Self {
         let info = sent.info;
         let by_info = sent.action(!info.name.is_empty());
@@ -114,13 +114,13 @@ impl Endpoint {
             is_watch: info.is_resource_request && info.verb == "watch",
             ..Self::empty()
         };
-        if target != Target::Other {
+        if target != RouteKind::Other {
             endpoint.group.clone_from(&info.api_group);
             endpoint.version.clone_from(&info.api_version);
             endpoint.resource.clone_from(&info.resource);
         }
         match target {
-            Target::Resource { is_built_in, is_named, removed_release } => {
+            RouteKind::Resource { is_built_in, is_named, removed_release } => {
                 endpoint.subresource.clone_from(&info.subresource);
                 endpoint.removed_release = removed_release;
                 endpoint.counted = if is_built_in { CountedAs::BuiltIn } else { CountedAs::Custom };
@@ -137,8 +137,8 @@ impl Endpoint {
                     endpoint.by_route.verb = "WATCH";
                 }
             }
-            Target::UnknownSubresource => {}
-            Target::Other => {
+            RouteKind::UnknownSubresource => {}
+            RouteKind::Other => {
                 let known = DOCUMENTS.iter().find(|known| info.path == **known);
                 endpoint.subresource = known.map(|known| (*known).to_owned()).unwrap_or_default();
                 endpoint.counted = sent.counted_path();
@@ -301,7 +301,7 @@ impl Endpoint {
     }
 }
 
-impl Sent<'_> {
+impl LabelInputs<'_> {
     fn action(&self, is_named: bool) -> ActionLabels {
         let scope = if !self.info.is_resource_request {
             ""
@@ -420,9 +420,14 @@ mod tests {
         let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
         for path in ["/api", "/api/"] {
             let info = RequestInfo::resolve("GET", path, None).unwrap();
-            let sent =
-                Sent { method: &Method::GET, info: &info, content_type: "", accept, watch: None };
-            let endpoint = Endpoint::of(sent, std::iter::empty(), Target::Other);
+            let sent = LabelInputs {
+                method: &Method::GET,
+                info: &info,
+                content_type: "",
+                accept,
+                watch: None,
+            };
+            let endpoint = Endpoint::of(sent, std::iter::empty(), RouteKind::Other);
             assert_eq!(text(endpoint.route_labels()), "api GET", "{path}");
         }
     }

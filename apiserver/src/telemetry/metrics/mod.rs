@@ -48,7 +48,7 @@ use self::ratios::RatioHistograms;
 
 pub use audit::AuditMetrics;
 pub use endpoint::Endpoint;
-pub(crate) use endpoint::{Sent, Target, selection_scope};
+pub(crate) use endpoint::{LabelInputs, RouteKind, selection_scope};
 pub use flow_control::FlowControlObserver;
 pub(crate) use reloads::{ReloadMetricNames, ReloadMetrics};
 pub use requests::{Answer, Filter, RequestMetrics, Watching};

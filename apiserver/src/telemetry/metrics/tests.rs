@@ -36,8 +36,13 @@ pub(super) fn endpoint_of(method: &str, path: &str, query: &str) -> Endpoint {
     let route = route(&Resources::built_in(&registry::RuntimeConfig::default()), &info.path);
     let method = &method.parse().unwrap();
     let query = Query::parse(query);
-    let sent =
-        Sent { method, info: &info, content_type: "", accept: "", watch: query.first("watch") };
+    let sent = LabelInputs {
+        method,
+        info: &info,
+        content_type: "",
+        accept: "",
+        watch: query.first("watch"),
+    };
     Endpoint::of(sent, query.all("dryRun"), route.metrics_target())
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use futures_util::future::select_all;
 use registry::blocking;
-use registry::internal::work::Cost;
+use registry::internal::work::CpuCost;
 use registry::objects::{ObjectEntry, ObjectStore};
 use storage::{EventKind, Key, Revision};
 use tasks::delay_in_tests;
@@ -111,7 +111,7 @@ impl Follower {
     fn apply(&mut self, seen: Seen, apply: &mut impl FnMut(&[Change])) {
         let unapplied = self.sources.iter_mut().map(|it| std::mem::take(&mut it.unapplied));
         let changes: Vec<_> = unapplied.flat_map(BTreeMap::into_values).collect();
-        let cost: Cost = changes.iter().map(|it| Cost::scanning(it.current.bytes)).sum();
+        let cost: CpuCost = changes.iter().map(|it| CpuCost::scanning(it.current.bytes)).sum();
         if !changes.is_empty() {
             blocking::run(cost.is_long(), || apply(&changes));
         }

@@ -13,14 +13,14 @@ use super::places::Places;
 /// What is left of a patch after it was merged into `target`: kube-apiserver removes the
 /// directives that it has obeyed, and the lists that had an order.
 #[must_use]
-pub fn spent_patch(type_def: &TypeDef, target: &Value, mut patch: Value) -> Value {
+pub fn remainder_after_merge(type_def: &TypeDef, target: &Value, mut patch: Value) -> Value {
     if let Value::Object(fields) = &mut patch {
-        spend_map(target, fields, Lookup::Struct(type_def));
+        remove_applied_directives(target, fields, Lookup::Struct(type_def));
     }
     patch
 }
 
-fn spend_map(target: &Value, patch: &mut Map<String, Value>, lookup: Lookup<'_>) {
+fn remove_applied_directives(target: &Value, patch: &mut Map<String, Value>, lookup: Lookup<'_>) {
     if let Some(directive) = patch.get(PATCH) {
         if directive == "replace" {
             patch.swap_remove(PATCH);
@@ -39,7 +39,7 @@ fn spend_map(target: &Value, patch: &mut Map<String, Value>, lookup: Lookup<'_>)
             _ if name.starts_with(DELETE_FROM_PRIMITIVE_LIST) => {}
             (before @ Value::Object(_), Value::Object(fields)) => {
                 if let (false, Ok(inner)) = (lookup.replaces(name), lookup.map_member(name)) {
-                    spend_map(before, fields, inner);
+                    remove_applied_directives(before, fields, inner);
                 }
             }
             (Value::Array(before), Value::Array(items)) => {
@@ -62,7 +62,7 @@ fn spend_list(target: &[Value], patch: &mut [Value], lookup: ListLookup<'_>) {
     let places = Places::of(target, Some(key));
     for item in patch.iter_mut().filter(|item| item.get(PATCH).is_none()) {
         if let (Some(place), Value::Object(fields)) = (places.find(item), item) {
-            spend_map(&target[place], fields, lookup.item);
+            remove_applied_directives(&target[place], fields, lookup.item);
         }
     }
 }

@@ -124,7 +124,7 @@ fn has_stored_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore)
 
 /// What a request needs of its CRD.
 #[derive(Debug, Clone, Copy)]
-pub enum Needs<'a> {
+pub enum CrdRequirement<'a> {
     /// The whole definition.
     All,
     /// Only what decides whether and how an object is stored.
@@ -143,12 +143,12 @@ pub async fn wait_for_crd(
     catalog: &Catalog,
     group: &str,
     plural: &str,
-    needs: Needs<'_>,
+    needs: CrdRequirement<'_>,
     give_up: Instant,
 ) -> Result<(), Status> {
     let name = [plural, ".", group].concat();
     let is_unaffected = || {
-        let Needs::WriteRules { version } = needs else { return false };
+        let CrdRequirement::WriteRules { version } = needs else { return false };
         let served = catalog.now();
         let Some(resource) = served.resources.find(group, version, plural) else { return false };
         served.stores.of(resource).is_some_and(|store| has_stored_rules(catalog, resource, store))

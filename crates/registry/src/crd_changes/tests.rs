@@ -34,7 +34,8 @@ async fn store_crd(catalog: &Catalog, metadata: Value) -> BTreeMap<String, CrdSt
 }
 
 async fn wait(catalog: &Catalog, plural: &str) -> Result<(), Status> {
-    wait_for_crd(catalog, "example.com", plural, Needs::All, Instant::now() + PATIENCE).await
+    wait_for_crd(catalog, "example.com", plural, CrdRequirement::All, Instant::now() + PATIENCE)
+        .await
 }
 
 fn must_wait(catalog: &Catalog, plural: &str) -> bool {

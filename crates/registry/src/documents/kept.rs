@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::{Aggregated, Documents, OpenApi, V3Document};
-use crate::work::{self, Cost};
+use crate::work::{self, CpuCost};
 
 pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
 
@@ -19,7 +19,7 @@ pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>
 /// `OnceCell`: a request that waited inside the cell would block other users.
 pub(super) async fn take_turn_unless(is_built: bool) {
     if !is_built {
-        work::announce(Cost::LONG).await;
+        work::announce(CpuCost::LONG).await;
     }
 }
 

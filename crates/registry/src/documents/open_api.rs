@@ -108,7 +108,7 @@ impl OpenApi {
 
     /// `/openapi/v3`: the documents with their hashes.
     pub async fn v3_index(&self, now: Timestamp) -> Result<serde_json::Value, Status> {
-        work::announce(work::Cost::LONG).await;
+        work::announce(work::CpuCost::LONG).await;
         let mut hashes = Vec::new();
         for document in self.v3_documents().values() {
             if !document.hash.initialized() {

@@ -13,7 +13,7 @@ use tuning::Tunable;
 use super::Object;
 use crate::resources::Resource;
 use crate::resources::custom::printer::PrinterColumns;
-use crate::work::{self, Cost};
+use crate::work::{self, CpuCost};
 
 /// An object caches the fields of its Table row if its JSON is at least this many times as long as
 /// they are.
@@ -22,7 +22,7 @@ const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
 /// Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
 /// The work of making a row from its fields.
-const ROW_COST: Cost = Cost::parsing(100);
+const ROW_COST: CpuCost = CpuCost::parsing(100);
 
 /// The cached part of an object's Table row. Ages are not cached, since they change.
 #[derive(Debug, Clone)]
@@ -41,7 +41,7 @@ pub(super) struct VersionCells {
 
 /// An object's row in a Table.
 #[derive(Debug)]
-pub struct Row {
+pub struct TableRow {
     /// One for each column.
     pub cells: Vec<Value>,
     /// The row's conditions, if it has any.
@@ -50,14 +50,15 @@ pub struct Row {
 
 /// The object's row in the version of `resource`, with ages relative to `now`.
 #[must_use]
-pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> {
-    let shown = |cells: &[Cell]| Row { cells: PrinterColumns::shown(cells, now), conditions: None };
+pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<TableRow> {
+    let shown =
+        |cells: &[Cell]| TableRow { cells: PrinterColumns::shown(cells, now), conditions: None };
     if let Some(row) = object.with_kept_cells(resource, shown) {
         return Some(row);
     }
     let fields = row_fields(object, resource)?;
     if let Some(columns) = &resource.columns
-        && Cost::parsing(object.json.len()).is_long()
+        && CpuCost::parsing(object.json.len()).is_long()
         && let KeptRow::Cells(kept) =
             &**object.row.get_or_init(|| Box::new(KeptRow::Cells(Arc::default())))
     {
@@ -74,7 +75,10 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> 
         return Some(row);
     }
     let printer = &resource.printer;
-    Some(Row { cells: printer.cells(&fields, now), conditions: printer.row_conditions(&fields) })
+    Some(TableRow {
+        cells: printer.cells(&fields, now),
+        conditions: printer.row_conditions(&fields),
+    })
 }
 
 /// The object with only the fields that its Table row reads, in the version of `resource`.
@@ -96,10 +100,10 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
 
 /// The work of [`row`], or of parsing the object instead.
 #[must_use]
-pub fn row_cost(object: &Object, resource: &Resource) -> Cost {
+pub fn row_cost(object: &Object, resource: &Resource) -> CpuCost {
     let kept_bytes = object.kept_fields(resource).map(str::len);
     let kept_bytes = kept_bytes.or_else(|| object.with_kept_cells(resource, |_| 0));
-    ROW_COST + Cost::scanning(kept_bytes.unwrap_or(object.json.len()))
+    ROW_COST + CpuCost::scanning(kept_bytes.unwrap_or(object.json.len()))
 }
 
 impl Object {

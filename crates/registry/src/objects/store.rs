@@ -14,7 +14,7 @@ use super::in_flight::{PreparedCacheEntry, UncachedWriteGuard, UncachedWrites};
 use super::{ManagedFieldsCache, Object, ObjectDecoder, stored, undo};
 use crate::context::{DependencyWait, WriteDependency};
 use crate::resources::{Resource, Resources, key_prefix};
-use crate::work::Cost;
+use crate::work::CpuCost;
 use codec::raw::RawTexts;
 
 /// An object and its revision.
@@ -107,7 +107,7 @@ impl ObjectStore {
         let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
         let prepared = match summary {
             Some(summary) => Some(PreparedCacheEntry::Summary(summary)),
-            None if Cost::parsing(value.len()).is_long() => Some(PreparedCacheEntry::Decoded(
+            None if CpuCost::parsing(value.len()).is_long() => Some(PreparedCacheEntry::Decoded(
                 Box::new(self.decode_uncommitted(&Key::new(key), &value)),
             )),
             None => None,

@@ -7,9 +7,9 @@ use crate::admission::Recorder;
 /// While this guard is held, a write continues even if its request is abandoned. Guards may be
 /// nested.
 #[must_use]
-pub struct Committing<R: Deref<Target: Recorder>>(R);
+pub struct UncancellableWrite<R: Deref<Target: Recorder>>(R);
 
-impl<R: Deref<Target: Recorder>> Committing<R> {
+impl<R: Deref<Target: Recorder>> UncancellableWrite<R> {
     /// Tells the request's recorder that the write must now run to its end.
     pub fn begin(recorder: R) -> Self {
         recorder.set_committing(true);
@@ -17,7 +17,7 @@ impl<R: Deref<Target: Recorder>> Committing<R> {
     }
 }
 
-impl<R: Deref<Target: Recorder>> Drop for Committing<R> {
+impl<R: Deref<Target: Recorder>> Drop for UncancellableWrite<R> {
     fn drop(&mut self) {
         self.0.set_committing(false);
     }

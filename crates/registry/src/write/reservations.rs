@@ -8,7 +8,7 @@ use std::sync::Arc;
 use api::status::Status;
 use serde_json::Value;
 
-use super::committing::Committing;
+use super::committing::UncancellableWrite;
 use super::creates::{ObjectParents, RunningCreateGuard};
 use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
@@ -21,7 +21,7 @@ use crate::{Registry, errors};
 pub(super) struct WriteReservations<'a> {
     registry: &'a Registry,
     held: Vec<Box<dyn Reservation>>,
-    _committing: Option<Committing<Arc<dyn Recorder>>>,
+    _committing: Option<UncancellableWrite<Arc<dyn Recorder>>>,
     _creating: Option<RunningCreateGuard<'a>>,
 }
 
@@ -50,7 +50,7 @@ impl<'c> WriteContext<'c> {
         old: Option<&Value>,
     ) -> Result<(), Status> {
         // The hook takes a lock. The guard keeps the request from queuing for the CPU while it holds that.
-        let _committing = self.options.recorder.clone().map(Committing::begin);
+        let _committing = self.options.recorder.clone().map(UncancellableWrite::begin);
         // The hook checks less in a client's own dry run, which it recognises by the user.
         let user = if self.options.dry_run { self.options.user.clone() } else { None };
         let options = WriteOptions { dry_run: true, user, ..WriteOptions::internal("") };
@@ -106,7 +106,7 @@ impl<'c> WriteContext<'c> {
         let mut held = Vec::new();
         // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
         // does not queue for the CPU meanwhile. A dry run needs it too.
-        let committing = self.options.recorder.clone().map(Committing::begin);
+        let committing = self.options.recorder.clone().map(UncancellableWrite::begin);
         // The create is registered before the last checks that its namespace and its CRD are not
         // being deleted.
         let creating = request.old.is_none().then(|| {

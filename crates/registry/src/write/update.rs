@@ -22,7 +22,7 @@ use storage::Revision;
 use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Shown};
 
-use super::committing::Committing;
+use super::committing::UncancellableWrite;
 use super::reservations::WriteReservations;
 use super::size_limit::PutRequest;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw};
@@ -488,7 +488,7 @@ impl<'c> WriteContext<'c> {
         if !self.options.dry_run {
             // The deletion and the hook both finish even if the client leaves. Otherwise a deleted
             // Service could keep its addresses.
-            let _committing = self.options.recorder.as_deref().map(Committing::begin);
+            let _committing = self.options.recorder.as_deref().map(UncancellableWrite::begin);
             self.store.delete(key, expected).await?;
             self.registry.hooks.after_delete(self.registry, self.resource, live).await;
         }

@@ -82,7 +82,7 @@ fn the_latest_version_stays_parsed_when_the_earlier_ones_are_dropped() {
     for number in 0..4 {
         model.edit(&id, |pod| pod["status"].set("message", number.to_string()));
     }
-    model.cluster.unload_surplus();
+    model.cluster.drop_oldest_parsed_json();
     let before = PARSED.get();
     assert!(model.cluster.value(&id).is_some());
     assert_eq!(PARSED.get(), before);

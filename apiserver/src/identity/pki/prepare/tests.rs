@@ -292,9 +292,9 @@ fn an_oversized_file_keeps_no_ca_of_clients_or_front_proxies() {
     let config = config(data.path(), &flags);
     assert!(pki.withheld_front_proxies(&config).unwrap().is_empty());
     std::fs::File::create(&path).unwrap().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
-    let pki = pki.reread_supported(Reloadable::FrontProxyCas, &config).unwrap();
+    let pki = pki.reread_supported(PkiFileGroup::FrontProxyCas, &config).unwrap();
     assert_eq!(pki.front_proxy_authorities, None);
     assert!(!pki.withheld_front_proxies(&config).unwrap().is_empty());
-    let pki = pki.reread_supported(Reloadable::ClientCas, &config).unwrap();
+    let pki = pki.reread_supported(PkiFileGroup::ClientCas, &config).unwrap();
     assert_eq!(pki.client_authorities.text, pki.made_authority);
 }

@@ -17,7 +17,7 @@ use crate::serving::response::HandlerReply;
 use registry::Subresource;
 use registry::errors;
 use registry::internal::own_writes::SERVER;
-use registry::internal::{Committing, undo, unstored};
+use registry::internal::{UncancellableWrite, undo, unstored};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::resources::GroupVersionKind;
@@ -57,7 +57,7 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     // The eviction finishes even if the client leaves. Otherwise a pod could stay although its
     // budget was charged or it was marked as a `DisruptionTarget`.
     let _committing =
-        if options.dry_run { None } else { Some(Committing::begin(&*call.request.record)) };
+        if options.dry_run { None } else { Some(UncancellableWrite::begin(&*call.request.record)) };
     let evicted = charge_and_delete(&call, &options).await;
     evicted.map(|version| success_reply(&call, &version, accepted))
 }

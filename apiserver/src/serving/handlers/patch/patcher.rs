@@ -7,7 +7,7 @@ use api::status::{Cause, GroupResource, Status};
 use codec::body::{FieldValidation, no_kind, not_text};
 use codec::{json, raw};
 use kinds::raw::RawMember;
-use patch::internal::{spent_patch, unknown_fields};
+use patch::internal::{remainder_after_merge, unknown_fields};
 use patch::typed::with_sent_quantities;
 use patch::{Patched, go_text};
 use registry::errors;
@@ -91,7 +91,7 @@ impl ObjectPatcher<'_> {
     fn shown(&self, live: &Value) -> String {
         if self.patch_type == PatchType::Strategic {
             let patch = self.patch.clone().into_value();
-            return go_text::plain(&spent_patch(self.type_def, live, patch));
+            return go_text::plain(&remainder_after_merge(self.type_def, live, patch));
         }
         let text = |patched: Patched| String::from_utf8(json::to_vec(&patched.value)).ok();
         self.merged(live.clone()).ok().and_then(text).unwrap_or_default()

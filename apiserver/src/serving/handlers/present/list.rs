@@ -12,7 +12,7 @@ use api::status::Status;
 use codec::accept::{Accepted, Transform};
 use codec::internal::{ListEnvelope, wire_type};
 use codec::{MediaType, json as text, yaml};
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::{GroupVersionKind, Resource};
 use serde_json::{Value, json};
@@ -141,7 +141,7 @@ impl ChunkSource for ListEncoder {
             let cost = match self.syntax {
                 ListSyntax::Json | ListSyntax::Protobuf => presenter.cost(object),
                 ListSyntax::IndentedJson | ListSyntax::Yaml => {
-                    presenter.cost(object) + Cost::parsing(presenter.size(object))
+                    presenter.cost(object) + CpuCost::parsing(presenter.size(object))
                 }
             };
             work::announce(cost).await;

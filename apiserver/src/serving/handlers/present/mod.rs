@@ -12,7 +12,7 @@ use api::status::{Reason, Status};
 use api::time::Timestamp;
 use codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
 use codec::{MediaType, json as text, protobuf};
-use registry::internal::work::Cost;
+use registry::internal::work::CpuCost;
 use registry::internal::{kept_message_len, parts};
 use registry::objects::Object;
 use registry::resources::{GroupVersionKind, Resource};
@@ -133,21 +133,21 @@ impl<'a> ObjectPresenter<'a> {
     }
 
     /// The work of rendering an object.
-    pub(super) fn cost(&self, object: &Object) -> Cost {
+    pub(super) fn cost(&self, object: &Object) -> CpuCost {
         let Accepted { media_type, transform, .. } = self.form.accepted;
         let size = self.size(object);
         if self.resource.is_typed() && !self.resource.is_stored_as_served() {
-            return Cost::parsing(object.item_len());
+            return CpuCost::parsing(object.item_len());
         }
         if media_type == MediaType::Protobuf
             && !matches!(transform, Transform::Table(_))
             && let Some(bytes) = kept_message_len(object)
         {
             // The message or its metadata is copied in one piece, which is quicker than joining text.
-            return Cost::copying(bytes.min(size) / 2);
+            return CpuCost::copying(bytes.min(size) / 2);
         }
         let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
-        let text = if is_copied { Cost::copying(size) } else { Cost::scanning(size) };
+        let text = if is_copied { CpuCost::copying(size) } else { CpuCost::scanning(size) };
         match transform {
             Transform::Table(_) => text + parts::row_cost(object, self.resource),
             _ => text,
@@ -271,7 +271,8 @@ impl<'a> ObjectPresenter<'a> {
 
     /// Appends the same as [`Self::row`], without parsing the whole object; `None` if it cannot.
     fn push_row(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
-        let parts::Row { cells, conditions } = parts::row(object, self.resource, self.form.now)?;
+        let parts::TableRow { cells, conditions } =
+            parts::row(object, self.resource, self.form.now)?;
         out.extend_from_slice(br#"{"cells":"#);
         out.extend(text::to_vec(&cells));
         if let Some(conditions) = conditions {

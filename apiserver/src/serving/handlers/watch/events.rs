@@ -7,7 +7,7 @@ use codec::accept::{Accepted, Transform};
 use codec::{MediaType, json};
 use registry::conversion;
 use registry::internal::as_read;
-use registry::internal::work::Cost;
+use registry::internal::work::CpuCost;
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::needs_whole;
 use storage::cache::Event;
@@ -49,8 +49,8 @@ impl PendingEvent {
     }
 
     /// The work of encoding it.
-    pub(super) fn cost(&self, presenter: &ObjectPresenter<'_>) -> Cost {
-        self.object().map_or(Cost::NONE, |object| presenter.cost(object))
+    pub(super) fn cost(&self, presenter: &ObjectPresenter<'_>) -> CpuCost {
+        self.object().map_or(CpuCost::NONE, |object| presenter.cost(object))
     }
 }
 

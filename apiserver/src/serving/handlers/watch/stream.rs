@@ -19,7 +19,7 @@ use super::events::PendingEvent;
 use super::{EventFraming, WatchContext, error_event_status};
 use crate::connections::{BYTES_IN_A_ROW_MAX, when_woken};
 use crate::serving::request::seats::{HeldSeats, SeatsWhileSending};
-use registry::internal::work::{self, Cost};
+use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
 use tuning::Tunable;
 
@@ -115,7 +115,7 @@ impl WatchAlarm {
 struct BatchPlan {
     count: usize,
     bytes: usize,
-    cost: Cost,
+    cost: CpuCost,
 }
 
 /// A running watch.

@@ -17,7 +17,7 @@ use storage::Error;
 use storage::cache::Freshness;
 
 use self::grace::current_grace;
-use super::committing::Committing;
+use super::committing::UncancellableWrite;
 use super::preconditions::{precondition_failure, storage_conflict};
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
@@ -186,7 +186,7 @@ impl Deletion<'_> {
 
             self.confirm_crd()?;
             // A pod is marked and removed in two writes. Both must happen even if the client leaves.
-            let _committing = deleter.map(|deleter| Committing::begin(deleter.recorder));
+            let _committing = deleter.map(|deleter| UncancellableWrite::begin(deleter.recorder));
             match self
                 .try_delete(DeleteAttempt { key, entry: &entry, options, deleter, admitted })
                 .await
