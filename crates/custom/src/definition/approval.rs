@@ -24,7 +24,7 @@ pub enum ApprovalState {
 }
 
 /// Returns the approval annotation, or an empty string.
-pub(super) fn annotation(definition: &Value) -> &str {
+fn annotation(definition: &Value) -> &str {
     definition.member("metadata").member("annotations").text(APPROVAL)
 }
 

@@ -126,6 +126,23 @@ fn scope_and_kind_are_immutable_once_established() {
 }
 
 #[test]
+fn an_update_checks_the_approval_only_if_its_state_changes() {
+    let with_approval = |annotation: &str| {
+        let mut crd = definition(&json!({"group": "a.k8s.io"}));
+        crd["metadata"] = json!({
+            "name": "widgets.a.k8s.io",
+            "annotations": {"api-approved.kubernetes.io": annotation},
+        });
+        crd
+    };
+    for (stored, count) in [("https://h/1\n", 0), ("https://h/1", 1)] {
+        let mut errors = ErrorList::default();
+        validate_update(&with_approval("https://h/2\n"), &with_approval(stored), &mut errors);
+        assert_eq!(errors.iter().count(), count, "{stored:?}");
+    }
+}
+
+#[test]
 fn only_an_unchanged_schema_may_exceed_the_cost_limit_of_a_rule_but_not_the_total() {
     let version = |name: &str, rule: &str| {
         let spec = json!({"type": "object", "additionalProperties": {"type": "string"},

@@ -98,7 +98,8 @@ pub fn validate_update_in(
     immutable(spec, before, &path, "group");
     immutable(names, names_before, &names_path, "plural");
     validate_status(errors, definition);
-    if approval::annotation(definition) != approval::annotation(old) {
+    let state_of = |crd: &Value| approval::approval_state(crd).map(|(state, _)| state);
+    if state_of(definition) != state_of(old) {
         approval::validate(errors, definition);
     }
     if !before.flag("preserveUnknownFields") {
