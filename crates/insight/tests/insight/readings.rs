@@ -1,8 +1,6 @@
 //! Logs of kube-apiserver that leave open how much work a client has, whether it retries, and how
 //! long it waits.
 
-#![expect(clippy::print_stdout, reason = "the manual's figures are read from here")]
-
 use insight::simulate::{Forecast, Simulation};
 use insight::suggest::{Goal, suggest};
 use insight::trace::Trace;

@@ -221,7 +221,7 @@ fn a_write_takes_a_seat_for_every_ten_watches_that_it_notifies() {
     }
     let create = Call::of("POST", TEMPLATES);
     table.row("the cap of a level", || {
-        assert_estimate(&cluster, "anybody", &create, (1, 8, "6.875ms"))
+        assert_estimate(&cluster, "anybody", &create, (1, 8, "6.875ms"));
     });
     table.row("the final seats are held from the start", || {
         let user = cluster.new_user();
