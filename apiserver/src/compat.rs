@@ -98,7 +98,7 @@ pub mod serve {
 }
 
 impl Counting {
-    /// Creates empty storage for the metrics of the default release.
+    /// Creates empty storage for the metrics of the default Kubernetes version.
     #[must_use]
     #[expect(clippy::new_without_default, reason = "it is made once, on purpose")]
     #[deprecated(

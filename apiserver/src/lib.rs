@@ -46,7 +46,7 @@ pub use start::error::StartError;
 pub use start::load::{Location, ManifestError, ManifestFault};
 pub use start::test_server::{Error, TestServer, TestServerBuilder};
 
-/// For the tests of other crates of the workspace; not promised.
+/// Used by the tests of other workspace crates. Not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::program::check_files;

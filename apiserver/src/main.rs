@@ -1,11 +1,13 @@
 //! The `apiserver` program.
 
-/// A write makes thousands of small allocations. A library user keeps its own allocator.
+/// mimalloc is used because an API write makes thousands of small allocations. It is set in the
+/// binary, so that users of the library keep their own allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    // A start returns freed memory at once. For a running server, see `program/free_memory.rs`.
+    // During startup, return freed memory to the OS at once. `program/free_memory.rs` changes this
+    // when the server is running.
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
     apiserver::cli::main()
 }

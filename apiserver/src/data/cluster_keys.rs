@@ -29,7 +29,7 @@ pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), O
         let stored = backend.get(&key, At::Latest).await?.value;
         let Some(stored) = stored.filter(|stored| has_ca(&stored.value)) else { return Ok(()) };
         match backend.commit(Change::Delete { key, expected: stored.modified }).await {
-            // Another replica is starting too.
+            // Another replica that is starting has changed the ConfigMap, so read it again.
             Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => {}
             deleted => return Ok(deleted.map(drop)?),
         }

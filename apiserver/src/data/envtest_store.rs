@@ -28,7 +28,7 @@ pub(super) fn open_or_warn(flags: &EtcdStubFlags) -> Option<(Sled, PathBuf)> {
 
 fn open(flags: &EtcdStubFlags) -> Result<(Sled, PathBuf), EnvtestStoreError> {
     let stores = stub_directory(&flags.server)?.ok_or(EnvtestStoreError::NoStub)?;
-    // As in etcd, each prefix is a cluster of its own.
+    // Each etcd key prefix gets its own directory, because prefixes separate clusters in etcd.
     let prefix = utf8_percent_encode(flags.prefix.trim_matches('/'), NON_ALPHANUMERIC);
     let directory = stores.join(format!("prefix-{prefix}")).join(OBJECTS);
     Ok((Sled::open_unsynced(&directory)?, directory))

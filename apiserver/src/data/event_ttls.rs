@@ -1,7 +1,9 @@
-//! Notes the TTLs and the age of stored Events, because Kubernetes fixes an Event's end at its write.
+//! Records the `--event-ttl` values used on this store, and how old the stored Events are at least.
+//! In Kubernetes an Event expires by the TTL that was in force when it was written.
 //!
-//! The store keeps no times, and a write need not change those in an Event. So a start notes the
-//! revision of the newest Event with the current time. No Event up to that revision is younger.
+//! The store keeps no write times, and a write need not update the timestamps in an Event. So at
+//! startup the server records the newest Event's revision together with the current time. All
+//! Events up to that revision were written before that time.
 
 use std::time::Duration;
 
@@ -13,15 +15,16 @@ use storage::Backend;
 
 use super::installation::{events_expire_since, update_note};
 
-/// The fields of the installation note that hold an [`EventHistory`].
+/// The fields of the installation record that hold an [`EventHistory`].
 const EVENT_TTLS: &str = "eventTtls";
 const EVENTS_SEEN: &str = "eventsSeen";
 
-/// The TTL period that is assumed if the installation note lists none, so that a start with the
-/// default TTL need not write the note.
+/// The (starting revision, TTL in seconds) that is assumed if the installation record lists none,
+/// so that a server with the default TTL need not write the record.
 const DEFAULT_PERIOD: (u64, u64) = (0, 3600);
 
-/// Notes that this server writes Events with `ttl` from now on.
+/// Records in the store that Events are written with `ttl` from now on. Returns the history of
+/// TTLs, from which the expiry of the stored Events is computed.
 pub(crate) async fn note(
     backend: &dyn Backend,
     catalog: &Catalog,
@@ -34,11 +37,13 @@ pub(crate) async fn note(
     let newest = events.entries.iter().map(|entry| entry.modified.0).max().unwrap_or(0);
     // The clock is read after the list of Events, because another replica may be writing more.
     let now = clock.timestamp().unix_seconds();
-    // The migration and earlier versions read the field that this sets.
+    // Called only to store the time since which Events expire. The migration and earlier versions
+    // of this server read that field.
     if ttl.as_secs() > 0 {
         events_expire_since(backend, now).await;
     }
-    // If the note cannot be read, the stored Events are kept.
+    // This fallback is returned if the installation record cannot be read. Its TTL of 0 means that
+    // the Events already stored do not expire.
     let mut history = EventHistory { seen: None, periods: vec![(0, 0), (newest, ttl.as_secs())] };
     let noted = update_note(backend, |note| {
         history.periods = note_ttl(note, newest, ttl.as_secs(), backend.is_shared());
@@ -50,7 +55,7 @@ pub(crate) async fn note(
     history
 }
 
-/// The longest TTL of all replicas so far; `None` if it cannot be read.
+/// Returns the longest Event TTL that any replica has used, or `None` if the store fails.
 pub(crate) async fn longest(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
     update_note(backend, |note| ttl = longest_of(&periods(note))).await.ok()?;
@@ -75,7 +80,8 @@ fn note_ttl(
 ) -> Vec<(u64, u64)> {
     let mut periods = periods(note);
     if is_shared {
-        // A revision does not tell the TTL: replicas write side by side, and an import renumbers.
+        // On etcd, keep only the longest TTL. An Event's revision does not show which TTL applies,
+        // because replicas write concurrently and an import renumbers the revisions.
         let is_first = newest == 0 && !note.contains_key(EVENT_TTLS);
         periods.push((newest, ttl));
         periods = vec![(0, if is_first { ttl } else { longest_of(&periods) })];
@@ -92,8 +98,8 @@ fn note_ttl(
 fn note_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
     let noted: Option<(u64, i64)> =
         note.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
-    // The noted revision and time are kept until the Events up to that revision are gone. Otherwise
-    // frequent restarts would let no Event expire.
+    // Keep the recorded revision and time until the Events up to that revision are gone. Otherwise
+    // each restart would reset their age, and with frequent restarts no Event would expire.
     let kept = noted.filter(|&(revision, second)| oldest <= revision && second <= now);
     let seen = kept.unwrap_or((newest, now));
     note.insert(EVENTS_SEEN.to_owned(), json!(seen));

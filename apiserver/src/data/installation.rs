@@ -1,4 +1,5 @@
-//! The installation note: the entry of the store that says which versions and modes have used it.
+//! The installation record (`note` in the code): an internal entry of the store that lists the
+//! server versions, Kubernetes versions and modes with which the store has been used.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +10,13 @@ use storage::{At, Backend, Change, Key};
 
 use super::store::{OpenStoreError, get_or_create};
 
-/// The field of the installation note that says that the store may hold simulated pods.
+/// This field of the installation record is set if the store may hold simulated pods.
 const SIMULATED: &str = "simulated";
-/// The field of the installation note that records when each later version of this server first
-/// started.
+/// This field of the installation record maps each version that this server was upgraded to, to the
+/// time of its first start.
 const UPGRADES: &str = "upgrades";
 
-/// Writes the installation note into a new store, and returns whether the store is new. The note
+/// Writes the installation record into a new store, and returns whether the store is new. The write
 /// also uses up a revision, so that no object has revision 1, as on kube-apiserver.
 pub(crate) async fn note_installation(
     backend: &dyn Backend,
@@ -37,12 +38,13 @@ pub(crate) async fn note_installation(
     Ok(is_new)
 }
 
-/// Adds a release to the installation note, and returns whether another one has used the store.
+/// Adds the emulated Kubernetes version to the installation record. Returns whether the store has
+/// also been used with a different Kubernetes version.
 pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> bool {
     // A store without the field was written when only Kubernetes 1.37 could be served.
     let only_first = || BTreeSet::from(["1.37".to_owned()]);
     let mut releases = only_first();
-    // After a failure the next start tries again.
+    // Ignore a failed write: the next start tries again.
     let _noted = update_note(backend, |note| {
         let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
         releases = noted.unwrap_or_else(only_first);
@@ -60,8 +62,9 @@ pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> boo
     releases.len() > 1
 }
 
-/// Notes whether this server simulates nodes, and returns whether any server on this store ever has.
-/// The fact is kept out of API objects, because a user who could set it could stop webhook calls.
+/// Records whether this server simulates nodes, and returns whether any server on this store ever
+/// has. This is not kept in an API object, because a user who could set it could stop webhook
+/// calls.
 pub(crate) async fn note_simulation(
     backend: &dyn Backend,
     simulates: bool,
@@ -82,8 +85,9 @@ pub(crate) async fn note_simulation(
     Ok(was_simulated)
 }
 
-/// The Unix second since which Events expire in this store. Earlier releases kept Events for ever,
-/// so their Events get a whole TTL from the first start of this release.
+/// Returns the Unix time since which Events expire in this store, and stores `now` if none is
+/// recorded. Earlier versions of this server kept Events forever, so their Events get a full TTL
+/// counted from the upgrade.
 pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
     let _noted = update_note(backend, |note| {
@@ -93,11 +97,12 @@ pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 
     since.unwrap_or(now)
 }
 
-/// When this version of the server first opened the store; `None` if it has created the store.
+/// Returns when this version of the server first opened the store, and records `now` if this is the
+/// first time. Returns `None` if this version created the store.
 pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
     const VERSION: &str = env!("CARGO_PKG_VERSION");
     let mut upgraded_at = None;
-    // After a failure the next start tries again.
+    // Ignore a failed write: the next start tries again.
     let _noted = update_note(backend, |note| {
         if note.get("version").and_then(Value::as_str) != Some(VERSION)
             && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())
@@ -109,7 +114,7 @@ pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<Str
     upgraded_at
 }
 
-/// Reads the installation note, and writes it back if `update` changes it.
+/// Reads the installation record, and writes it back if `update` changes it.
 pub(crate) async fn update_note(
     backend: &dyn Backend,
     mut update: impl FnMut(&mut Map<String, Value>),
@@ -132,7 +137,7 @@ pub(crate) async fn update_note(
             None => Change::Create { key, value },
         };
         match backend.commit(change).await {
-            // Another replica is starting too.
+            // Another replica that is starting has written the record, so read it again.
             Err(storage::Error::Conflict(_) | storage::Error::KeyExists { .. }) => {}
             noted => return Ok(noted.map(drop)?),
         }

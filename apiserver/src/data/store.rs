@@ -19,11 +19,12 @@ use tuning::Tunable;
 use super::envtest_store;
 
 pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
-/// Concurrent writes of a rewrite, so that they share a disk sync.
+/// How many writes a migration or re-encryption issues at once, so that they share a disk sync.
 pub(crate) const CONCURRENCY: Tunable = Tunable::new(64);
-/// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
+/// The environment variable with which tests inject disk failures. Its value is the path of a file
+/// that describes them (`storage::fault`).
 const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
-/// How often a start tries to reach etcd, which may be starting at the same time.
+/// How many times the server tries to reach etcd at startup. etcd may still be starting too.
 const ETCD_TRIES: u32 = 5;
 
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +33,8 @@ pub(crate) enum OpenStoreError {
     Store(#[from] storage::Error),
     #[error(transparent)]
     Etcd(#[from] OpenError),
-    /// The usual advice to choose another prefix would leave the running nodes with an empty cluster.
+    /// etcd holds the data of an existing cluster. This has its own message, because the usual
+    /// advice to choose another prefix would leave the running nodes with an empty cluster.
     #[error("{0}: only a new cluster can use this server, so put kube-apiserver back in this one")]
     ExistingCluster(ForeignData),
     #[error(transparent)]
@@ -46,7 +48,8 @@ pub(crate) enum OpenStoreError {
 }
 
 impl OpenStoreError {
-    /// The error with the advice that fits cluster mode.
+    /// Replaces the error about foreign data in etcd by the variant whose advice suits a real
+    /// cluster.
     pub(crate) fn in_real_cluster(self) -> Self {
         match self {
             Self::Etcd(OpenError::Foreign(data)) => Self::ExistingCluster(data),
@@ -60,11 +63,11 @@ impl OpenStoreError {
 pub(crate) struct LazyStore {
     location: StoreLocation,
     opened: Option<Arc<dyn Backend>>,
-    /// Operations wait for an etcd that is unavailable until this is dropped.
+    /// While this guard is held, operations wait for an unavailable etcd instead of failing.
     waiting: Option<Waiting>,
-    /// Writes may use the reserve of a full disk until this is dropped.
+    /// While this guard is held, writes may use the disk space that is reserved for startup.
     starting: Option<Arc<StartupReserve>>,
-    /// `None` unless etcd has been opened.
+    /// The handle for observing calls to etcd. `None` unless etcd has been opened.
     calls: Option<EtcdCalls>,
 }
 
@@ -103,13 +106,15 @@ impl LazyStore {
         Ok(store)
     }
 
-    /// The open store in the data directory of envtest's `etcd`, if that is wanted and can be used.
+    /// Under envtest, opens the store in the data directory of the `etcd` stub. Returns `None` if
+    /// the settings do not ask for that, or the directory cannot be used.
     async fn of_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
         let Some(flags) = settings.etcd_stub.clone().filter(|stub| stub.keeps_objects) else {
             return Ok(None);
         };
         let config = &settings.config;
-        // With `--storage-backend=etcd3`, versions up to 0.1.8 stored below `--cert-dir`.
+        // Keep using an existing store in the old place: with `--storage-backend=etcd3`, versions
+        // up to 0.1.8 kept it under `--cert-dir`.
         if config.storage_backend == BackendKind::Sled && has_files(&config.data_dir.join(OBJECTS))
         {
             return Ok(None);
@@ -139,19 +144,19 @@ impl LazyStore {
         self.opened.as_ref()
     }
 
-    /// Whether what is written outlasts the process.
+    /// Whether the data survives the process, which is true for sled and etcd.
     pub(crate) fn is_durable(&self) -> bool {
         !matches!(self.location, StoreLocation::Local(BackendKind::Memory, _))
     }
 
-    /// Reports each later call to etcd, if that is the store and it is open.
+    /// Reports each later etcd call to `observer`. Does nothing unless etcd has been opened.
     pub(crate) fn report_calls_to(&self, observer: impl Fn(EtcdCall<'_>) + Send + Sync + 'static) {
         if let Some(calls) = &self.calls {
             calls.report_to(observer);
         }
     }
 
-    /// The store, which is created if need be.
+    /// Returns the backend, and opens or creates it on the first call.
     pub(crate) async fn open(&mut self) -> Result<Arc<dyn Backend>, OpenStoreError> {
         let backend = match (&self.opened, &self.location) {
             (Some(opened), _) => Arc::clone(opened),
@@ -186,7 +191,7 @@ async fn open_sled(directory: PathBuf) -> Result<Sled, OpenStoreError> {
     Ok(opened.await??)
 }
 
-/// What the user can do, if the store is on a disk that has too little space for a start.
+/// Returns advice for the user if the sled store's disk is too full for the server to start.
 pub(crate) fn full_disk_hint(config: &Config) -> Option<String> {
     if config.etcd.is_some() || config.storage_backend != BackendKind::Sled {
         return None;

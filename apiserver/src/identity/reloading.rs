@@ -7,14 +7,14 @@ use crate::telemetry::metrics::ReloadMetrics;
 /// Files that are read again at intervals.
 pub(crate) trait ReloadedFiles {
     const INTERVAL: Duration;
-    /// What is logged beside the cause of a failure.
+    /// The log message for a failed reload.
     const FAILURE: &str;
 
     /// Applies the files if they have changed, and returns whether it did.
     fn reload(&mut self) -> impl Future<Output = Result<bool, String>> + Send;
 }
 
-/// Never returns. A failure that lasts is counted each time, but logged only once.
+/// Polls the files forever. A repeated failure is counted each time, but logged only once.
 pub(crate) async fn keep_reloading<F: ReloadedFiles>(mut files: F, metrics: Option<ReloadMetrics>) {
     let mut last_failure = None;
     loop {

@@ -1,4 +1,4 @@
-//! The server of a named cluster.
+//! Runs the background server process that `cluster create` and `kind` start.
 
 use std::ffi::OsString;
 
@@ -20,7 +20,8 @@ pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String
     super::serve::serve(&settings, parent, Ready::log_start, completed)
 }
 
-/// `key` is for the administrator of a kind cluster.
+/// Finishes the start, installs the cluster's objects and publishes its kubeconfig. For a kind
+/// cluster, `key` becomes the key of the administrator's certificate.
 async fn complete(
     cluster: &Background,
     mut started: StartedServer,

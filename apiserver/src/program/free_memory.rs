@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// mimalloc waits four times as long as this.
+/// mimalloc's purge delay. It keeps freed memory for four times this long, so for one second.
 const PURGE_DELAY_MILLISECONDS: std::ffi::c_long = 250;
 
 /// Lets requests reuse freed memory for up to a second. With fresh pages for each copy of a large

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::serving::health::HealthSources;
 use crate::serving::server::Server;
 
-/// The variable with the socket's name.
+/// The environment variable that names the health check socket.
 const VARIABLE: &str = "APISERVER_HEALTH_SOCKET";
 const READY: &str = "ok";
 const ANSWER_WAIT: Duration = Duration::from_secs(3);
@@ -42,7 +42,7 @@ pub(super) fn start_answering(server: &Arc<Server>) {
     let Some(name) = socket_name() else { return };
     match listen(&name) {
         Ok(listener) => drop(tokio::spawn(keep_answering(listener, Arc::clone(server)))),
-        // A second server in the container finds the name taken.
+        // Only warn: this happens if another server in the container has bound the socket.
         Err(error) => tracing::warn!("--health-check cannot reach this server: {error}"),
     }
 }

@@ -1,4 +1,5 @@
-//! The server's side of the program. The crate `commands` reads the command line.
+//! Implements the server operations that the commands need. The crate `commands` parses the command
+//! line and calls them.
 
 mod cluster;
 mod free_memory;

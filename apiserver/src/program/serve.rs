@@ -13,7 +13,8 @@ use crate::start::{self, Ready, StartedServer};
 /// `ConnectionThreads`.
 const OWN_THREADS: usize = 2;
 
-/// `complete` runs while the server takes requests, and its failure stops the server.
+/// Starts a server and runs it until shutdown. `complete` finishes the start while requests are
+/// already served; if it fails, the server stops.
 pub(super) fn serve(
     settings: &Settings,
     parent: Parent,
@@ -27,7 +28,8 @@ pub(super) fn serve(
     }
     let parent = config.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
-    // A real cluster has its own controllers, and a second thread would only be woken for nothing.
+    // One thread is enough in a real cluster, where the controllers run in other processes. A
+    // second thread would only add wake-ups.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();

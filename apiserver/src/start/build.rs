@@ -1,5 +1,5 @@
-//! Builds a server on a store, and gives it its first objects. The trial runs `build` and `populate`
-//! too, so neither may read a file: a pipe can be read only once.
+//! Builds a server on a store, and creates its initial objects. `build` and `populate` run twice if
+//! there is a trial start, so they must not read files: a pipe can be read only once.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -97,8 +97,9 @@ impl RequestLogs {
     }
 }
 
-/// Under envtest, the size of the largest request that the suite's etcd would take. `None` if
-/// that is unknown, as with a real etcd: the suite may have raised its limit.
+/// Under envtest, returns the request size limit that the suite's etcd would enforce, so that the
+/// server can imitate it. `None` if the limit is unknown, as with a real etcd: the suite may have
+/// raised it.
 async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
     // Only a server that envtest has started ends with its parent process.
     let is_under_envtest = settings.config.ends_with_parent;
@@ -232,7 +233,7 @@ fn published_address(settings: &Settings, bound: SocketAddr) -> SocketAddr {
     }
 }
 
-/// Notes this start in the store, and opens a cache for each resource.
+/// Updates the store's installation record, and opens a watch cache for each resource.
 async fn open_catalog(
     config: &Config,
     backend: &Arc<dyn Backend>,
@@ -268,8 +269,8 @@ async fn with_faults(
     Ok((Arc::new(catalog.with(Arc::clone(&faults.store))), Some(faults)))
 }
 
-/// Creates the built-in objects, applies the manifests and starts the controllers. What must wait for a
-/// webhook is left to the [`PendingManifestLoader`].
+/// Creates the built-in objects, applies the manifests and starts the controllers. Manifests that
+/// must wait for a webhook are left to the returned [`PendingManifestLoader`].
 pub(super) async fn populate(
     server: &Arc<Server>,
     settings: &Settings,
@@ -279,14 +280,17 @@ pub(super) async fn populate(
     plan: &LoadPlan,
 ) -> Result<(Option<EndpointReconciler>, PendingManifestLoader), StartError> {
     let loader = ManifestLoader::new(server, administrator(pki)?);
-    // Objects of early versions are migrated first, because a manifest may update one of them.
+    // Migrate objects written by early versions of this server first, because a manifest may update
+    // them.
     migration::run(&*server.backend).await;
-    // This follows the migration, which dates objects by the last change of the installation note.
+    // Record the upgrade only after the migration, which recognizes old objects by comparing them
+    // with the last change of the installation record.
     let now = server.clock.timestamp().to_string();
     if let Some(upgraded_at) = installation::note_upgrade(&*server.backend, &now).await {
         registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
     }
-    // This needs the time of the upgrade, to keep the APIServices that were edited before it.
+    // Bootstrapping needs the upgrade time set above, to keep APIServices that were edited before
+    // the upgrade.
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     if !controllers.has_stored_rules {
         // Foundations are what other objects depend on, such as namespaces and CRDs.

@@ -86,7 +86,7 @@ impl<'a> ControllerManager<'a> {
         Self { server, config, client, cluster, root_ca, run, has_stored_rules, signer: None }
     }
 
-    /// Lets the simulation issue tokens, and certificates of this CA.
+    /// Lets the simulated controllers issue tokens, and sign certificates with `authority`.
     pub(crate) fn signing_with(self, authority: Option<Arc<Authority>>) -> Self {
         let Some(authority) = authority else { return self };
         let server = Arc::clone(self.server);
@@ -134,11 +134,12 @@ impl<'a> ControllerManager<'a> {
     pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
         let Self { server, config, client, cluster, root_ca, run, .. } = self;
         internal::start_crds(client).await.map_err(StartError::controller)?;
-        // A trial has none of the authorizers, so its controllers need no permission.
+        // A trial start skips RBAC: it has no authorizers, and its controllers need no permissions.
         if *run == StartMode::Real
             && let Some(authorizer) = &server.access.rbac
         {
-            // A server outside cluster mode may have used this store, or may still use it.
+            // A real cluster ignores the bindings for the generated kubeconfig's users. They exist
+            // if a standalone server has used this store, or still does.
             let mut ignored = Vec::new();
             if server.settings.cluster_mode.is_some() {
                 let policy = access::kubeconfig_policy().into_iter();
@@ -236,7 +237,7 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
-    /// Follows the files of `--authentication-config` and `--authorization-config`.
+    /// Spawns the tasks that reload `--authentication-config` and `--authorization-config`.
     fn keep_reloading(&self) {
         let Self { server, client, .. } = self;
         let metrics_of = |file| {
@@ -269,8 +270,8 @@ impl<'a> ControllerManager<'a> {
     }
 }
 
-/// The controllers that delete, and the simulation. They start last, so that they obey the loaded
-/// webhooks and policies.
+/// The controllers that delete objects, and the node simulation. They start last, so that the
+/// webhooks and policies from `--load` apply to their writes.
 pub(crate) struct LastControllers {
     pub(super) server: Arc<Server>,
     pub(super) run: StartMode,

@@ -1,4 +1,4 @@
-//! From settings to a running server.
+//! Starts a server from its settings.
 //!
 //! A start has three parts, so that a wrong flag, file or manifest leaves nothing behind:
 //!
@@ -41,12 +41,12 @@ use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig, Pki};
 pub use crate::serving::server::Server;
 
-/// What a server is handed besides its flags.
+/// The inputs of a server that do not come from flags.
 pub(crate) struct ServerSetup {
     pub(crate) clock: Arc<dyn Clock>,
     /// The threads for connections.
     pub(crate) workers: ConnectionThreads,
-    /// Bearer tokens besides those that flags configure.
+    /// An additional bearer token authenticator, with which `TestServer` adds users.
     pub(crate) tokens: Option<Box<dyn TokenAuthenticator>>,
 }
 
@@ -76,7 +76,7 @@ pub async fn start_with_clock(
     Ok(ready)
 }
 
-/// Starts a server that has its process to itself.
+/// Starts a server with its own connection threads, as the `apiserver` program does.
 pub(crate) async fn start_program(
     settings: &Settings,
     shutdown: Shutdown,
@@ -177,7 +177,7 @@ async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, St
         None => encryption.check(&*raw).await.map_err(StartError::store)?,
     };
     unreadable.set_aside(&*raw).await.map_err(StartError::store)?;
-    // This must precede the manifests, because one of them may create the CRD again.
+    // Restore the objects before `--load` runs, because a manifest may recreate their CRD.
     encryption.restore_leftovers(&*raw).await;
     Ok(raw)
 }
@@ -212,7 +212,7 @@ fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig
         let token = server.keys.kubeconfig_token(&server.settings.config, stores, now);
         match token {
             Ok(token) => tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token)),
-            // A webhook or policy may have denied the account.
+            // A webhook or policy may have denied the creation of the service account.
             Err(why) if stores.peek("", "serviceaccounts", "default", "default").is_none() => {
                 tracing::warn!("{why}, so its context is left out");
             }

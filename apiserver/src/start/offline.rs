@@ -17,8 +17,8 @@ use crate::identity::access::TokenKeys;
 use crate::identity::pki::Pki;
 use crate::telemetry::{audit::Audit, metrics::Counting};
 
-/// Fails as a start in cluster mode would for a file that it reads. It writes and contacts nothing.
-/// With `applies_manifests`, those of `--load` are also applied to an empty store in memory.
+/// Checks the files that a start in cluster mode would read, without writes or network calls. With
+/// `applies_manifests`, the `--load` manifests are also applied to an empty store in memory.
 pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     https::crypto::install_default();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -29,7 +29,8 @@ pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result
 /// The steps of [`check_files`]. They read the same files as `prepare`, but create no audit log.
 async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     settings.config.audit.log = None;
-    // For a wildcard address the trial would look for this machine's own.
+    // Use loopback, because with a wildcard the trial start would look up this machine's IP
+    // address.
     settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
     let config = &settings.config;
     let files = ConfigFiles::read(&settings)?;

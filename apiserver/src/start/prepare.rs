@@ -1,4 +1,4 @@
-//! The steps of a start that can fail for a flag, a file or a manifest. They write nothing.
+//! The startup steps that detect an invalid flag, file or manifest. They write nothing.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,7 +29,8 @@ pub(super) struct PreparedStart {
     /// The stored objects that no key decrypts. `None` if there is no store yet.
     pub(super) unreadable: Option<UnreadableLeftovers>,
     pub(super) certificates: ServerCertificates,
-    /// The keys for a new etcd. Another replica may store its own first.
+    /// The CA and token key that this replica proposes if etcd has none yet. Another replica may
+    /// store its own keys first.
     pub(super) offered_keys: Option<ClusterKeys>,
 }
 
@@ -61,7 +62,8 @@ impl ConfigFiles {
             if settings.cluster_mode.is_some() {
                 return Err(StartError::file(why));
             }
-            // Released versions did not read the kubelet's files, so they must not fail a start now.
+            // Only warn: earlier versions of this server did not read the kubelet client's files,
+            // and a configuration that worked then must still start.
             tracing::warn!("no kubelet can be reached: {why}");
         }
         Ok(Self { admission, restrictions, credentials, plan, encryption, access, aggregator })
@@ -136,7 +138,8 @@ pub(super) async fn prepare(
         shutdown: shutdown.clone(),
     };
 
-    // A start that fails half way does no harm if it writes only to memory, so that needs no trial.
+    // A trial start is needed only if a start that fails halfway would leave data on disk or in
+    // etcd.
     let would_leave_data =
         store.is_durable() || !certificates.unsaved.is_empty() || writes_logs(settings);
     if would_leave_data && trial::is_needed(config) {
@@ -172,7 +175,8 @@ fn writes_logs(settings: &Settings) -> bool {
         || settings.write_record.is_some()
 }
 
-/// Binds the address of the flags. The returned address has the real port if they ask for port 0.
+/// Binds `--bind-address` and `--secure-port`. For port 0, the returned address has the actual
+/// port.
 fn listen(settings: &Settings, pki: &Pki) -> Result<(TlsListener, SocketAddr), StartError> {
     let config = &settings.config;
     let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;

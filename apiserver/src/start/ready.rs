@@ -18,7 +18,8 @@ use crate::telemetry::logging;
 
 /// How long the audit log may take to write its last events.
 const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);
-/// How long the exit waits for the server to leave the Service `kubernetes`, as in kube-apiserver.
+/// How long shutdown waits for the server's removal from the endpoints of the Service `kubernetes`,
+/// as in kube-apiserver.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 
 /// A server that is ready to serve.
@@ -36,7 +37,7 @@ pub struct Ready {
 }
 
 impl Ready {
-    /// Logs what an operator needs to know of this server.
+    /// Logs the server's version, mode, store and address.
     pub(crate) fn log_start(&self) {
         let settings = &self.server.settings;
         let address = self.listener.local_address();
@@ -108,7 +109,7 @@ impl Ready {
 fn describe_store(config: &Config, data_dir: Option<&Path>) -> String {
     match (&config.etcd, data_dir) {
         (Some(etcd), _) => {
-            // A URL may have a user and a password before its host.
+            // Strip any `user:password@` from the URLs, so that it is not logged.
             let members = etcd.servers.iter().filter_map(|url| url.rsplit('@').next());
             format!("etcd at {} with the prefix {}", Vec::from_iter(members).join(","), etcd.prefix)
         }
@@ -126,7 +127,7 @@ pub(super) fn follow_changes(
     pki: Pki,
     cas: watch::Sender<TrustedCas>,
 ) {
-    // One task feeds all caches, so any of them shows how far the server has followed the store.
+    // One task feeds all watch caches, so any cache shows the revision that all have reached.
     let any_cache = server.served().stores.find("", "namespaces").map(Arc::downgrade);
     let any_cache = any_cache.unwrap_or_default();
     // On etcd, this spawns the task that notices when the replica misses changes. While the replica

@@ -13,27 +13,28 @@ use crate::data::encryption::StoreEncryption;
 use crate::identity::pki::{Authority, Kubeconfig};
 use crate::serving::server::Server;
 
-/// What the caller of a start keeps while [`super::Ready`] serves.
+/// The handle with which the caller finishes the start, while [`super::Ready`] serves requests.
 pub(crate) struct StartedServer {
     pub(crate) server: Arc<Server>,
     pub(crate) kubeconfig: Kubeconfig,
     /// The generated CA; a real cluster has none.
     pub(crate) authority: Option<Arc<Authority>>,
     pub(super) administrator: Arc<ConnectionInfo>,
-    /// `None` once the start is complete.
+    /// Applies the remaining manifests. `None` once the start is complete.
     pub(super) reloader: Option<PendingManifestLoader>,
     pub(super) encryption: Arc<StoreEncryption>,
     pub(super) raw: Arc<dyn Backend>,
 }
 
 impl StartedServer {
-    /// Applies the manifests that are left, which makes the server ready. One that is held up is repeated
-    /// for as long as `limit`. A failure stops the controllers.
+    /// Applies the remaining manifests, which makes the server ready. Blocked manifests are retried
+    /// until there has been no progress for `limit`. A failure stops the controllers.
     pub(crate) async fn complete(&mut self, limit: Duration) -> Result<(), StartError> {
         let Some(reloader) = self.reloader.take() else { return Ok(()) };
         Box::pin(reloader.run(limit)).await.inspect_err(|_| self.server.stop.cancel())?;
-        // This encrypts with the newest key what no client can rewrite, such as the server's private keys.
-        // Replicas that lack that key then stop, so it waits until this start can no longer fail.
+        // Re-encrypt the values that no client can rewrite, such as the server's private keys.
+        // Replicas without the new encryption key then stop working, so do it only when this start
+        // can no longer fail.
         self.encryption.rewrite_unserved(&*self.raw).await;
         self.server.health.set_lacks_manifests(false);
         Ok(())

@@ -1,7 +1,7 @@
 //! A trial of the start on a copy of the store in memory.
 //!
-//! Only a running server can tell whether it takes a manifest, which may depend on those before it
-//! and on what is stored. The trial finds that out before the real start writes anything.
+//! Only a running server can tell whether a manifest is accepted, because that may depend on
+//! earlier manifests and on stored objects. The trial finds out before the real start writes.
 //!
 //! A start with `--load` or `--runtime-config` thus builds and populates a server twice, so neither
 //! step may read a file.
@@ -36,8 +36,9 @@ pub(super) fn is_needed(config: &Config) -> bool {
     !config.load.is_empty() || config.runtime_config != RuntimeConfig::default()
 }
 
-/// Copies the store, if it exists, into memory. Values that cannot be decrypted are left out, as the
-/// real start sets them aside. Revisions are kept, because the migration decides by them.
+/// Copies the store, if it exists, into memory. Undecryptable values are left out, because the real
+/// start hides them too. Revisions are preserved, because the migration uses them to recognize old
+/// objects.
 pub(super) async fn copy(
     raw: Option<&Arc<dyn Backend>>,
     encryption: &dyn Transformer,
@@ -98,7 +99,7 @@ pub(super) async fn run(
     reported.await.map_err(|_| StartError::Panicked)?
 }
 
-/// The steps of the real start that can reject a manifest or miss a resource.
+/// Runs the startup steps that can fail because of a rejected manifest or a disabled resource.
 async fn start(
     settings: &Settings,
     parts: ServerParts,

@@ -34,8 +34,8 @@ impl CreateLog {
 
     pub(crate) fn open(path: &Path) -> Result<Self, OpenCreateLogError> {
         let opened = if os::is_pipe(path) {
-            // The server opens both ends of a pipe without a reader, so that the pipe keeps the
-            // lines for a later reader.
+            // If the pipe has no reader yet, open both ends, so that it buffers lines for a later
+            // reader.
             os::open_pipe(path).transpose().unwrap_or_else(|| os::open_both_ends(path))
         } else {
             File::options().create(true).append(true).open(path)

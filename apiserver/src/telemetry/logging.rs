@@ -1,4 +1,5 @@
-//! Logs, to standard error. A log that cannot be written costs its lines and nothing else.
+//! Sets up logging to standard error. Lines that cannot be written are dropped, and the server goes
+//! on.
 
 use std::io::{self, Write};
 
@@ -17,8 +18,8 @@ const LIBRARIES: [&str; 4] = ["h2", "hyper_util", "tonic", "tower"];
 
 static STANDARD_ERROR: Lossy = Lossy::new();
 
-/// Starts logging. `verbosity` is that of `-v`: 0 for what people should know, 2 for one line a
-/// request, more for more.
+/// Starts logging. `verbosity` is the value of `-v`: 0 logs warnings, 1 adds information, 2 adds
+/// debug output with a line per request, and 6 adds trace output.
 pub fn start(verbosity: u8, format: LoggingFormat) {
     let level = match verbosity {
         0 => LevelFilter::WARN,
@@ -27,7 +28,7 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
         _ => LevelFilter::TRACE,
     };
     let targets = targets(level);
-    // The subscriber reports its own errors with a macro that panics if standard error fails.
+    // Disable `log_internal_errors`, which panics if standard error cannot be written.
     let lines = tracing_subscriber::fmt()
         .with_max_level(level.max(LevelFilter::INFO))
         .log_internal_errors(false)
@@ -49,7 +50,7 @@ fn targets(level: LevelFilter) -> Targets {
         .with_targets(LIBRARIES.map(|library| (library, level.min(LevelFilter::INFO))))
 }
 
-/// Takes one whole line with each write, as the subscriber hands them over.
+/// Writes log lines to standard error. The subscriber passes one whole line to each `write`.
 struct LineWriter(LoggingFormat);
 
 impl Write for LineWriter {
@@ -58,7 +59,8 @@ impl Write for LineWriter {
         let text = text.strip_suffix('\n').unwrap_or(&text);
         let write_line = |text: &str| STANDARD_ERROR.write_line(io::stderr().lock(), text);
         match self.0 {
-            // Names from requests must neither forge a line nor reach a terminal.
+            // Escape control characters, so that text from a request cannot forge a log line or
+            // control a terminal.
             LoggingFormat::Text => write_line(&api::text::printable(text))?,
             LoggingFormat::Json => write_line(text)?,
         }

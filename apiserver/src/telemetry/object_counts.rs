@@ -1,8 +1,8 @@
-//! How many objects are stored and how large they are, counted from time to time: the work of a
-//! list is estimated by it.
+//! Periodically counts the stored objects and their sizes. APF uses the counts to estimate the cost
+//! of a list request.
 //!
-//! As on kube-apiserver the counts may be some minutes old, so that a list of objects that were
-//! made just now is taken for less work than it is.
+//! As on kube-apiserver, the counts may be some minutes old, so the cost of listing newly created
+//! objects is underestimated.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,20 +18,20 @@ use registry::objects::{ObjectEntry, ObjectStore};
 
 /// Counts that are older than this are stale.
 const FRESH_FOR: Duration = Duration::from_secs(3 * 60);
-/// By how much the time between two counts may be longer than asked for.
+/// The largest random delay that is added between two counts, as a multiple of the period.
 const JITTER: f64 = 1.2;
 /// A list of up to this many bytes takes one seat, so its size in protobuf does not matter.
 const ONE_SEAT_BYTES: u64 = 100_000;
-/// How many objects of a resource are encoded to estimate the size of all in protobuf.
+/// How many objects of a resource are sampled to estimate its total size in protobuf.
 const SAMPLE_COUNT: usize = 8;
 
-/// The latest counts.
+/// The number and size of each resource's stored objects, as last counted.
 #[derive(Debug)]
 pub struct ObjectCounts {
     catalog: Arc<Catalog>,
-    /// By group and resource.
+    /// The latest counts, by API group and resource.
     latest: ArcSwap<CountsByResource>,
-    /// `None` if nothing is counted.
+    /// The interval between counts. `None` if counting is disabled.
     period: Option<Duration>,
 }
 
@@ -43,7 +43,7 @@ struct ResourceCount {
     objects: u64,
     /// The size of the stored JSON.
     json_bytes: u64,
-    /// The size in kube-apiserver's storage.
+    /// The estimated size that the objects would have in kube-apiserver's storage.
     bytes: u64,
 }
 
@@ -103,9 +103,9 @@ fn is_protobuf_upstream(store: &ObjectStore) -> bool {
     store.resource.is_typed() && !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
 }
 
-/// Estimates the size of a resource's objects in protobuf. It cuts the stored bytes into equal
-/// parts, and assumes that each part shrinks like the object in its middle. So a few large objects
-/// among many small ones get their weight.
+/// Estimates the total size of a resource's objects in protobuf. It divides the stored JSON bytes
+/// into equal ranges, and scales each range by the protobuf-to-JSON ratio of the object in its
+/// middle. Sampling by bytes keeps a few large objects from being missed among many small ones.
 fn estimate_protobuf_bytes(store: &ObjectStore) -> u64 {
     let entries = store.cache.peek_list().entries;
     let json_bytes: usize = entries.iter().map(|entry| entry.bytes).sum();

@@ -115,7 +115,8 @@ fn require<T>(path: &str, list: &[T]) -> Result<(), String> {
     if list.is_empty() { Err(format!("{path}: Required value")) } else { Ok(()) }
 }
 
-/// Parses a resource name into group and plural. `beside` are the earlier entries of its rule.
+/// Parses a resource name into group and plural, and rejects overlaps. `earlier` are the preceding
+/// rules, and `beside` the preceding resources of the same rule.
 fn resource(
     name: &str,
     earlier: &[EncryptionRule],

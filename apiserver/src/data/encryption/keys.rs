@@ -13,7 +13,7 @@ use crate::data::store::CLUSTER_KEYS_KEY;
 /// The API groups without a dot, which look like core resources in a storage key.
 const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];
 
-/// A key of the configuration, or `identity`.
+/// One way to encode stored values: a configured key, or `identity` for no encryption.
 pub(super) enum EncryptionProvider {
     Identity,
     Key { prefix: String, cipher: Cipher },
@@ -32,13 +32,13 @@ impl EncryptionProvider {
     }
 }
 
-/// A compressed value has the prefix of an encrypted one, for the sake of earlier releases, but
-/// does not count as encrypted.
+/// Whether a stored value is encrypted. Compressed values start with the same prefix, for the sake
+/// of earlier versions of this server, so they are excluded explicitly.
 fn is_encrypted(stored: &[u8]) -> bool {
     stored.starts_with(ENCRYPTED.as_bytes()) && !is_compressed(stored)
 }
 
-/// One entry of `resources`.
+/// One entry of `resources` in the configuration file: some resources and their providers.
 pub(super) struct EncryptionRule {
     /// Groups and plurals; either may be `*`.
     pub(super) resources: Vec<(String, String)>,
@@ -64,7 +64,8 @@ impl EncryptionKeys {
             naming(group, plural).or_else(|| naming(group, "*")).or_else(|| naming("*", "*"))
         });
         let mut providers = found.unwrap_or_default();
-        // No client can rewrite the server's own keys, so they need no `identity` in the file.
+        // The server's own private keys can always be read unencrypted, even if the file lists no
+        // `identity` provider, because no client can rewrite them to get them encrypted.
         if providers.is_empty() || key == CLUSTER_KEYS_KEY {
             providers.push(&EncryptionProvider::Identity);
         }

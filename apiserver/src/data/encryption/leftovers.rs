@@ -1,9 +1,10 @@
 //! The objects of deleted CRDs, which stay in the store after a `deletecollection` of CRDs or the
 //! removal of a CRD's finalizer.
 //!
-//! As in kube-apiserver they are served again if the CRD returns, so they are never deleted. No
-//! client can rewrite them, so the server does. One that it cannot decrypt is moved to a key that
-//! no CRD reaches, until a configuration has its key again.
+//! As in kube-apiserver, these "leftovers" are served again if the CRD is recreated, so they are
+//! never deleted. No client can rewrite them after a key rotation, so the server does. A leftover
+//! that cannot be decrypted is "set aside": it is moved to a storage key that no CRD uses, until
+//! its encryption key is configured again.
 
 use std::collections::BTreeSet;
 
@@ -14,30 +15,32 @@ use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, 
 use super::keys::{EncryptionKeys, resource_of};
 use crate::data::store::CONCURRENCY;
 
-/// The key prefix of a value that is set aside. The value's revision and its former key follow.
+/// The storage key prefix to which undecryptable objects are moved. The object's revision and its
+/// former storage key are appended.
 const ASIDE_KEY_PREFIX: &str = "leftovers:";
-/// Precedes a value that is set aside, so that no release tries to decrypt it.
+/// Prepended to the value of a moved object, so that no version of this server tries to decrypt it.
 const ASIDE_VALUE_PREFIX: &[u8] = b"leftover:";
 
-/// The key of the CRD that a stored object needs; `None` for all but custom resources.
+/// Returns the storage key of the CRD that defines the object at `key`, or `None` if the object is
+/// not a custom resource.
 fn crd_of(key: &str) -> Option<String> {
     let (group, plural) = resource_of(key)?;
-    // The built-in group versions of all releases, served or not.
+    // This lists the built-in groups of every Kubernetes version, including disabled groups.
     let built_in = openapi::recorded::group_versions();
     let is_custom =
         group.contains('.') && built_in.iter().all(|known| known.group_version().group != group);
     is_custom.then(|| format!("{CRDS}{plural}.{group}"))
 }
 
-/// Returns a test for the keys of custom resources whose CRD is not among `stored`.
+/// Returns a predicate that is true for the key of a custom resource whose CRD is not in `stored`.
 fn is_leftover(stored: &[KeyValue]) -> impl Fn(&Key) -> bool {
     let keys = stored.iter().map(|entry| entry.key.as_str());
     let crds: BTreeSet<_> = keys.filter(|key| key.starts_with(CRDS)).collect();
     move |key| crd_of(key.as_str()).is_some_and(|crd| !crds.contains(&*crd))
 }
 
-/// Commits a change of a leftover. In a shared store it conflicts if the CRD was created after
-/// `seen`.
+/// Commits a change to an object of a deleted CRD. On etcd, this fails with a conflict if the CRD
+/// was recreated after revision `seen`.
 async fn commit(raw: &dyn Backend, change: Change, seen: Revision) -> Result<(), Error> {
     let crd = Key::new(&crd_of(change.key().as_str()).unwrap_or_default());
     raw.commit_guarded(change, None, Guard::new(crd, seen)).await.map(drop)
@@ -101,7 +104,8 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
     let aside = Key::new(&format!("{ASIDE_KEY_PREFIX}{modified}{}", key.as_str()));
     let value = bytes::Bytes::from([ASIDE_VALUE_PREFIX, &value].concat());
     match raw.commit(Change::Create { key: aside, value: value.clone() }).await {
-        // Another replica does the same, or an earlier start was killed here.
+        // The copy exists already: another replica made it, or an earlier start was killed before
+        // it deleted the original.
         Err(Error::KeyExists(found)) if found.value == value => {}
         created => drop(created?),
     }

@@ -1,7 +1,7 @@
 //! Encryption at rest with local keys: `--encryption-provider-config`.
 //!
-//! A configuration is applied only if it can decrypt every object that is served, so that no
-//! controller acts on a state in which one seems to be missing.
+//! A configuration is applied only if it can decrypt every served object. Otherwise a controller
+//! could mistake an unreadable object for a missing one, and act on that.
 
 mod file;
 mod keys;
@@ -52,30 +52,32 @@ impl Transformer for StoreEncryption {
 }
 
 impl StoreEncryption {
-    /// Reads the file, if there is one.
+    /// Reads the keys from `--encryption-provider-config`. Without that flag, nothing is encrypted.
     pub(crate) fn configured(flags: Option<&EncryptionFlags>) -> Result<Arc<Self>, String> {
         let Some(flags) = flags else { return Ok(Arc::default()) };
         let keys = parse(&flags.file, &read(&flags.file)?)?;
         Ok(Arc::new(Self { flags: Some(flags.clone()), keys: ArcSwap::from_pointee(keys) }))
     }
 
-    /// Returns the objects of deleted CRDs that cannot be decrypted, and fails for any other such
-    /// value. Writes nothing.
+    /// Checks that the stored values can be decrypted, without writing. Undecryptable objects of
+    /// deleted CRDs are returned; any other undecryptable value is an error.
     pub(crate) async fn check(&self, raw: &dyn Backend) -> Result<UnreadableLeftovers, String> {
         check_readable(raw, self.keys.load_full()).await
     }
 
     /// Wraps `raw` to encrypt and decrypt values.
     pub(crate) fn wrap(self: &Arc<Self>, raw: &Arc<dyn Backend>) -> Arc<dyn Backend> {
-        // Even without a configuration, another replica may store an encrypted value.
+        // etcd is wrapped even without a configuration, because another replica may store an
+        // encrypted value.
         if self.flags.is_none() && !raw.is_shared() {
             return Arc::clone(raw);
         }
         Arc::new(Transformed::new(Arc::clone(raw), Arc::clone(self) as _))
     }
 
-    /// Reloads the file, if that is enabled, for as long as the store is open. `followed` is any
-    /// store of objects on `raw`.
+    /// Polls the configuration file, if automatic reloading is enabled. `followed` is the object
+    /// store of any one resource; its cache shows whether the watch caches have caught up with
+    /// `raw`.
     pub(crate) async fn keep_reloading(
         self: Arc<Self>,
         raw: Weak<dyn Backend>,
@@ -123,7 +125,8 @@ impl StoreEncryption {
     }
 
     /// Re-encrypts the values that no client can rewrite: the server's private keys, and the
-    /// objects of deleted CRDs. Replicas that lack the first key then stop following the store.
+    /// objects of deleted CRDs. A replica that lacks the new encryption key can then no longer keep
+    /// its caches up to date.
     pub(crate) async fn rewrite_unserved(&self, raw: &dyn Backend) {
         let keys = self.keys.load_full();
         let rewritten = async {
@@ -175,7 +178,7 @@ async fn rewrite(
     }
     let value = keys.renew(raw, key.as_str(), value).map_err(storage::Error::Corrupt)?;
     match raw.commit(Change::Update { key: key.clone(), value, expected: *modified }).await {
-        // Another replica was first.
+        // A conflict or a missing key means that another replica changed the value first.
         Ok(_) | Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => Ok(()),
         Err(error) => Err(error),
     }

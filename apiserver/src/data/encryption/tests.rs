@@ -210,7 +210,7 @@ async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
 fn the_former_header_is_read() {
     let mut file: Value =
         serde_json::from_slice(&text(&[(&["secrets"], &[key("aescbc", "a", SECRET)])])).unwrap();
-    // As kube-apiserver 1.34.3 takes them.
+    // `is_read` is whether kube-apiserver 1.34.3 accepts this `apiVersion` and `kind`.
     for (api_version, kind, is_read) in [
         ("v1", "EncryptionConfig", true),
         ("v1", "EncryptionConfiguration", false),

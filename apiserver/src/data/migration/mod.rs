@@ -1,8 +1,9 @@
 //! Migrates custom resources that were left in a version which their CRD no longer has.
 //!
-//! Early releases served such objects; kube-apiserver and later releases respond with 500. So those
-//! that an early release wrote are moved to the storage version, once. Each write is conditional and
-//! the installation note is updated last, so replicas can start together and a kill loses nothing.
+//! Early versions of this server served such objects; kube-apiserver and later versions respond
+//! with 500. So objects written by an early version are converted to the CRD's storage version,
+//! once. Each write is conditional and the installation record is updated last, so replicas can
+//! start together and a crash loses nothing.
 
 #[cfg(test)]
 mod tests;
@@ -16,7 +17,7 @@ use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page};
 use crate::data::installation;
 use crate::data::store::{self, CONCURRENCY};
 
-/// The most objects of one CRD that the log names.
+/// The maximum number of object names that are logged for one CRD.
 const LOGGED_MAX: usize = 100;
 
 /// Migrates the objects that need no conversion webhook, and logs the others. A failure does not
@@ -47,7 +48,7 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
         }
     }
     installation::update_note(backend, |note| {
-        // Another replica may have got further.
+        // Leave out the CRDs that another replica has finished migrating meanwhile.
         if let Some(Value::Array(noted)) = note.get(UNMIGRATED) {
             left.retain(|name| noted.contains(name));
         }
@@ -56,9 +57,9 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
     .await
 }
 
-/// Returns whether no stranded object is left. `guard` stops the writes if another replica changes
-/// the CRD. Ends at the first failure of the store itself, because each further write could wait
-/// for a minute.
+/// Migrates the objects of one CRD, and returns whether all succeeded. `guard` stops the writes if
+/// another replica changes the CRD. The first storage failure ends the migration, because each
+/// further write could wait for a minute.
 async fn migrate(
     backend: &dyn Backend,
     crd: &Crd,
@@ -112,7 +113,8 @@ async fn migrate_object(
     Ok(false)
 }
 
-/// Logs the objects that need the webhook, and returns whether there are any.
+/// Logs the objects that only the CRD's conversion webhook could migrate, and returns whether there
+/// are any.
 fn log_stranded(crd: &Crd, objects: &[KeyValue]) -> bool {
     let mut names = Vec::from_iter(objects.iter().filter_map(|stored| crd.describe(stored)));
     if names.len() > LOGGED_MAX {

@@ -61,7 +61,7 @@ async fn with_note(note: &str) -> Memory {
     store
 }
 
-/// What a start reads about the first CRD before it writes.
+/// Reads the arguments of `migrate` for the first stored CRD.
 async fn read_things(store: &dyn Backend) -> (Crd, Guard, Vec<KeyValue>) {
     let stored = store.range(CRDS, At::Latest, Page::default()).await.unwrap().value.remove(0);
     let crd = Scope::of(None).unwrap().crd(&stored).unwrap();

@@ -30,7 +30,7 @@ enum AuthorizationReloadError {
     Added(&'static str),
 }
 
-/// The file, and the authorizers of its last usable content.
+/// The `--authorization-config` file, and the authorizers built from its last usable content.
 pub(crate) struct AuthorizationFile {
     source: Mutex<AuthorizationFileState>,
     built_in: BuiltInAuthorizers,
@@ -42,7 +42,7 @@ pub(crate) struct AuthorizationFile {
 struct AuthorizationFileState {
     file: WatchedFile,
     in_force: Declared,
-    /// A webhook denies because this server does not support it.
+    /// Whether a webhook denies requests because this server does not support its configuration.
     is_restricted: bool,
 }
 
@@ -75,11 +75,13 @@ impl AuthorizationFile {
         Union::new(vec![Arc::clone(&self.union) as _])
     }
 
-    /// Returns whether the authorizers were replaced, which also drops the webhooks' cached decisions.
+    /// Reloads the file, and returns whether the authorizers were replaced. Replacing them also
+    /// drops the webhooks' cached decisions.
     fn refresh(&self) -> Result<bool, AuthorizationReloadError> {
         let mut source = self.source.lock();
         let is_changed = source.file.refresh();
-        // A kubeconfig that was half written or unsupported may be repaired by now.
+        // While a webhook is unsupported, load even an unchanged file again: the webhook's
+        // kubeconfig may have been half written, or may be repaired by now.
         if !is_changed && !source.is_restricted {
             return Ok(false);
         }
@@ -106,7 +108,8 @@ impl AuthorizationFile {
         }
         check_modes(&self.built_in.modes, &modes_of(&authorizers))?;
         source.is_restricted = restriction.is_some();
-        // kube-apiserver loads such a file, so the former authorizers must not stay.
+        // An unsupported webhook does not fail the reload. kube-apiserver would load this file, so
+        // the former authorizers must not stay in force.
         if let Some(why) = restriction {
             tracing::error!(%why, "an authorization webhook is not supported, so it denies");
         }

@@ -21,7 +21,8 @@ pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The authorizer chain, and the authorizers in it that controllers keep up to date.
 pub(super) struct Authorizers {
-    /// Never blocks: webhooks are called through its `remote`.
+    /// The authorizers for async code. They never block, because webhooks are called asynchronously
+    /// through `Authorizer::remote`.
     pub(super) chain: Arc<dyn Authorizer>,
     /// The same authorizers as `chain`, but a call to a webhook blocks the thread.
     pub(super) union: Union,
@@ -60,7 +61,7 @@ impl Authorizers {
     }
 }
 
-/// The authorizers other than webhooks. They outlast a reload.
+/// The authorizers other than webhooks. They are reused when the configuration is reloaded.
 pub(super) struct BuiltInAuthorizers {
     /// The authorization modes that the server has started with.
     pub(super) modes: BTreeSet<AuthorizationMode>,
@@ -109,7 +110,8 @@ pub(super) fn modes_of(configured: &[Configured]) -> BTreeSet<AuthorizationMode>
     configured.iter().filter_map(mode).collect()
 }
 
-/// Without a webhook, the cheaper union does not block either.
+/// Returns an authorizer that never blocks. If there is no webhook, the cheaper synchronous `Union`
+/// is enough.
 pub(super) fn non_blocking(chain: Chain) -> Arc<dyn Authorizer> {
     if chain.has_webhook() { Arc::new(chain) } else { Arc::new(chain.union()) }
 }

@@ -20,7 +20,8 @@ pub(crate) enum AccessError {
     File(String),
 }
 
-/// The parts of [`super::Access`] whose configuration can be invalid, read and checked ahead.
+/// The parts of [`super::Access`] whose configuration can be invalid. They are read and checked
+/// before the server writes anything.
 pub(crate) struct AccessFiles {
     pub(super) authorizers: Authorizers,
     pub(super) external: AuthenticationConfig,
@@ -41,8 +42,8 @@ impl AccessFiles {
         Ok(Self { authorizers, external, reload, anonymous, tokens, token_webhook })
     }
 
-    /// A copy for a server that has the same default roles, allows only `system:masters` and calls
-    /// no other server.
+    /// Returns the settings for a trial start. That server creates the same default roles, but
+    /// allows only `system:masters` and calls no other server.
     pub(crate) fn masters_only(&self) -> Self {
         let union = Union::new(Vec::new());
         let chain = Arc::new(union.clone());

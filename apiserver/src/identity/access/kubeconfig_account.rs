@@ -1,4 +1,5 @@
-//! The service account of the generated kubeconfig, which not every server stores.
+//! The service account `default/default`, for which the generated kubeconfig has a token. With some
+//! flags the server does not create that account, and the token must work anyway.
 
 use std::sync::Arc;
 
@@ -24,14 +25,16 @@ pub(super) fn stand_in(stores: &Stores) -> Option<LiveObject> {
     live_object(stores, "namespaces", "", ACCOUNT.namespace)
 }
 
-/// Whether the server creates the account: for its controller, or because admission would reject
-/// every pod without it. Otherwise a test may create it, as on kube-apiserver.
+/// Whether the server creates the account. It does if the ServiceAccount controller runs, or if the
+/// ServiceAccount admission plugin would reject pods without it. Otherwise a test may create the
+/// account itself, as on kube-apiserver.
 pub(crate) fn is_created(config: &Config) -> bool {
     config.controllers.has(Controller::ServiceAccount)
         || config.admission.plugins.has("ServiceAccount")
 }
 
-/// Accepts the token of the [`stand_in`], whether or not the account was created since.
+/// Accepts a kubeconfig token that was issued for the [`stand_in`], even if the real service
+/// account has been created since.
 pub(super) struct UnstoredAccountTokens(ServiceAccountTokens);
 
 impl UnstoredAccountTokens {
@@ -47,7 +50,7 @@ impl UnstoredAccountTokens {
 }
 
 impl TokenAuthenticator for UnstoredAccountTokens {
-    /// Any other token is left to the usual authenticator, which says what is wrong with it.
+    /// Never returns an error, so that the usual authenticator reports what is wrong with a token.
     fn authenticate_token(
         &self,
         token: &str,

@@ -71,13 +71,13 @@ pub struct Access {
     pub issuers: Arc<Issuers>,
     /// The state for reloading `--authentication-config`, if it is set.
     pub(crate) reload: Option<AuthenticationReload>,
-    /// `--authorization-config`, if it is set.
+    /// The state for reloading `--authorization-config`, if that flag is set.
     pub(crate) authorization_file: Option<Arc<AuthorizationFile>>,
-    /// Like `authorizer`, but never blocks: webhooks are called through its `remote`.
+    /// Like `authorizer`, but calls webhooks asynchronously through `Authorizer::remote`.
     pub(crate) chain: Arc<dyn Authorizer>,
     pub(crate) waiting: AccessWaitPools,
     token_webhook: Option<TokenWebhook>,
-    /// `None` with `--service-account-lookup=false`.
+    /// Looks up the Secrets of legacy tokens. `None` with `--service-account-lookup=false`.
     pub(crate) secret_tokens: Option<Arc<SecretTokens>>,
     catalog: Arc<Catalog>,
 }
@@ -159,7 +159,8 @@ impl Access {
             Ok(known) => return Ok(known),
             Err(error) => error,
         };
-        // A second error means that an authenticator recognized the token as its own.
+        // An unknown token yields one error. More errors mean that an authenticator recognized the
+        // token and rejected it, perhaps because of a stale cache.
         let is_recognized = error.errors.len() > 1;
         if self.issuers.fetch_for(token, now).await || (is_recognized && self.catch_up().await) {
             error = match review() {
@@ -314,8 +315,9 @@ impl TokenKeys {
         };
         let key = SigningKey::from_pem(pki.signing_key.text.as_bytes())
             .map_err(|error| named(&pki.signing_key, &error))?;
-        // An operator withdraws a key by removing it from --service-account-key-file. No flag can
-        // name a generated key, and the generated kubeconfig depends on it.
+        // A signing key from a flag is not trusted implicitly, so that an operator can revoke it by
+        // removing it from --service-account-key-file. A generated key is always trusted: no flag
+        // can name it, and the generated kubeconfig depends on it.
         let is_generated = config.service_account_signing_key_file.is_none();
         let mut verifying = Vec::new();
         if is_generated || pki.token_keys.is_empty() {
@@ -421,7 +423,7 @@ pub struct Issued {
 ///
 /// # Errors
 ///
-/// If the default ones cannot be read.
+/// An item is an error if a default role or binding cannot be read.
 #[deprecated(
     since = "0.1.5",
     note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`, which leaves out the roles of the kubeconfig's users"

@@ -9,7 +9,8 @@ use auth::authorize::{
 };
 use futures_util::future::BoxFuture;
 
-/// Each decision is made wholly by the authorizer that was current when it began.
+/// An authorizer that can be swapped atomically. A decision in progress finishes with the
+/// authorizer that it began with.
 pub(super) struct ReplaceableAuthorizer(ArcSwap<Arc<dyn Authorizer>>);
 
 impl ReplaceableAuthorizer {

@@ -36,9 +36,11 @@ impl SecretTokens {
         secret.object.metadata.labels.get(label).cloned()
     }
 
-    /// Returns the use to record, if the request carries a Secret-based token.
+    /// Classifies the request's legacy token for the audit log and for warnings. Returns `None` if
+    /// the request has no Secret-based token.
     pub(crate) fn use_by(&self, headers: &HeaderMap, outcome: &Outcome) -> Option<TokenUse> {
-        // Skips parsing for nearly all requests: bound tokens have a credential ID.
+        // Avoid parsing the token for nearly all requests: a legacy token always belongs to a
+        // service account, and unlike a bound token it has no credential ID.
         if let Outcome::Authenticated(user) = outcome
             && (ServiceAccountName::from_user_name(&user.name).is_none()
                 || user.extra.contains_key(CREDENTIAL_ID_KEY))

@@ -1,7 +1,7 @@
-//! Bounds the requests that wait for another server while no seat accounts for them.
+//! Limits how many requests can wait for a webhook or token issuer without holding APF seats.
 //!
-//! Authentication and impersonation precede flow control, and some requests never get seats. Each
-//! that waits for a webhook holds its headers, its body and a socket.
+//! Flow control cannot limit them: authentication and impersonation run before it, and some
+//! requests never get seats. Yet each waiting request holds its headers, its body and a socket.
 
 use futures_util::FutureExt as _;
 use tokio::sync::Semaphore;
@@ -16,11 +16,11 @@ const WAITING_MAX: usize = 256;
 /// that anonymous clients cannot starve authenticated users.
 #[derive(Default)]
 pub(crate) struct AccessWaitPools {
-    /// For the review of a bearer token that is not known yet.
+    /// The pool for requests whose bearer token is not known yet and must be reviewed.
     pub(crate) tokens: AccessWaitPool,
-    /// For the authorization of an anonymous user.
+    /// The pool for anonymous requests that wait for authorization.
     anonymous: AccessWaitPool,
-    /// For the authorization of an authenticated user.
+    /// The pool for authenticated requests that wait for authorization.
     authenticated: AccessWaitPool,
 }
 
@@ -30,7 +30,7 @@ impl AccessWaitPools {
     }
 }
 
-/// The request would have to wait, and too many do already.
+/// The error for a request that would have to wait while too many others are waiting.
 #[derive(Debug, PartialEq)]
 pub(crate) struct PoolFull;
 
@@ -43,8 +43,8 @@ impl Default for AccessWaitPool {
 }
 
 impl AccessWaitPool {
-    /// Awaits `work`. With the pool full, work that is not ready at once fails, so that cached
-    /// decisions are served whatever the load.
+    /// Awaits `work`. If the pool is full, `work` is polled once and fails unless it is ready. So
+    /// cached decisions are served under any load.
     pub(crate) async fn run<T>(&self, work: impl Future<Output = T>) -> Result<T, PoolFull> {
         match self.0.try_acquire() {
             Ok(_permit) => Ok(work.await),

@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::refresh::KeyRefresher;
 use super::source::{IssuerClient, discovery_url};
 
-/// Fetches the claim's value. It arrives in a JWT of any issuer, with the token's audiences.
+/// Fetches the value of an OIDC distributed claim. The endpoint returns it in a JWT, which may come
+/// from any issuer but must have one of the audiences of `trusted`.
 pub(super) async fn fetch(
     source: &ClaimSource,
     trusted: &JwtIssuer,

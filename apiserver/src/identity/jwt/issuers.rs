@@ -15,7 +15,7 @@ use super::{claims, limits};
 pub struct Issuers {
     tokens: ExternalTokens,
     running: ArcSwap<Vec<RunningIssuer>>,
-    /// Key sets in files, by issuer.
+    /// Pairs of an issuer URL and the local file from which that issuer's keys are read.
     files: Vec<(String, PathBuf)>,
 }
 

@@ -13,19 +13,20 @@ use super::source::{KeySource, KeySourceError};
 /// The progress of one issuer's key fetches, which are numbered from 1.
 #[derive(Debug, Clone, Copy, Default)]
 struct KeyFetchProgress {
-    /// The last fetch that a request waits for.
+    /// The number of the latest fetch that some request is waiting for.
     wanted: u64,
     begun: u64,
     ended: u64,
     /// Keys were fetched at least once.
     has_keys: bool,
-    /// kube-apiserver may count the issuer as healthy, for which discovery is enough.
+    /// Whether kube-apiserver may count the issuer as healthy. A successful discovery is enough for
+    /// that, even without keys.
     is_ready: bool,
 }
 
 /// Refetches one issuer's keys periodically, until it is dropped.
 pub(super) struct KeyRefresher {
-    /// The keys.
+    /// The issuer's current public keys.
     pub(super) keys: Arc<IssuerKeys>,
     progress: watch::Sender<KeyFetchProgress>,
     _task: AbortOnDropHandle<()>,
@@ -57,7 +58,7 @@ impl KeyRefresher {
 
     /// Waits until the issuer has responded, so that a reload may start to use it.
     pub(super) async fn ready(&self) {
-        // The sender lives as long as this refresher.
+        // The wait cannot fail, because `self` owns the sender.
         drop(self.progress.subscribe().wait_for(|progress| progress.is_ready).await);
     }
 }
@@ -74,7 +75,8 @@ async fn keep_fetching(
         let fetched = source.fetch().await;
         let is_fetched = fetched.is_ok();
         let is_restricted = fetched.as_ref().is_err_and(KeySourceError::is_restriction);
-        // A key set that only this server cannot read may have withdrawn any of the former keys.
+        // Drop the old keys if kube-apiserver might read the new key set but this server cannot:
+        // the new set may have revoked any of them.
         if is_restricted
             && progress.borrow().has_keys
             && let Ok(none) = KeySet::from_json(br#"{"keys":[]}"#)

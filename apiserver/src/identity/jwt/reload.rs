@@ -16,9 +16,9 @@ use crate::telemetry::metrics::ReloadMetrics;
 /// The file to reload, and the settings that a reload must not change.
 #[derive(Debug, Clone)]
 pub(crate) struct AuthenticationReload {
-    /// The file.
+    /// The path of `--authentication-config`.
     pub(crate) path: PathBuf,
-    /// The issuers of service account tokens.
+    /// The issuers of service account tokens, which the file must not list as JWT issuers.
     pub(crate) disallowed: Vec<String>,
     /// The anonymous authentication settings at startup.
     pub(crate) anonymous: Option<Anonymous>,
@@ -72,7 +72,8 @@ impl ReloadedFiles for AuthenticationFile<'_> {
                 return Err(why);
             }
         };
-        // If an issuer does not respond, the same text is tried again.
+        // `file.text` is updated only on success, so that the next poll retries if an issuer did
+        // not respond.
         issuers.replace(config.issuers).await?;
         file.text = text;
         tracing::info!("reloaded the authentication configuration");

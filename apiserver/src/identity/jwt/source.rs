@@ -32,7 +32,8 @@ pub(super) enum KeySourceError {
     File { path: String, source: std::io::Error },
     #[error("oidc: failed to decode provider discovery object: {0}")]
     Discovery(serde_json::Error),
-    /// A document that Go may accept, such as one with a repeated field.
+    /// This server cannot parse the discovery document, but kube-apiserver may. An example is a
+    /// document with a repeated field.
     #[error("oidc: failed to decode provider discovery object: {0}")]
     UnsupportedDiscovery(serde_json::Error),
     #[error(
@@ -43,14 +44,14 @@ pub(super) enum KeySourceError {
     OtherIssuer { expected: String, found: String },
     #[error(transparent)]
     Keys(#[from] KeySetError),
-    /// A document that Go decodes, such as `{}`.
+    /// This server rejects the key set, but kube-apiserver decodes it. An example is `{}`.
     #[error(transparent)]
     UnsupportedKeys(KeySetError),
 }
 
 impl KeySourceError {
-    /// Whether only this server rejects the document, so that kube-apiserver may have got a new key
-    /// set.
+    /// Whether the error comes from a limitation of this server. In that case kube-apiserver might
+    /// have accepted the document and replaced its keys.
     pub(super) fn is_restriction(&self) -> bool {
         match self {
             Self::Call(error) => is_client_restriction(error),
@@ -206,7 +207,8 @@ impl KeySource {
             }
             Self::Issuer { fetcher, url, discovery_url, jwks_uri, has_failed } => {
                 let known = match jwks_uri.take() {
-                    // A broken discovery document must not hide that a key was withdrawn.
+                    // If discovery fails, fetch from the known URL anyway, so that a revoked key is
+                    // still noticed.
                     Some(known) if *has_failed => {
                         fetcher.discover(url, discovery_url).await.unwrap_or(known)
                     }

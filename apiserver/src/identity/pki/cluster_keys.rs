@@ -17,7 +17,8 @@ pub(crate) struct ClusterKeys {
 }
 
 impl ClusterKeys {
-    /// This server's existing keys, so that a move to etcd keeps them, or else new ones.
+    /// Returns the keys that this replica proposes for a new etcd store. It reuses its local keys,
+    /// so that they survive a move to etcd, and generates the missing ones.
     pub(crate) fn offer(config: &Config) -> Result<Self, Error> {
         let (Pair { certificate, key }, token_key) = PkiDirectory::of(config).keys_or_new()?;
         Ok(Self { ca_certificate: certificate, ca_key: key, token_key })

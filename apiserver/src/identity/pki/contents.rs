@@ -24,7 +24,7 @@ impl PemFile {
         }
     }
 
-    /// The certificates: one at least, and all of them well formed.
+    /// Parses the certificates. Fails if there are none, or if any is malformed.
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, Error> {
         let certificates = certificates(&self.text);
         if certificates.is_empty() {
@@ -36,8 +36,8 @@ impl PemFile {
         }
     }
 
-    /// Checks the CAs, and leaves out those that only this server cannot parse. The result may be
-    /// empty.
+    /// Validates the CA certificates, and removes any that kube-apiserver can parse but this server
+    /// cannot. The result may be empty.
     pub(super) fn supported_cas(mut self) -> Result<Self, Error> {
         let (unsupported, rest): (Vec<_>, Vec<_>) =
             certificates(&self.text).into_iter().partition(|der| is_certificate_restriction(der));
@@ -55,7 +55,7 @@ impl PemFile {
     pub(super) fn intersection(mut self, other: &Self) -> Self {
         let own = certificates(&self.text);
         let others = certificates(&other.text);
-        // An unchanged list keeps its text, so that it does not count as reloaded.
+        // If the result equals `other`, reuse its exact text, so that no change is detected.
         let kept = Vec::from_iter(own.into_iter().filter(|der| others.contains(der)));
         self.text = if kept == others {
             other.text.clone()
@@ -90,7 +90,8 @@ impl PemFile {
             .map_err(|_| self.wrong(format!("its {label} is not in PKCS#1, PKCS#8 or SEC 1 form")))
     }
 
-    /// Returns specific errors for keys that the crypto libraries would only call invalid.
+    /// Rejects encrypted keys and unsupported RSA keys with a specific message. The crypto
+    /// libraries would only report an invalid key.
     pub(super) fn check_keys(&self) -> Result<(), Error> {
         for block in pem::blocks(&self.text).into_iter().flatten() {
             if block.is_private_key() && (block.has_headers || block.label.starts_with("ENCRYPTED"))

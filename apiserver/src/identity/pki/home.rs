@@ -1,10 +1,10 @@
 //! Where generated certificates and keys are kept.
 //!
-//! `--cert-dir` may be an operator's, with files of the same names in it, as kubeadm's is. Those
-//! are neither used nor replaced: the generated ones then go elsewhere.
+//! They normally go into `--cert-dir`. But that directory may hold an operator's own files with the
+//! same names, as kubeadm's does. Such files are neither used nor replaced.
 //!
-//! That is `pki` in the data directory, or `pki-generated` if the operator's files are in `pki`. In
-//! a directory that cannot be written, generated files that are already there are still used.
+//! The generated files then go into `pki` in the data directory, or into `pki-generated` if the
+//! operator's files are in `pki`. Generated files in a read-only directory are still used.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, in
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";
 
-/// A directory for generated files, or by default memory.
+/// The directory for generated certificates and keys. The default keeps them only in memory.
 #[derive(Default)]
 pub(super) struct PkiDirectory {
     directory: Option<PathBuf>,
@@ -71,7 +71,8 @@ impl PkiDirectory {
         ))
     }
 
-    /// `--cert-dir` if that can be used, else a directory in `--data-dir`.
+    /// Chooses `--cert-dir` if it is usable, then a directory in `--data-dir`, and otherwise
+    /// memory.
     fn find(cert_dir: &Path, data_dir: &Path) -> Self {
         let beside =
             data_dir.join(if data_dir.join("pki") == cert_dir { "pki-generated" } else { "pki" });
@@ -103,7 +104,8 @@ impl PkiDirectory {
         Authority::from_pair(pair, files)
     }
 
-    /// A certificate from our CA, kept under `name` unless that would replace an operator's file.
+    /// Loads or issues a certificate of the generated CA. A new certificate is saved under `name`
+    /// later, unless the directory is read-only or that would replace an operator's file.
     pub(super) fn certificate(
         &mut self,
         authority: &Authority,
@@ -146,7 +148,8 @@ fn make_signing_key() -> Result<String, Error> {
 fn is_replaceable(files: &PairFiles) -> Result<bool, Error> {
     Ok(match store::read_if_there(&files.certificate)? {
         Some(certificate) => inspect::is_generated(&certificate),
-        // A power failure can leave empty files.
+        // An empty certificate file, as left by a power failure, may be replaced. A key without any
+        // certificate file may be the operator's.
         None => files.certificate.exists() || store::read_if_there(&files.key)?.is_none(),
     })
 }

@@ -9,7 +9,7 @@ pub const ADMINISTRATORS: &str = "apiserver:administrators";
 /// The group of the context `reader`, which the server binds to a read-only role.
 pub const READERS: &str = "apiserver:readers";
 
-/// The context of the service account, whose token the caller signs.
+/// The name of the kubeconfig context that authenticates with a service account token.
 pub const SERVICE_ACCOUNT_CONTEXT: &str = "service-account";
 
 /// The identity in a client certificate.

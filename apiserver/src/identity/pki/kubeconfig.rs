@@ -26,7 +26,7 @@ pub enum Identity {
 pub struct Kubeconfig {
     /// The server's address: `https://host:port`.
     pub server: String,
-    /// The certificate that signs the server's, in PEM.
+    /// The CA certificate with which clients verify the server, in PEM.
     pub authority: String,
     /// The users, by name; the first one is current.
     pub users: Vec<(&'static str, Identity)>,
@@ -100,7 +100,8 @@ impl Kubeconfig {
     }
 }
 
-/// A generated key in the form of SEC 1. fabric8 takes every PKCS#8 key for RSA.
+/// Converts a generated EC key from PKCS#8 to SEC 1, because the Java client fabric8 assumes that
+/// every PKCS#8 key is an RSA key.
 fn sec1(pkcs8: &str) -> Option<String> {
     let [Ok(block)] = &auth::pem::blocks(pkcs8)[..] else { return None };
     let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &block.der).ok()?;
@@ -108,7 +109,8 @@ fn sec1(pkcs8: &str) -> Option<String> {
     Some(auth::pem::encode("EC PRIVATE KEY", der.as_ref()))
 }
 
-/// A cluster in an existing kubeconfig whose credentials would be lost.
+/// Returns the name of an unrelated cluster in the kubeconfig at `path`. Overwriting the file would
+/// lose that cluster's credentials.
 fn other_cluster(path: &Path) -> Option<String> {
     if !path.is_file() {
         return None;

@@ -1,7 +1,7 @@
 //! Loads or generates the certificates and keys that the flags require.
 //!
-//! If a reload leaves a front proxy's CA out, that proxy's requests with a user name header get
-//! 401, so that no user acts as the proxy itself.
+//! A reload may have to ignore a front proxy's CA. That proxy's requests with a user name header
+//! then get 401, because its users would otherwise be authenticated as the proxy itself.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ const SERVING: &str = "apiserver";
 pub struct Pki {
     /// The serving certificate, with the chain that belongs to it.
     pub certificate: PemFile,
-    /// Its key.
+    /// The private key of the serving certificate.
     pub key: PemFile,
     /// The client CAs: the operator's, plus the generated one.
     pub client_authorities: PemFile,
@@ -68,8 +68,8 @@ impl Pki {
         unsaved.save().map(|()| pki)
     }
 
-    /// Like [`Self::prepare`], but writes nothing. With `shared` keys, issues from those and has no
-    /// file to save.
+    /// Like [`Self::prepare`], but returns the generated files instead of writing them. If the
+    /// replicas' `shared` keys are given, their CA issues the certificates and there are no files.
     pub(crate) fn prepare_with(
         config: &Config,
         hosts: &[&str],
@@ -108,7 +108,7 @@ impl Pki {
         Ok((pki, authority, home.unsaved))
     }
 
-    /// Reads the files that flags name, and generates nothing: there is no CA and no client.
+    /// Reads only the files that flags name. Generates neither a CA nor client certificates.
     pub(crate) fn of_flags(config: &Config) -> Result<Self, Error> {
         let missing =
             |flag: &str| Error::Content { path: flag.into(), why: "is required".to_owned() };
@@ -134,12 +134,13 @@ impl Pki {
         Ok(pki)
     }
 
-    /// The client CAs, unless there is neither a file nor a generated one.
+    /// Returns the client CAs, or `None` if no CA is configured or generated.
     pub(crate) fn client_cas(&self) -> Option<&PemFile> {
         Some(&self.client_authorities).filter(|file| !file.text.is_empty())
     }
 
-    /// Rejects CAs with which every client could name any user in a header.
+    /// Fails if an ordinary client certificate would also pass as a front proxy's, because that
+    /// client could then claim any user name in a header.
     fn check_front_proxies(&self, config: &Config) -> Result<(), Error> {
         let takes_any =
             config.front_proxy.as_ref().is_some_and(|flags| flags.proxy.allowed_names.is_empty());
@@ -195,8 +196,9 @@ impl Pki {
             _ => return self.reread_part(part, config),
         }
         if self.check_front_proxies(config).is_err() {
-            // The former CAs did not overlap. With an added one, a client could pass as a front
-            // proxy, or a front proxy's users as the proxy itself.
+            // The client CAs and front proxy CAs now overlap, so keep only CAs that were trusted
+            // before. Otherwise a client could pass as a front proxy, or a proxy's users as the
+            // proxy itself.
             self.client_authorities = self.client_authorities.intersection(&clients);
             self.front_proxy_authorities = self
                 .front_proxy_authorities
@@ -207,12 +209,12 @@ impl Pki {
         Ok(self)
     }
 
-    /// The CAs in the front proxies' file that a reload has left out.
+    /// Returns the CAs that `--requestheader-client-ca-file` lists but a reload has not trusted.
     pub(crate) fn withheld_front_proxies(&self, config: &Config) -> Result<CaBundle, Error> {
         let named = match front_proxy_authorities(config) {
             Ok(None) => Vec::new(),
             Ok(Some(file)) => certificates(&file.supported_cas()?.text),
-            // The file is too large to read, so it may list any of these CAs.
+            // The file is too large to read, so assume that it lists all client CAs.
             Err(error) if is_too_large(&error) => certificates(&self.client_authorities.text),
             Err(error) => return Err(error),
         };

@@ -35,8 +35,8 @@ pub(crate) enum SigningError {
 }
 
 impl Authority {
-    /// Certifies the subject and key of a request in PEM, and none of its extensions. `proxies` are
-    /// the common names that may speak for any user.
+    /// Issues a client certificate for the subject and key of a PEM signing request, ignoring its
+    /// extensions. `proxies` are the common names of front proxies, which are never signed.
     pub(crate) fn sign_request(
         &self,
         request: &[u8],

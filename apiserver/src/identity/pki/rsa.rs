@@ -1,4 +1,4 @@
-//! RSA keys as kubeadm makes them. Some clients read no other kind.
+//! Generates 2048-bit RSA keys, as kubeadm does. Some clients support no other key type.
 
 use std::thread::{self, JoinHandle};
 
@@ -6,7 +6,8 @@ use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
 
 use super::Error;
 
-/// A key that another thread is generating, which takes longer than the server's start.
+/// An RSA key that is being generated on another thread, because generating it takes longer than
+/// starting the server.
 pub(crate) struct PendingRsaKey(Option<JoinHandle<Result<KeyPair, rcgen::Error>>>);
 
 impl PendingRsaKey {

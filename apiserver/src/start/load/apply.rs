@@ -30,7 +30,7 @@ const FIELD_MANAGER: &str = "apiserver-load";
 
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long a start waits for something that it can do without.
+/// The timeout for optional waits, after which the start continues anyway.
 pub(super) const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -46,7 +46,7 @@ enum ManifestAction {
 
 /// What applying a manifest would do, if no webhook or policy changed it.
 pub(super) struct ObjectChange {
-    /// Null if the object is new.
+    /// The object as it is stored now; null if it does not exist yet.
     pub(super) stored: Value,
     pub(super) planned: Value,
 }
@@ -56,7 +56,7 @@ pub(crate) struct ManifestLoader<'a> {
     pub(crate) service: FilterChain,
     pub(crate) connection: Arc<ConnectionInfo>,
     pub(crate) catalog: &'a Catalog,
-    /// The enabled controllers. The loader waits for no others.
+    /// The enabled controllers. The loader never waits for a disabled controller.
     pub(crate) controllers: &'a Controllers,
     /// Whether this server is still starting. No aggregated API server can be ready until the start
     /// ends.
@@ -91,7 +91,8 @@ impl<'a> ManifestLoader<'a> {
         self.write(manifest).await
     }
 
-    /// `None` if an apply would leave the stored object as it is.
+    /// Predicts with a dry run how the manifest would change the stored object. Returns `None` if
+    /// nothing would change.
     pub(super) async fn change(&self, manifest: &Manifest) -> Option<ObjectChange> {
         let stored = match self.stored_uid(manifest) {
             Some(_) => self.result_of(manifest, ManifestAction::Read).await,
@@ -102,7 +103,8 @@ impl<'a> ManifestLoader<'a> {
         };
         let planned = Exemption::All.covers(self.result_of(manifest, ManifestAction::DryRun)).await;
         let mut planned = planned.unwrap_or_else(|| self.as_written(manifest));
-        // The aggregation controller would replace the manifest's rules again.
+        // Do not compare the rules of an aggregated ClusterRole, because the aggregation controller
+        // would overwrite the manifest's rules anyway.
         let has_copied_rules = manifest.group_kind() == (RBAC_GROUP, "ClusterRole")
             && planned.has("aggregationRule")
             && !controllers::internal::has_own_rules(&stored);
@@ -110,7 +112,8 @@ impl<'a> ManifestLoader<'a> {
             if has_copied_rules {
                 object.take_member("rules");
             }
-            // An empty list in a manifest can change these, although the content stays the same.
+            // Do not compare these fields: an empty list in a manifest can change them, although
+            // the content stays the same.
             for field in ["generation", "managedFields"] {
                 metadata::set(object, field, Value::Null);
             }
@@ -127,12 +130,12 @@ impl<'a> ManifestLoader<'a> {
         object
     }
 
-    /// The object in the response; `None` after a failure.
+    /// Sends the request, and returns the object in the response, or `None` if it fails.
     async fn result_of(&self, manifest: &Manifest, action: ManifestAction) -> Option<Value> {
         api::json::parse(&self.send(manifest, action).await.ok()?)
     }
 
-    /// Why validation rejects a manifest, whatever webhooks and policies say.
+    /// Returns the validation error, if any, from a dry run that skips webhooks and policies.
     pub(super) async fn why_invalid(&self, manifest: &Manifest) -> Option<String> {
         match Exemption::All.covers(self.send(manifest, ManifestAction::DryRun)).await {
             Err(ManifestFault::Rejected { code: 422, message }) => Some(message),
@@ -156,7 +159,8 @@ impl<'a> ManifestLoader<'a> {
         self.send(manifest, ManifestAction::Write).await.map(drop)
     }
 
-    /// Returns the body of the response.
+    /// Sends the request for a manifest through the server's filters, and returns the response
+    /// body.
     async fn send(
         &self,
         manifest: &Manifest,
@@ -193,7 +197,8 @@ impl<'a> ManifestLoader<'a> {
         Err(ManifestFault::Rejected { code: code.as_u16(), message: message.into_owned() })
     }
 
-    /// A write is a server-side apply, or a create if the object has only a `generateName`.
+    /// Builds the HTTP request. A write is a server-side apply, or a create if the object has only
+    /// a `generateName`.
     fn request(
         &self,
         manifest: &Manifest,
@@ -304,7 +309,7 @@ impl<'a> ManifestLoader<'a> {
         {
             return Ok(());
         }
-        // An operator may fill the bundle in later.
+        // A missing `caBundle` is only a warning, because an operator may inject it later.
         if kinds::internal::awaits_ca_bundle(&crd) && kinds::definition::is_served(&crd) {
             tracing::warn!(name, "the CRD is not established until it has a valid caBundle");
             return Ok(());
@@ -316,7 +321,7 @@ impl<'a> ManifestLoader<'a> {
         Err(ManifestFault::NotReady(format!("CRD {} is not established: {why}", go_quote(name))))
     }
 
-    /// Admission rejects a pod until its namespace has the service account `default`.
+    /// Waits for the namespace's service account `default`, without which admission rejects pods.
     pub(super) async fn wait_for_service_account(
         &self,
         namespace: &str,
@@ -330,7 +335,8 @@ impl<'a> ManifestLoader<'a> {
         .await
     }
 
-    /// Admission rejects every create under a quota until its usage is counted.
+    /// Waits until the quota's status is filled in. Until then, admission rejects every create that
+    /// the quota covers.
     async fn wait_for_usage(&self, quota: &Manifest) -> Result<(), ManifestFault> {
         self.wait_for(Controller::ResourceQuota, "count the quota's usage", || {
             let stored = self.stored("", "resourcequotas", quota.namespace(), quota.name());
@@ -403,7 +409,8 @@ async fn poll(limit: Duration, is_done: impl Fn() -> bool) -> bool {
     tokio::time::timeout(limit, done).await.is_ok()
 }
 
-/// A name as a path segment. One with a slash would address a subresource.
+/// Encodes a name as a URL path segment. Invalid names are rejected, because a slash, for example,
+/// would address a subresource.
 fn segment(field: &str, name: &str) -> Result<String, ManifestFault> {
     match path_segment(name).first() {
         Some(why) => Err(ManifestFault::Malformed(format!(

@@ -1,4 +1,5 @@
-//! Keeps a start from waiting for a controller that an authorizer, a webhook or a policy holds up.
+//! Limits how long the start waits for a controller whose write may be blocked by an authorizer, a
+//! webhook or a policy.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use crate::start::controller_manager::StartMode;
 /// Waits for the controllers' writes during one step of the load plan.
 pub(super) struct ControllerWaits {
     run: StartMode,
-    /// One wait has timed out. The other writes have had the same time, so they get no more.
+    /// Whether a wait has timed out. Later waits then get a timeout of zero, because their
+    /// controllers have already had the same time.
     has_timed_out: bool,
 }
 
@@ -27,7 +29,9 @@ impl ControllerWaits {
         Self { run, has_timed_out: false }
     }
 
-    /// Waits for `written`, the controller's write that an object needs. Returns `false` if it is held up.
+    /// Awaits `written`, which completes when a controller has made the write that the object
+    /// needs. Returns `false` after a timeout if an authorizer, webhook or policy may be blocking
+    /// that write.
     pub(super) async fn wait(
         &mut self,
         registry: &Registry,
@@ -42,7 +46,7 @@ impl ControllerWaits {
         if !self.may_be_held_up(registry, manifest) {
             return written.await.map(|()| true);
         }
-        // A pod is tried again and again, and its own failure is logged.
+        // Pods need no warning here: they are retried, and their failure is logged then.
         if manifest.group_kind() != POD {
             let location = &manifest.location;
             tracing::warn!("{location}: an authorizer, webhook or policy holds up its controller");

@@ -1,6 +1,7 @@
-//! Which manifests must not overtake one that waits, because they would be stored differently.
+//! Decides which manifests must wait for an earlier, delayed manifest, because applying them first
+//! would store a different result.
 //!
-//! A manifest that would only fail without the earlier one needs no entry here: it is tried again.
+//! A manifest that would simply fail without the earlier one needs no rule here, as it is retried.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use crate::serving::holds::HeldRequests;
 pub(super) struct WaitingManifests<'a> {
     loader: &'a ManifestLoader<'a>,
     rules: StoredRules,
-    /// Each object, and whether it is new.
+    /// Maps each waiting object to whether it has yet to be created.
     objects: BTreeMap<ObjectKey, bool>,
     kinds: BTreeSet<String>,
     api_versions: BTreeSet<String>,
@@ -73,7 +74,8 @@ impl<'a> WaitingManifests<'a> {
         lacks_target || lacks_owner || is_repeated
     }
 
-    /// Whether admission would look up a waiting object for this manifest, or the other way round.
+    /// Whether a waiting manifest must be applied before `manifest`, because the admission of one
+    /// of the two objects depends on the other.
     pub(super) fn must_precede(&self, manifest: &Manifest) -> bool {
         let namespace = manifest.namespace();
         let spec = manifest.object.member("spec");

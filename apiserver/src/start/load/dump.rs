@@ -1,4 +1,5 @@
-//! Removes from a dumped object what only held in the cluster that it comes from.
+//! Adapts objects dumped with `kubectl get -o yaml`, by removing or replacing values that were
+//! valid only in their original cluster.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +36,7 @@ fn binding(manifest: &Manifest) -> Option<(&'static str, &'static str)> {
     }
 }
 
-/// Sets `is_bound_to_loaded` of each manifest.
+/// Marks each pod or claim whose node or volume is also among the manifests.
 pub(super) fn find_bindings(manifests: &mut [Manifest]) {
     let key = |kind: &str, name: &str| (kind.to_owned(), name.to_owned());
     let loaded =
@@ -47,7 +48,7 @@ pub(super) fn find_bindings(manifests: &mut [Manifest]) {
     }
 }
 
-/// What to apply for a manifest; `None` if the stored object must stay as it is.
+/// Returns the manifest adapted to this server, or `None` if it must not be applied.
 pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Option<Manifest> {
     let mut manifest = references::resolve(loader, manifest);
     if manifest.old_uid.is_none() {
@@ -60,7 +61,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         // Only a subresource can add ephemeral containers.
         POD => remove(&mut manifest, "/spec", &["ephemeralContainers"]),
         VOLUME => follow_claim(loader, &mut manifest, stored.as_ref()),
-        // Pods must trust this server's CA.
+        // Skip the dumped CA of the old cluster: pods must trust this server's CA.
         ("", "ConfigMap")
             if manifest.name() == "kube-root-ca.crt"
                 && loader.controllers.has(Controller::RootCertificate) =>
@@ -77,7 +78,8 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         }
         _ => {}
     }
-    // For example, a StatefulSet has replaced its pod since the last start.
+    // Skip a dumped object that is not a valid update of the stored one. This happens, for example,
+    // if a StatefulSet has replaced its pod since the last start.
     if stored.is_some()
         && !RULE_GROUPS.contains(&manifest.group_kind().0)
         && let Some(why) = loader.why_invalid(&manifest).await
@@ -96,15 +98,15 @@ fn remove(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
     }
 }
 
-/// Lets the simulation choose another node or volume. Otherwise a pod would wait forever, and a claim
-/// would be `Lost`.
+/// Removes the binding to a missing node or volume, so that the simulation chooses another.
+/// Otherwise a pod would wait forever, and a claim would be `Lost`.
 fn unbind(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
     let Some((kind, field)) = binding(manifest) else { return };
     let name = manifest.object["spec"].text(field);
     if name.is_empty() || manifest.is_bound_to_loaded || !loader.controllers.simulates() {
         return;
     }
-    // Simulated nodes are created after the manifests.
+    // A simulated node counts as existing, although it is created only after the manifests.
     let is_simulated = kind == "Node" && simulates_node(loader.controllers, name);
     if !is_simulated && loader.find("v1", kind, "", name).is_none() {
         let location = &manifest.location;
@@ -116,7 +118,8 @@ fn unbind(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
     }
 }
 
-/// Keeps a volume from being released, which may delete it.
+/// Points a PersistentVolume's `claimRef` at the claim in this cluster. With the old uid, the
+/// volume would become `Released` and might be deleted.
 fn follow_claim(loader: &ManifestLoader<'_>, volume: &mut Manifest, stored: Option<&Value>) {
     let name = volume.name().to_owned();
     let claim_of = |volume: &Value| {
@@ -136,18 +139,21 @@ fn follow_claim(loader: &ManifestLoader<'_>, volume: &mut Manifest, stored: Opti
     }
 }
 
-/// A token Secret with the uid of another account would be deleted.
+/// Gives a token Secret the uid that its service account has in this cluster. With the old uid, the
+/// Secret would be deleted.
 fn follow_account(loader: &ManifestLoader<'_>, secret: &mut Manifest) {
     let name = secret.object["metadata"]["annotations"].text("kubernetes.io/service-account.name");
     let account = loader.find("v1", "ServiceAccount", secret.namespace(), name);
     replace_uid(secret, ANNOTATIONS, ACCOUNT_UID, account.as_ref());
-    // The dumped token names the old uid, and would replace one that works. The simulation issues it.
+    // Remove the dumped token, which contains the old uid and would overwrite a working token. The
+    // simulation issues a new one.
     if loader.controllers.simulates() && secret.object["metadata"]["annotations"].has(ACCOUNT_UID) {
         remove(secret, "/data", &["token"]);
     }
 }
 
-/// Removes the field if the target is missing.
+/// Replaces the uid in `field` with the uid of `target`, or removes the field if there is no
+/// target.
 fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Option<&Value>) {
     if let Some(parent) = manifest.object.pointer_mut(parent)
         && parent.take_member(field).is_some()
@@ -157,7 +163,8 @@ fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Optio
     }
 }
 
-/// A Service's addresses and node ports may be taken here, or be out of range.
+/// Removes a Service's cluster IPs or node ports if they are taken or out of range in this cluster,
+/// so that the server allocates new ones.
 async fn reallocate(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new: bool) {
     // A dry run reports neither a taken address nor a port that is out of range.
     let is_taken = addresses(&service.object).iter().any(|address| {

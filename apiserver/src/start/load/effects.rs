@@ -1,7 +1,9 @@
-//! Which requests an object decides about, other than by RBAC.
+//! Finds the requests whose result a pending manifest could change, other than through RBAC. These
+//! requests are "held": the server rejects them until the manifest is applied.
 //!
-//! Hold no more than that: a webhook that needs a held write to come up would wait for itself.
-//! Webhook configurations, policies and their bindings are not here, because no webhook can hold them up.
+//! As few requests as possible must be held, or a webhook that needs such a write in order to start
+//! would deadlock. Manifests of webhook configurations, policies and bindings need no handling
+//! here, because no webhook can delay them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,8 +80,8 @@ impl StoredRules {
             if is_selected {
                 !was_selected || reads_namespace
             } else {
-                // A validating rule that is about to be removed can only reject, but a mutating
-                // rule's changes would be stored.
+                // The rule is about to stop selecting the namespace. Until then a validating rule
+                // can only reject, but a mutating rule's changes would be stored.
                 was_selected && is_mutating
             }
         };
@@ -149,7 +151,7 @@ impl StoredRules {
             };
             let rules = policy["matchConstraints"].items("resourceRules");
             match reference.text("namespace") {
-                // Each request gets the parameters of its own namespace.
+                // If `paramRef` has no namespace, parameters are looked up in the request's.
                 "" if is_selected => affected.extend(matched_by(rules, own_namespace)),
                 named if is_selected && named == own_namespace => {
                     affected.extend(matched_by(rules, ""));

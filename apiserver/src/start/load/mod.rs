@@ -49,7 +49,7 @@ pub struct ManifestError {
 pub struct Location {
     /// The file; `<text N>` for the Nth [`ManifestSource::Text`].
     pub file: PathBuf,
-    /// From 1; `None` if the whole file is at fault.
+    /// The line number, starting at 1; `None` if the error concerns the whole file.
     pub line: Option<usize>,
     /// The index among the `items` of a List.
     pub item: Option<usize>,
@@ -68,7 +68,7 @@ pub enum ManifestFault {
     /// The file, directory or text holds nothing but comments and empty documents.
     #[error("no objects to apply")]
     NoObjects,
-    /// The document is no YAML or JSON, or no Kubernetes object.
+    /// The document is not valid YAML or JSON, or is not a Kubernetes object.
     #[error("{0}")]
     Malformed(String),
     /// Neither a built-in resource nor a CRD has this kind.
@@ -178,7 +178,7 @@ impl Manifest {
         self.object.member("metadata").items("ownerReferences")
     }
 
-    /// The namespace, if its kind has one.
+    /// The manifest's namespace, or `default` if it has none. Meaningful only for namespaced kinds.
     fn namespace(&self) -> &str {
         match metadata::text(&self.object, "namespace") {
             "" => "default",

@@ -29,9 +29,9 @@ enum LoadRank {
     /// An object whose owner is on an aggregated server. If it came before the APIService, it would
     /// be collected as garbage.
     Dependent,
-    /// A quota rejects every create until its controller has counted.
+    /// A ResourceQuota. It comes late, because it blocks creates until its usage is computed.
     Quota,
-    /// The second apply of an object that names its own uid, or that of a later one.
+    /// A second apply, for an object that refers to its own uid or to the uid of a later object.
     Again,
 }
 
@@ -49,7 +49,7 @@ fn rank(manifest: &Manifest) -> LoadRank {
     }
 }
 
-/// The group versions that these manifests give to other servers.
+/// Returns the group versions that APIServices in these manifests delegate to aggregated servers.
 fn aggregated_versions(manifests: &[Manifest]) -> BTreeSet<String> {
     let api_services = manifests.iter().filter(|manifest| manifest.group_kind() == API_SERVICE);
     let specs = api_services
@@ -63,14 +63,14 @@ fn has_aggregated_owner(manifest: &Manifest, aggregated: &BTreeSet<String>) -> b
         && manifest.owners().iter().any(|owner| aggregated.contains(owner.text("apiVersion")))
 }
 
-/// Of several manifests of one object, keeps the last in the place of the first. Applying them all would
-/// put an overridden permission in force for a while, and make every restart write.
+/// If an object has several manifests, keeps only the last, at the position of the first. Applying
+/// them all would briefly grant an overridden permission, and cause writes at every restart.
 fn without_repetitions(manifests: Vec<Manifest>) -> Vec<Manifest> {
     let mut kept = Vec::new();
     let mut position_by_key = BTreeMap::new();
     let mut new_positions = Vec::new();
     for manifest in manifests {
-        // Charts often give a namespace to objects that have none.
+        // Ignore the namespace of these cluster-scoped kinds; Helm charts often set one anyway.
         let namespace = match manifest.group_kind() {
             NAMESPACE
             | CRD
@@ -121,8 +121,8 @@ impl LoadPlan {
         for (manifest, &place) in manifests.into_iter().zip(&places) {
             let rank = rank(&manifest);
             let has_name = !manifest.name().is_empty();
-            // Other objects may need this one, so it keeps its place and gets its owners in a
-            // second apply.
+            // Other objects may need this object early. So it is applied at its usual rank without
+            // its owners, and again later with them.
             if has_name && place.0 == LoadRank::Dependent && rank != LoadRank::Other {
                 let mut unowned = manifest.clone();
                 metadata::set(&mut unowned.object, "ownerReferences", Value::Null);
@@ -147,8 +147,8 @@ impl LoadPlan {
         self.objects.iter().filter(|manifest| manifest.is_admission_rule())
     }
 
-    /// For a trial that must call no webhook. A CRD with a conversion webhook is applied as it is,
-    /// so that it is validated, and then again without the webhook.
+    /// Adapts the plan for a trial start that must call no webhook. A CRD with a conversion webhook
+    /// is applied unchanged, so that it is validated, and then again without the webhook.
     pub(crate) fn without_conversion_webhooks(mut self) -> Self {
         let converts = |manifest: &&Manifest| {
             let conversion = manifest.object.member("spec").member("conversion");

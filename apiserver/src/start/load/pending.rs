@@ -27,7 +27,7 @@ impl PendingManifest {
         Self { manifest, change: None, webhooks: BTreeSet::new(), cause: None, existed: [false; 3] }
     }
 
-    /// Logs a cause unless it is the same as before.
+    /// Records why the manifest must wait, and logs the cause if it has changed.
     pub(super) fn wait_because(&mut self, cause: ManifestFault) {
         if self.cause.as_ref() != Some(&cause) {
             let location = &self.manifest.location;
@@ -45,7 +45,8 @@ impl PendingManifest {
         let manifest = &self.manifest;
         let has_object = loader.stored_uid(manifest).is_some();
         let namespace = loader.find("v1", "Namespace", "", manifest.namespace());
-        // An object in a terminating namespace is still in force.
+        // A terminating namespace counts as existing while it holds the object, because the object
+        // still has its effect.
         let has_namespace = loader.is_namespaced(manifest.api_version(), manifest.kind())
             && namespace
                 .is_some_and(|namespace| has_object || !metadata::is_being_deleted(&namespace));

@@ -1,4 +1,4 @@
-//! From files, directories and texts to objects.
+//! Reads manifests from files, directories and strings.
 
 mod unrendered;
 
@@ -13,7 +13,7 @@ use system::manifests::{files, objects};
 use super::{Location, Manifest, ManifestError, ManifestFault, ManifestSource};
 use registry::objects::metadata;
 
-/// The objects of all sources, in the order in which they stand.
+/// Reads the objects of all sources, in their original order.
 pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestError> {
     let mut manifests = Vec::new();
     let mut texts = 0;
@@ -52,7 +52,7 @@ fn unreadable(file: &Path, error: &io::Error) -> ManifestError {
     whole(file).error(ManifestFault::Unreadable(error.to_string()))
 }
 
-/// Subdirectories are left out, as by `kubectl apply -f`.
+/// Lists the manifest files at `path`. Like `kubectl apply -f`, it skips subdirectories.
 fn list(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
     let listed = files::list(path, false, &|_| false).map_err(|error| unreadable(path, &error))?;
     if let Some(advice) = unrendered::advice(path, &listed) {
@@ -81,7 +81,7 @@ fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(
                 return Err(location.error(ManifestFault::Malformed(why)));
             }
             let old_uid = metadata::uid(&object);
-            // So that the output of `kubectl get -o yaml` loads.
+            // Drop the fields that the server sets, so that `kubectl get -o yaml` output loads.
             for field in metadata::SERVER_OWNED.into_iter().chain(["resourceVersion"]) {
                 metadata::set(&mut object, field, Value::Null);
             }

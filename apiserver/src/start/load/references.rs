@@ -1,4 +1,5 @@
-//! Makes the references in the output of `kubectl get -o yaml` hold, although its objects get new uids.
+//! Rewrites uid references between objects dumped with `kubectl get -o yaml`, because the objects
+//! get new uids when they are loaded.
 //!
 //! The old uids cannot be kept. A copy of a dump would repeat them, and loading a deleted service
 //! account again would revive its tokens.
@@ -11,16 +12,16 @@ use serde_json::Value;
 
 use super::{Manifest, ManifestLoader};
 
-/// The longest chain of references that is followed, so that the search ends in a cycle. A longer
-/// chain only costs a second apply.
+/// Limits the depth to which references are followed, so that cycles terminate. An object with a
+/// longer chain of references is just applied a second time.
 const DEPTH_MAX: usize = 8;
 
 /// A field whose value is the old uid of a loaded object.
 #[derive(Debug, Clone)]
 pub(super) struct UidReference {
-    /// A JSON pointer.
+    /// The location of the field, as a JSON pointer.
     field: String,
-    /// The object's position among the manifests, before they are sorted.
+    /// The index of the referenced object among the manifests, before they are sorted.
     pub(super) target: usize,
     pub(super) api_version: String,
     pub(super) kind: String,
@@ -28,7 +29,7 @@ pub(super) struct UidReference {
     pub(super) name: String,
 }
 
-/// Sets the `references` of each manifest.
+/// Finds the fields that hold the old uid of a loaded object, and stores them in `references`.
 pub(super) fn find(manifests: &mut [Manifest]) {
     let mut by_uid = BTreeMap::<_, Vec<_>>::new();
     for (position, manifest) in manifests.iter().enumerate() {
@@ -47,7 +48,7 @@ pub(super) fn find(manifests: &mut [Manifest]) {
 }
 
 struct ManifestIndex<'a> {
-    /// Several objects have one uid if a user has copied a manifest.
+    /// The manifests and their indexes, by old uid. A uid repeats if a user has copied a manifest.
     by_uid: BTreeMap<&'a str, Vec<(usize, &'a Manifest)>>,
     names: BTreeSet<&'a str>,
 }
@@ -90,7 +91,8 @@ impl ManifestIndex<'_> {
         let &(target, to) = candidates.iter().max_by_key(|(_, candidate)| {
             (candidate.namespace() == namespace, candidate.name() == name.unwrap_or(from.name()))
         })?;
-        // The garbage collector would delete a copy whose owner has stayed in the other namespace.
+        // Ignore an owner in another namespace, as happens if a manifest was copied. The garbage
+        // collector would delete an object with such a reference.
         if field.starts_with("/metadata/ownerReferences/")
             && !["", namespace].contains(&metadata::text(&to.object, "namespace"))
         {
@@ -99,7 +101,8 @@ impl ManifestIndex<'_> {
         let is_reference = match name {
             Some(name) => name == to.name(),
             None if field.ends_with("controller-uid") => true,
-            // A handwritten uid such as "1" can mean anything elsewhere, and names do not change.
+            // Without a name beside it, only a real UUID counts: a handwritten uid such as "1"
+            // could match by chance. A value that is also an object's name must not be rewritten.
             None => uuid::Uuid::try_parse(text).is_ok() && !self.names.contains(text),
         };
         let [api_version, kind, namespace, name] =
@@ -113,12 +116,13 @@ pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
     let mut depths = vec![0; manifests.len()];
     for _ in 0..DEPTH_MAX {
         for (position, manifest) in manifests.iter().enumerate() {
-            // A status often names dependents, as a CronJob's does.
+            // Ignore references in `status`, which often point to dependents, as in a CronJob.
             let references = manifest.references.iter();
             let needed = references.filter(|reference| {
                 reference.target != position && !reference.field.starts_with("/status/")
             });
-            // The object's owner may be a manifest that has no uid.
+            // A dumped object with owners has at least depth 1, because its owner may be a manifest
+            // without a uid, to which no reference was found.
             let least = usize::from(manifest.old_uid.is_some() && !manifest.owners().is_empty());
             depths[position] =
                 needed.map(|reference| depths[reference.target] + 1).max().unwrap_or(least);
@@ -127,7 +131,7 @@ pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
     depths
 }
 
-/// The manifest with the uids that the stored objects have now.
+/// Returns a copy of the manifest whose references have the current uids of the stored objects.
 pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manifest {
     let mut resolved = manifest.clone();
     let mut uids = BTreeMap::new();
@@ -144,7 +148,7 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
     let mut owners = Vec::new();
     for (at, owner) in resolved.owners().iter().enumerate() {
         owners.extend(match uids.get(format!("/metadata/ownerReferences/{at}/uid").as_str()) {
-            // A second apply adds an owner that is loaded later.
+            // Leave out an owner that is not loaded yet; the second apply adds it.
             Some(uid) => uid.is_some().then(|| owner.clone()),
             None if manifest.old_uid.is_some() => stored_owner(loader, manifest, owner),
             None => Some(owner.clone()),
@@ -155,7 +159,8 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
     resolved
 }
 
-/// The reference to an owner that the dump lacks; `None` if it would make the object garbage.
+/// Resolves a reference to an owner that is not among the manifests. Returns `None` if the owner is
+/// missing here too, because the reference would get the dependent garbage-collected.
 fn stored_owner(loader: &ManifestLoader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
     let [api_version, kind, name] = ["apiVersion", "kind", "name"].map(|field| owner.text(field));
     let mut owner = owner.clone();

@@ -1,4 +1,5 @@
-//! Applies manifests while webhooks and policies are in force, in passes over those that are left.
+//! Applies manifests while webhooks and policies are in force. Each pass retries the manifests that
+//! are not applied yet.
 //!
 //! The first pass precedes serving. It calls no admission webhook, because a webhook may need the API.
 //! The server takes requests during the later passes, but not under the rules that the remaining
@@ -26,12 +27,12 @@ use crate::start::StartError;
 use crate::start::controller_manager::{LastControllers, StartMode};
 
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a temporary server repeats a manifest that is held up.
+/// How long a temporary server keeps retrying blocked manifests without progress.
 pub(crate) const RETRIES_MAX: Duration = Duration::from_secs(10);
 
 /// Why a manifest is not applied.
 enum ApplyFailure {
-    /// A webhook, a controller or an earlier manifest has not done its part yet.
+    /// The manifest is waiting for a webhook, a controller or an earlier manifest.
     HeldUp(ManifestFault),
     Rejected(ManifestFault),
 }
@@ -53,12 +54,13 @@ pub(crate) struct PendingManifestLoader {
     /// The controllers that start last; `None` once they have started.
     controllers: Option<LastControllers>,
     has_late_crd: bool,
-    /// The trial has skipped a mutating webhook, whose changes may make an object acceptable.
+    /// Whether a trial start has skipped a mutating webhook. Later rejections are then ignored,
+    /// because the webhook's changes might have made the object valid.
     is_inconclusive: bool,
 }
 
 impl PendingManifestLoader {
-    /// `manifests` is what is left of the plan.
+    /// Creates a loader for `manifests`, the part of `plan` that is not applied yet.
     pub(crate) fn new(
         controllers: LastControllers,
         connection: Arc<ConnectionInfo>,
@@ -106,7 +108,8 @@ impl PendingManifestLoader {
                 let why = format!("not applied within {limit:?}: {cause}. {WAY_OUT}");
                 return Err(first.manifest.location.error(ManifestFault::NotReady(why)).into());
             }
-            // The wait may be long, but nothing may be collected that a pending manifest protects.
+            // The wait may be long, so start the deleting controllers now, unless a pending
+            // manifest could forbid some deletions.
             if !self.server.rules.holds.has_deletions() {
                 self.start_controllers().await?;
             }
@@ -138,7 +141,8 @@ impl PendingManifestLoader {
             if next.notice_deletion(&loader) {
                 continue;
             }
-            // A webhook that hangs costs its timeout once in a pass, and not for each manifest.
+            // Skip a manifest whose webhook has already failed in this pass, so that a hanging
+            // webhook costs only one timeout per pass.
             if next.webhooks.is_disjoint(&failed_webhooks) {
                 match Box::pin(self.attempt(&loader, &mut next, &waiting, &mut waits)).await {
                     Ok(()) => {
@@ -161,7 +165,8 @@ impl PendingManifestLoader {
         Ok(())
     }
 
-    /// Returns an error if the failure ends the start.
+    /// Returns `Ok` with the cause if the manifest should be retried, or `Err` if the start must
+    /// fail.
     fn cause_of_wait(
         &self,
         manifest: &Manifest,
@@ -169,7 +174,7 @@ impl PendingManifestLoader {
     ) -> Result<ManifestFault, ManifestError> {
         match failure {
             ApplyFailure::HeldUp(cause) if self.run == StartMode::Real => Ok(cause),
-            // The manifest may only lack an earlier object, such as its namespace.
+            // Retry, because the manifest may only need a pending object, such as its namespace.
             ApplyFailure::Rejected(cause)
                 if !self.pending.is_empty() && !manifest.is_admission_rule() =>
             {
@@ -196,7 +201,7 @@ impl PendingManifestLoader {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
         };
-        // The first pass has already found out what the manifest changes.
+        // Later passes can skip the dry run below, because the first pass has set `pending.change`.
         if must_wait && self.calls_webhooks {
             return held_up();
         }
@@ -205,12 +210,14 @@ impl PendingManifestLoader {
         let Some(mut manifest) = adapted else { return Ok(()) };
         pending.change = loader.change(&manifest).await;
         if pending.change.is_some() {
-            // An admission rule comes into force at once, and gets its owners later.
+            // Webhook configurations, policies and bindings do not wait. They take effect at once,
+            // and a later apply adds their owner references.
             if must_wait && !is_rule {
                 return held_up();
             }
             if self.calls_webhooks {
-                // With a uid, the apply cannot restore an object that is deleted during a webhook's call.
+                // The uid acts as a precondition, so that the apply cannot recreate an object that
+                // is deleted during a webhook call.
                 metadata::set(&mut manifest.object, "uid", uid.into());
             }
             self.write(loader, &manifest, &mut pending.webhooks, waits).await?;
@@ -218,7 +225,7 @@ impl PendingManifestLoader {
         if is_incomplete { held_up() } else { Ok(()) }
     }
 
-    /// `unanswered` receives the webhooks that failed or were not called.
+    /// Applies one manifest. Sets `unanswered` to the webhooks that failed or were not called.
     async fn write(
         &mut self,
         loader: &ManifestLoader<'_>,
@@ -262,8 +269,8 @@ impl PendingManifestLoader {
         }
         self.server.rules.holds.replace(holds);
         if self.has_permissions && self.pending_permissions.as_ref() != Some(&permissions) {
-            // A request that has already waited for RBAC to be current must not get the policy from
-            // before this pass.
+            // Let the RBAC authorizer catch up with this pass first. Otherwise a request that is
+            // past its own wait for RBAC could be authorized by the outdated policy.
             let _in_time = self.server.rules.rbac.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
             controllers::internal::set_pending_permissions(&self.client, &permissions);
             self.pending_permissions = Some(permissions);
@@ -291,15 +298,16 @@ impl PendingManifestLoader {
         Ok(())
     }
 
-    /// Waits for the controller's write that an object needs. Returns `false` if a rule delays that
-    /// write.
+    /// Waits until the controllers have made an object usable. Returns `false` if an authorizer,
+    /// webhook or policy may be blocking their write.
     async fn settle(
         &self,
         loader: &ManifestLoader<'_>,
         manifest: &Manifest,
         waits: &mut ControllerWaits,
     ) -> Result<bool, ManifestFault> {
-        // A webhook or policy that was loaded just now can delay the write too.
+        // Wait until newly loaded webhooks and policies are in force, because they can block the
+        // controller's write too.
         let _in_time = self.server.rules.admission.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
         let settled = async {
             match manifest.group_kind() {

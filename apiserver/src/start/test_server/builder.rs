@@ -43,7 +43,7 @@ impl TestServerBuilder {
         self
     }
 
-    /// Serves a Kubernetes release, such as `1.34`, instead of 1.37.
+    /// Emulates a Kubernetes version, such as `1.34`, instead of 1.37.
     #[must_use]
     pub fn kubernetes_version(self, version: &str) -> Self {
         self.flag(format!("--emulated-version={version}"))
@@ -101,7 +101,7 @@ impl TestServerBuilder {
         TestServer::start_with(settings).await.map_err(Error::of_start)
     }
 
-    /// The same for a test that is not async.
+    /// Like `start`, but blocks. Use it in a test that is not async.
     ///
     /// # Errors
     ///

@@ -15,7 +15,7 @@ impl TestServer {
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime, as every kube client does.
+    /// Panics outside a tokio runtime, as every kube client does.
     pub fn client(&self) -> Result<Client, Error> {
         connect(self.kubeconfig()).map_err(Error::Client)
     }
@@ -31,7 +31,7 @@ impl TestServer {
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime, as every kube client does.
+    /// Panics outside a tokio runtime, as every kube client does.
     pub fn client_as(&self, user: &str, groups: &[&str]) -> Result<Client, Error> {
         connect(&self.kubeconfig_as(user, groups)).map_err(Error::Client)
     }

@@ -43,7 +43,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Released programs may match on `Start`, so every failure that has no released variant goes there.
+    /// Converts a `StartError`. Failures without a variant of their own become `Start`, because
+    /// existing callers may match on that variant.
     fn of_start(error: StartError) -> Self {
         match error {
             StartError::Manifest(error) => Self::Manifest(error),
@@ -116,7 +117,7 @@ impl TestServer {
         Ok(Self { kubeconfig: access.to_yaml(), access, users, _thread: thread })
     }
 
-    /// Where it listens: `https://127.0.0.1:PORT`.
+    /// The server's URL: `https://127.0.0.1:PORT`.
     #[must_use]
     pub fn url(&self) -> &str {
         &self.access.server

@@ -20,7 +20,7 @@ const WORKER_THREADS: usize = 2;
 const STACK_BYTES: usize = 8 << 20;
 const THREAD_NAME: &str = "apiserver";
 
-/// Dropping it stops the server and waits for all of its threads.
+/// The thread that runs a test server. Dropping it stops the server and joins all its threads.
 pub(super) struct ServerThread {
     stop: CancellationToken,
     handle: Option<JoinHandle<()>>,
@@ -81,7 +81,8 @@ async fn serve(
 impl Drop for ServerThread {
     fn drop(&mut self) {
         self.stop.cancel();
-        // A panic was printed when it happened; a second one here could abort the test process.
+        // Ignore a panic of the thread: it was already printed, and panicking in `drop` could abort
+        // the test process.
         drop(self.handle.take().map(JoinHandle::join));
     }
 }

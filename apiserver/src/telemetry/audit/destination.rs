@@ -86,7 +86,7 @@ pub(super) fn open(
     }
     let opened = file(path).map_err(failed)?;
     match &flags.rotation {
-        // To rotate a pipe or a device would replace it with a plain file.
+        // Rotate only regular files: rotation would replace a pipe or device with a file.
         Some(rotation) if opened.metadata().map_err(failed)?.is_file() => {
             let rotating =
                 RotatingFile::new(path.clone(), opened, rotation.clone(), Arc::clone(clock));

@@ -1,5 +1,5 @@
-//! Turns an event into its line. The request does this before the line is queued, so that the one
-//! writer of a backend does no work that grows with the objects in an event.
+//! Encodes an audit event as a line of text. Each request does this before queueing the event, so
+//! that large objects do not slow down the backend's single writer.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -18,17 +18,17 @@ pub(super) struct AuditLine {
     pub(super) audit_id: String,
 }
 
-/// How one backend wants its events.
+/// The format and size limit of the events for one audit backend.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct AuditEncoding {
     pub(super) format: AuditFormat,
-    /// The size beyond which an event loses its objects.
+    /// An event larger than this is logged without its request and response objects.
     pub(super) bytes_max: Option<usize>,
 }
 
 impl AuditEncoding {
-    /// `None` if the event is too large and must be dropped. As in kube-apiserver, that does not
-    /// fail the request.
+    /// Encodes the event, or returns `None` if it is too large and must be dropped. As in
+    /// kube-apiserver, a dropped event does not fail the request.
     pub(super) fn encode(self, event: &Event, metrics: &AuditMetrics) -> Option<AuditLine> {
         let audit_id = event.facts.audit_id.clone();
         let fitting = |bytes_max| line::truncated(event, bytes_max);

@@ -1,7 +1,8 @@
 //! What the audit log records of a request whose deadline passed or whose client left.
 //!
 //! In kube-apiserver the step that was waiting fails, and its error is logged although the client
-//! never gets it. Here the request's future is dropped, so the step is noted beforehand.
+//! never gets it. Here the request's future is simply dropped, so each step is recorded in the
+//! audit context before it begins to wait.
 
 use api::status::Status;
 
@@ -15,7 +16,8 @@ pub(crate) enum AwaitedStep {
     Seats,
     Authorization,
     AggregatedServer,
-    /// The start of a watch. It has no deadline, and a client that leaves is how it usually ends.
+    /// The start of a watch. It is logged as a 200, because a watch has no deadline and normally
+    /// ends when the client disconnects.
     Watch,
     /// The handler, or anything between the filters.
     Other,

@@ -1,7 +1,7 @@
 //! The log backend: a line for each event, in order.
 //!
-//! Contention: the single writer only writes finished lines. Another thread compresses and deletes
-//! backups.
+//! All requests share one writer, so it only writes lines that are already encoded. Another thread
+//! compresses and deletes backups.
 
 use settings::config::{AuditLogFlags, AuditMode};
 

@@ -194,7 +194,8 @@ impl Audit {
     }
 }
 
-/// Starts auditing a request as rejected when it is dropped.
+/// If this guard is dropped while authentication is still waiting, the request is audited as
+/// rejected.
 pub(crate) struct UnidentifiedRequestGuard<'a> {
     audit: &'a Audit,
     request: Option<AuditedRequest<'a>>,

@@ -33,7 +33,7 @@ pub struct Notes {
     has_timed_out: AtomicBool,
 }
 
-/// Determines the stages of a request.
+/// The kind of request, which determines the audit stages that it emits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AuditStages {
     /// An authenticated request. If it `streams`, it also has a `ResponseStarted` stage.
@@ -42,7 +42,7 @@ pub(super) enum AuditStages {
     Refused,
 }
 
-/// The data that is fixed once the audit policy has been evaluated.
+/// The audit data that no longer changes once the audit policy has been evaluated.
 #[derive(Debug)]
 pub(super) struct FixedAuditData {
     pub(super) plan: Plan,
@@ -173,12 +173,12 @@ impl Notes {
         first
     }
 
-    /// Notes what the request waits for from now on.
+    /// Records the step that the request now waits for, in case it is interrupted there.
     pub(crate) fn waits_for(&self, waiting: AwaitedStep, since: Instant) {
         self.noted.lock().waiting = Some((waiting, since));
     }
 
-    /// Notes that the deadline has passed. Call it before the request's future is dropped.
+    /// Records that the deadline has passed. Call it before the request's future is dropped.
     pub(crate) fn time_out(&self) {
         self.has_timed_out.store(true, Ordering::Relaxed);
     }
@@ -187,8 +187,8 @@ impl Notes {
         self.has_timed_out.load(Ordering::Relaxed)
     }
 
-    /// Records the result of the interrupted step unless there is a response status, and returns
-    /// whether it did.
+    /// Sets the response status according to the step that was interrupted. Returns `false`, and
+    /// does nothing, if a status is already recorded.
     pub(super) fn interrupt(&self) -> bool {
         let (waiting, since) = self.noted.lock().waiting.unwrap_or((AwaitedStep::Other, self.at));
         let logged = waiting.logged(self.has_timed_out());

@@ -72,7 +72,8 @@ impl Parts {
         };
     }
 
-    /// The time that the SLI leaves out, because users configure it: queues and webhooks.
+    /// The time spent in APF queues and webhooks. The SLI latency metric excludes it, because it
+    /// depends on the users' configuration.
     pub(crate) fn outside_sli(&self) -> Duration {
         let PhaseDurations { parts, dependencies } = *self.0.lock();
         parts[Part::ApfQueueWait as usize]

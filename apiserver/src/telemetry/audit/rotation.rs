@@ -26,7 +26,7 @@ pub(super) struct RotatingFile {
     backups: Arc<LogBackups>,
     file: File,
     bytes: u64,
-    /// Started by the first rotation.
+    /// The thread that cleans up backups. `None` until the first rotation.
     tidier: Option<BackupTidier>,
 }
 
@@ -37,7 +37,8 @@ struct LogBackups {
     clock: Arc<dyn Clock>,
 }
 
-/// The thread that deletes and compresses backups. That takes seconds, for which no event may wait.
+/// The thread that deletes and compresses backups. That can take seconds, and must not delay
+/// events.
 struct BackupTidier {
     wake: SyncSender<()>,
     thread: JoinHandle<()>,
@@ -75,7 +76,7 @@ impl RotatingFile {
             self.tidier = BackupTidier::start(Arc::clone(&self.backups)).inspect_err(warn_of).ok();
         }
         if let Some(tidier) = &self.tidier {
-            // If the channel is full, a pass that will see this backup is already due.
+            // Ignore a full channel: a cleanup is already scheduled, and it will see this backup.
             let _due = tidier.wake.try_send(());
         }
         Ok(())
@@ -333,7 +334,7 @@ mod tests {
     #[test]
     fn lines_are_written_while_a_backup_is_compressed() {
         let mut log = log(Rotation { compress: true, backups_max: 0, ..ROTATION });
-        // Compressing this backup lasts until somebody has written to it.
+        // This backup is a named pipe, so compressing it blocks until the test writes to it.
         let pipe = log.folder.path().join("sub/audit-2026-11-30T00-00-00.000.log");
         assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
         (0..3).for_each(|_| log.rotating.write("12345678\n").unwrap());

@@ -48,7 +48,7 @@ impl AuditSinks {
         async move { written.await.into_iter().all(|is_good| is_good) && may_proceed }
     }
 
-    /// The line for each backend.
+    /// Encodes the event for each backend. Backends with the same encoding share the line.
     fn encode(&self, event: &Event) -> Vec<Option<AuditLine>> {
         let mut lines: Vec<Option<AuditLine>> = Vec::with_capacity(self.0.len());
         for sink in &self.0 {

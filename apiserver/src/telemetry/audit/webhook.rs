@@ -1,8 +1,8 @@
 //! The webhook backend, which sends each batch as an `EventList`. Events count against the queue's
 //! size until they are sent, so a slow or dead receiver costs no more memory than a full queue.
 //!
-//! Contention: the single sender only joins finished lines. A large event is sent in a call of its
-//! own.
+//! All requests share one sender, so it only concatenates lines that are already encoded. A large
+//! event is sent in a call of its own.
 
 use std::sync::Arc;
 
@@ -24,7 +24,8 @@ use crate::telemetry::metrics::AuditMetrics;
 
 /// The number of concurrent calls, so that a batch in backoff does not block the others.
 const CALLS_MAX: usize = 8;
-/// The number of further calls, each with one large event for which a request waits.
+/// The limit of additional concurrent calls for large events. Each such call sends one event that a
+/// request is blocked on.
 const LARGE_CALLS_MAX: usize = 2;
 const TRIES: u32 = 5;
 const PAUSE_FACTOR: f64 = 1.5;
@@ -70,8 +71,8 @@ impl AuditBackend for WebhookBackend {
     }
 
     async fn write(&mut self, mut events: Vec<QueuedEvent>) {
-        // The other requests must not wait until a large event is sent. Its own request sends its next
-        // event only after this one, so the order is kept.
+        // Send large events separately, so that other requests need not wait for them. Each
+        // request's events stay in order, because it waits for this event before it emits the next.
         while self.large_calls.try_join_next().is_some() {}
         for large in
             events.extract_if(.., |event| event.is_awaited() && is_large(event.line.text.len()))

@@ -18,7 +18,7 @@ use super::instruments::{Counter, Histogram};
 use super::per_thread::PerThread;
 use super::pod_security::PodSecurityMetrics;
 
-/// Higher status codes are counted as this one.
+/// Status codes above this are reported as this value, to bound the label's cardinality.
 const CODE_MAX: u16 = 600;
 /// A metric with more series than this drops the series of deleted webhooks, policies and bindings.
 const SERIES_KEPT: usize = 1000;
@@ -159,7 +159,7 @@ struct AdmissionMetrics {
 type FamiliesByName<M> = BTreeMap<&'static str, Arc<MetricFamily<M>>>;
 type SeriesByLabels<M> = BTreeMap<(&'static str, MetricLabels), M>;
 
-/// The series that each thread has used, so that requests share no lock.
+/// A per-thread cache of metric series, so that requests do not contend for one lock.
 #[derive(Debug)]
 pub(super) struct SeriesCache<M>(PerThread<Mutex<SeriesByLabels<M>>>);
 
@@ -184,7 +184,8 @@ impl<M: Clone> SeriesCache<M> {
         );
     }
 
-    /// Removes the series that name what is no longer configured, if there are many.
+    /// Removes the series of deleted webhooks, policies and bindings from each metric that has more
+    /// than `SERIES_KEPT` series.
     fn prune(&self, families: &FamiliesByName<M>, configured: &BTreeSet<&str>) {
         let is_gone = |labels: &MetricLabels| {
             let mut names = labels.iter().filter(|(label, _)| NAME_LABELS.contains(label));
@@ -287,8 +288,8 @@ fn rejected_label(is_rejected: bool) -> (&'static str, &'static str) {
     ("rejected", if is_rejected { "true" } else { "false" })
 }
 
-/// The `error_type` label. As in kube-apiserver it follows from the message, so a validation that
-/// is just false is an `invalid_error`.
+/// Derives the `error_type` label from the message, as kube-apiserver does. So a validation that
+/// simply evaluates to false is an `invalid_error`.
 fn error_type(message: Option<&str>) -> &'static str {
     match message {
         None => "no_error",
@@ -302,7 +303,8 @@ fn error_type(message: Option<&str>) -> &'static str {
     }
 }
 
-/// The series of one plugin or of whole steps, each looked up once.
+/// Records the latency of one admission plugin, or of whole admission steps if `plugin` is `None`.
+/// Each series is looked up once and cached.
 struct PluginTimer {
     families: Arc<MetricFamilies>,
     plugin: Option<&'static str>,

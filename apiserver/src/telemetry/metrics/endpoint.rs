@@ -1,8 +1,8 @@
 //! The metric labels of a request.
 //!
 //! kube-apiserver derives them in two ways. A response is labelled by the route that served it.
-//! Terminations and long-running requests are labelled by the `RequestInfo`, which for example takes
-//! a list that selects one name for a request for that object.
+//! Terminations and long-running requests are labelled by the `RequestInfo`. The two can differ:
+//! `RequestInfo` treats a list that selects one `metadata.name` as a request for that object.
 
 use auth::request_info::RequestInfo;
 use codec::accept::{check_route, negotiate_aggregated};
@@ -39,7 +39,8 @@ pub(crate) enum RouteKind {
         is_built_in: bool,
         /// Whether the path names an object.
         is_named: bool,
-        /// For a deprecated resource, the release that removes it; empty if none is known.
+        /// Set if the resource is deprecated: the Kubernetes version that removes it, or "" if
+        /// unknown.
         removed_release: Option<&'static str>,
     },
     /// A subresource that a served resource does not have.
@@ -59,7 +60,7 @@ pub(crate) struct LabelInputs<'a> {
     pub(crate) watch: Option<&'a str>,
 }
 
-/// What kube-apiserver counts the responses of a route as.
+/// Whether and how kube-apiserver counts a route's responses in its request metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum CountedAs {
     /// Only terminated requests are counted.
@@ -88,7 +89,7 @@ pub struct Endpoint {
     by_info: ActionLabels,
     group: String,
     version: String,
-    /// The path for a non-resource request.
+    /// The subresource or, for a non-resource request, the path.
     subresource: String,
     dry_run: &'static str,
     counted: CountedAs,
@@ -127,7 +128,8 @@ impl Endpoint {
                 if is_built_in {
                     endpoint.by_route = sent.action(is_named);
                 }
-                // A built-in resource serves `?watch` on its routes for reading.
+                // Sizes are recorded for reads. That includes `?watch` on a built-in resource,
+                // which kube-apiserver serves on its GET and LIST routes.
                 endpoint.has_size = match by_info.verb {
                     "GET" | "LIST" => !endpoint.is_watch,
                     "WATCH" => is_built_in || !endpoint.is_watch,
@@ -179,7 +181,8 @@ impl Endpoint {
         }
     }
 
-    /// The same request without the names of its resource.
+    /// Returns a copy whose group, version, resource and subresource are `unexpected`, to bound the
+    /// number of series.
     pub(super) fn unnamed(&self) -> Self {
         if self.resource.is_empty() {
             return self.clone();
@@ -215,8 +218,8 @@ impl Endpoint {
         !self.dry_run.is_empty()
     }
 
-    /// Whether kube-apiserver sends a response with this code while it looks for the route, and so
-    /// does not count it.
+    /// Whether kube-apiserver's router would send this status code before any handler runs. Such
+    /// responses are not counted.
     pub(crate) fn is_unrouted(&self, code: u16, accept: &str) -> bool {
         match (code, self.counted) {
             (405, CountedAs::BuiltIn | CountedAs::Custom) => true,
@@ -351,7 +354,7 @@ impl LabelInputs<'_> {
     }
 }
 
-/// The scope of a list or watch, which its field selector can narrow.
+/// The `scope` label of a list or watch. A field selector on the name or namespace narrows it.
 pub(crate) fn selection_scope(info: &RequestInfo) -> &'static str {
     if !info.name.is_empty() {
         "resource"

@@ -26,7 +26,7 @@ pub(super) struct MetricsRenderer {
     families: Arc<MetricFamilies>,
     flows: Arc<AllFlowSeries>,
     ratios: RatioHistograms,
-    /// The metrics of the release, sorted by name.
+    /// The metrics of the emulated Kubernetes version, sorted by name.
     metrics: Arc<[Metric]>,
 }
 

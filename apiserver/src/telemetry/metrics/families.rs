@@ -13,12 +13,12 @@ use parking_lot::RwLock;
 use super::instruments::{Counter, Gauge, Histogram};
 use super::releases;
 
-/// The number of series of a metric above which new names share one series. Only clients that may
-/// create CRDs, APIServices or webhooks can add names, but they can do so without end.
+/// Once a metric has this many series, new label values are merged into a shared series. Clients
+/// that may create CRDs, APIServices or webhooks could otherwise add series without limit.
 pub(super) const SERIES_MAX: usize = 20_000;
-/// kube-apiserver's value for a label beyond its allowed values.
+/// The placeholder that kube-apiserver uses for a label value that is not allowed.
 pub(super) const UNEXPECTED: &str = "unexpected";
-/// The labels that have few values, and keep them above [`SERIES_MAX`].
+/// Labels with few possible values. They are not replaced when a metric reaches [`SERIES_MAX`].
 const FIXED_LABELS: [&str; 8] =
     ["code", "component", "dry_run", "operation", "rejected", "scope", "type", "verb"];
 
@@ -37,8 +37,8 @@ pub(super) struct MetricFamily<M> {
 impl<M: Clone> MetricFamily<M> {
     fn of(metric: Metric, new: fn(&Metric) -> M) -> Arc<Self> {
         let family = Self { metric, new, series: RwLock::default() };
-        // A metric without labels is exposed from the start, as in kube-apiserver. Those of the
-        // process are absent where the OS does not provide them.
+        // A metric without labels is exposed from the start, as in kube-apiserver. `process_*`
+        // metrics are the exception, because the OS may not provide them.
         if metric.labels.is_empty() && !metric.name.starts_with("process_") {
             family.series.write().insert(MetricLabels::new(), new(&metric));
         }
@@ -75,7 +75,7 @@ impl<M: Clone> MetricFamily<M> {
 /// A handle to a series, which is created on first use.
 #[derive(Debug)]
 pub(super) struct LazySeries<M> {
-    /// `None` for a metric that the release does not have.
+    /// `None` if the emulated Kubernetes version does not have this metric.
     family: Option<Arc<MetricFamily<M>>>,
     labels: MetricLabels,
     made: OnceLock<M>,
@@ -133,13 +133,14 @@ fn histogram_of(metric: &Metric) -> Histogram {
 }
 
 impl MetricFamilies {
-    /// The families of the latest release.
+    /// Creates the families of the latest Kubernetes version.
     #[cfg(test)]
     pub(super) fn new() -> Self {
         Self::of(Release::LATEST)
     }
 
-    /// Creates a family for each metric of a release, except those that flow control keeps itself.
+    /// Creates a family for each metric of a Kubernetes version, except the timing histograms,
+    /// which flow control keeps itself.
     pub(super) fn of(release: Release) -> Self {
         let mut families = Self {
             release,
@@ -186,7 +187,7 @@ impl MetricFamilies {
         LazySeries::new(self.histograms.get(name), labels, || Histogram::new(&[]))
     }
 
-    /// Makes a histogram that is kept elsewhere the one series of a metric without labels.
+    /// Exposes an existing histogram as the only series of the unlabelled metric `name`.
     pub(super) fn share_histogram(&self, name: &str, histogram: &Histogram) {
         if let Some(family) = self.histograms.get(name) {
             family.series.write().insert(MetricLabels::new(), histogram.clone());

@@ -54,16 +54,16 @@ struct PriorityLevelSeries {
     upper: LazySeries<Gauge>,
     current: LazySeries<Gauge>,
     target: LazySeries<Gauge>,
-    /// High watermark, average, standard deviation, smoothed.
+    /// The seat demand's high watermark, average, standard deviation and smoothed value.
     demand: [LazySeries<Gauge>; 4],
     progress: LazySeries<Gauge>,
     dispatch_progress: LazySeries<Gauge>,
     latest_start: LazySeries<Gauge>,
-    /// Minimum and maximum.
+    /// The `min` and `max` series of `next_s_bounds`: the queues' next virtual start times.
     next_starts: [LazySeries<Gauge>; 2],
-    /// Minimum and maximum.
+    /// The `min` and `max` series of `next_discounted_s_bounds`.
     next_discounted_starts: [LazySeries<Gauge>; 2],
-    /// Failures, then successes.
+    /// The series of `epoch_advance_total`, indexed by the `success` label: false, true.
     epochs: [LazySeries<Counter>; 2],
 }
 

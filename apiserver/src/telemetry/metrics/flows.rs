@@ -20,8 +20,8 @@ use super::instruments::add_to_sum;
 use super::per_thread::PerThread;
 use super::reading::{SeriesReading, SeriesValue};
 
-/// All flows that ever had a request, by FlowSchema and level: as in kube-apiserver, their series
-/// outlive their objects.
+/// The series of each FlowSchema and priority level that ever had a request. As in kube-apiserver,
+/// they remain after these objects are deleted.
 #[derive(Debug, Default)]
 pub(super) struct AllFlowSeries(Mutex<BTreeMap<(String, String), Arc<FlowSeries>>>);
 
@@ -55,7 +55,7 @@ pub(super) struct FlowSeries(PerThread<FlowShard>);
 
 /// One thread's shard. A gauge can be negative here, if another thread did the increment.
 #[derive(Debug, Default)]
-#[repr(C)] // What every request moves comes first.
+#[repr(C)] // Keeps the fields that every request updates together, at the start.
 struct FlowShard {
     dispatched: AtomicU64,
     executing: AtomicI64,
@@ -74,7 +74,7 @@ struct FlowShard {
 
 /// One thread's shard of a histogram.
 #[derive(Debug)]
-#[repr(C)] // Most observations are small.
+#[repr(C)] // Keeps `sum` next to the low buckets, which get most observations.
 struct HistogramShard<const BOUNDS: usize> {
     sum: AtomicU64,
     within: [AtomicU64; BOUNDS],
@@ -177,7 +177,7 @@ impl FlowSeries {
         series("watch_count_samples", None, watches);
         let queue_length = self.histogram(QUEUE_LENGTH_BOUNDS, |shard| &shard.queue_length);
         if series("request_queue_length_after_enqueue", None, queue_length) {
-            // These are exposed even if no request was ever queued.
+            // The queue gauges appear together with the histogram, even if no request had to wait.
             series("current_inqueue_requests", None, Some(self.gauge(|shard| &shard.waiting)));
             series("current_inqueue_seats", None, Some(self.gauge(|shard| &shard.waiting_seats)));
         }
@@ -202,7 +202,7 @@ impl FlowSeries {
         }
     }
 
-    /// `None` if nothing was counted.
+    /// Sums a counter over all shards. Returns `None` if the sum is zero.
     fn counter(&self, part: impl Fn(&FlowShard) -> &AtomicU64) -> Option<SeriesValue> {
         Some(self.total(part)).filter(|total| *total > 0).map(SeriesValue::Counter)
     }
@@ -211,7 +211,7 @@ impl FlowSeries {
         SeriesValue::Gauge(self.0.all().map(|shard| part(shard).load(Ordering::Relaxed)).sum())
     }
 
-    /// `None` if nothing was observed.
+    /// Merges a histogram from all shards. Returns `None` if it has no observations.
     fn histogram<const BOUNDS: usize>(
         &self,
         bounds: &[f64; BOUNDS],

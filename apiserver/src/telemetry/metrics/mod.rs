@@ -93,7 +93,7 @@ pub struct Counting {
 }
 
 impl Counting {
-    /// Creates empty storage for the metrics of a release.
+    /// Creates empty storage for the metrics of a Kubernetes version.
     #[must_use]
     pub fn of(release: Release) -> Self {
         Self { families: Arc::new(MetricFamilies::of(release)), flows: Arc::default() }
@@ -141,8 +141,8 @@ impl Counting {
 }
 
 impl Metrics {
-    /// Sets the start time to the millisecond. Behind a load balancer, only the start time tells
-    /// replicas apart.
+    /// Sets the start time with millisecond precision, because behind a load balancer only the
+    /// start time tells replicas apart.
     pub(crate) fn started_at(self, time: std::time::SystemTime) -> Self {
         let since = time.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
         Self { start_seconds: (since.as_secs_f64() * 1e3).floor() / 1e3, ..self }
@@ -166,7 +166,7 @@ impl Metrics {
         self.exposition.text(process::read(self.start_seconds))
     }
 
-    /// [`Self::text`] with the metrics of what is stored.
+    /// Like [`Self::text`], and adds the metrics of the watch caches and APIServices.
     pub(crate) fn text_with(&self, served: &Served) -> String {
         let mut readings = process::read(self.start_seconds);
         readings.extend(stored::read(served));
@@ -221,7 +221,7 @@ impl Metrics {
         WatchMetrics::new(&self.families, group, version, resource, "")
     }
 
-    /// [`Self::watch`] with the kind, by which 1.33 labels events.
+    /// Like [`Self::watch`], and also sets the `kind` label that Kubernetes 1.33 uses.
     pub(crate) fn watch_of(&self, watched: &Resource) -> WatchMetrics {
         let kind = &watched.kind;
         let plural = &watched.described.plural;
@@ -241,7 +241,7 @@ impl Metrics {
     }
 }
 
-/// Sets the counters of how many metrics there are. No metric counts as disabled.
+/// Sets `registered_metrics_total` and `hidden_metrics_total`. `disabled_metrics_total` stays zero.
 fn count_metrics(families: &MetricFamilies) {
     let release = families.release;
     for metric in releases::metrics(release) {

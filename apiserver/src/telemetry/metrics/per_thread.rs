@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 /// The number of shards. Additional threads share them.
 const SHARD_COUNT: usize = 4;
-/// How many numbers fill a [`CachePadded`].
+/// How many `AtomicU64` values fit in one [`CachePadded`].
 const LINE_NUMBERS: usize = 16;
 
 /// Padding against false sharing. It spans two cache lines, because CPUs fetch them in pairs.

@@ -55,7 +55,7 @@ pub(super) struct PodSecurityMetrics {
 }
 
 impl PodSecurityMetrics {
-    /// Exposes the series that kube-apiserver has from its start.
+    /// Creates the metrics, with the zero-valued series that kube-apiserver exposes from startup.
     pub(super) fn new(families: Arc<MetricFamilies>) -> Self {
         let metrics = Self { families, counters: SeriesCache::default() };
         let privileged = PodSecurityEvent::Evaluated {
@@ -94,8 +94,8 @@ impl PodSecurityMetrics {
     fn evaluation(&self, mode: &str, standard: Standard, is_allowed: bool) -> MetricLabels {
         let version = match (standard.level, standard.version) {
             (Level::Privileged, _) => Version::Latest.to_string(),
-            // A namespace's label can name any version, and clients must not be able to add series
-            // that way.
+            // Report all newer versions as `future`. A namespace label can name any version, so
+            // clients could otherwise add series without limit.
             (_, Version::Minor(minor)) if self.families.release.cap(minor) < minor => {
                 "future".to_owned()
             }

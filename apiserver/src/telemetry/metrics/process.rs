@@ -17,7 +17,7 @@ use super::table::DEFAULT_BOUNDS;
 static COMPILATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
 static EVALUATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
 
-/// Records in a histogram the time until it is dropped.
+/// When dropped, records the elapsed time in a histogram.
 struct HistogramTimer(&'static Histogram, Instant);
 
 impl Drop for HistogramTimer {
@@ -41,7 +41,7 @@ pub(super) fn time_rules(families: &MetricFamilies) {
     families.share_histogram("apiserver_cel_evaluation_duration_seconds", &EVALUATION);
 }
 
-/// The current values, without those that the OS does not provide.
+/// Reads the process-wide metrics. Values that the OS does not provide are left out.
 pub(super) fn read(start_seconds: f64) -> Vec<SeriesReading> {
     let usage = os::process_usage();
     let calls = https::internal::webhook_calls();

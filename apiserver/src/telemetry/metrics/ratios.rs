@@ -26,7 +26,7 @@ impl fmt::Debug for RatioHistograms {
 }
 
 impl RatioHistograms {
-    /// Refreshes the progress gauges, which are only updated on scrape.
+    /// Refreshes the gauges of fair queuing's virtual time, which are only updated on scrape.
     pub(super) fn refresh_progress(&self) {
         if let Some(controller) = &self.controller {
             controller.tell_progress();

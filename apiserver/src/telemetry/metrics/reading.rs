@@ -24,18 +24,18 @@ pub(super) struct SeriesReading {
 #[derive(Debug, PartialEq)]
 pub(super) enum SeriesValue {
     Counter(u64),
-    /// A counter with a fraction.
+    /// A floating-point counter.
     Seconds(f64),
     Gauge(i64),
-    /// A gauge with a fraction.
+    /// A floating-point gauge.
     Measure(f64),
     Histogram(HistogramSnapshot),
 }
 
 impl SeriesValue {
-    /// Gives a histogram the buckets of an earlier release. Each takes the count of the next
-    /// recorded bound. That is exact for estimated seats, which were at most 10 in the releases
-    /// that had the bound 10.
+    /// Converts a histogram to the buckets of the emulated Kubernetes version. Each bucket takes
+    /// the count of the nearest recorded bound at or above its own. That is exact for estimated
+    /// seats, which were at most 10 in the versions that had the bound 10.
     pub(super) fn fit(&mut self, kind: Kind) {
         let (Self::Histogram(HistogramSnapshot { buckets, .. }), Kind::Histogram(bounds)) =
             (self, kind)

@@ -1,4 +1,5 @@
-//! The metrics of each Kubernetes release. The table declares them as the default one has them, and also has later ones.
+//! How the metrics differ between Kubernetes versions. `table` declares the metrics as the default
+//! version has them, plus the metrics that later versions add.
 
 use apf::metrics::{Kind, Metric, Stability};
 use features::Release;
@@ -6,7 +7,7 @@ use features::Release;
 use super::etcd;
 use super::table::{self, LEGACY_OBJECTS};
 
-/// How a metric differed before a release.
+/// How a metric looked before some Kubernetes version changed it.
 #[derive(Debug, Clone, Copy)]
 enum FormerMetricForm {
     Absent,
@@ -23,7 +24,8 @@ const RESOURCE: FormerMetricForm = Labels(&["resource"]);
 const KIND: FormerMetricForm = Labels(&["group", "kind", "version"]);
 const TYPE: FormerMetricForm = Labels(&["operation", "type"]);
 
-/// What each release changed, latest first.
+/// Each entry has a Kubernetes version, a metric that it changed, and the metric's former form. The
+/// latest version comes first.
 const CHANGES: &[(&str, &str, FormerMetricForm)] = &[
     ("1.38", "apiserver_admission_webhook_fail_open_total", Absent),
     ("1.38", "apiserver_admission_webhook_rejection_total", Absent),
@@ -88,7 +90,8 @@ const CHANGES: &[(&str, &str, FormerMetricForm)] = &[
     ("1.34", etcd::REQUESTS, TYPE),
 ];
 
-/// The metrics that became beta after the default release, with the help texts that this fixes.
+/// Metrics that became beta after the default Kubernetes version: the version, the metric, and its
+/// upstream help text, which a beta metric must match.
 const PROMOTIONS: &[(&str, &str, &str)] = &[
     (
         "1.38",
@@ -149,11 +152,11 @@ const PROMOTIONS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Deprecated metrics: the version that deprecates one, the first release that says so, and the
-/// first that hides it.
+/// Each entry has a deprecated metric, its `deprecated_version`, the first Kubernetes version that
+/// reports it as deprecated, and the first version that hides it.
 const DEPRECATIONS: &[(&str, &str, &str, &str)] = &[(LEGACY_OBJECTS, "1.34.0", "1.35", "1.37")];
 
-/// The metrics that a release serves.
+/// Returns the metrics that a Kubernetes version exposes.
 pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
     let shown = table::all().filter(move |metric| !hidden(release).any(|name| name == metric.name));
     shown.filter_map(move |metric| {
@@ -181,12 +184,12 @@ fn undo(metric: Metric, (_, _, before): &(&str, &str, FormerMetricForm)) -> Opti
     }
 }
 
-/// The names of the deprecated metrics that a release no longer serves.
+/// Returns the names of the deprecated metrics that a Kubernetes version no longer exposes.
 pub(super) fn hidden(release: Release) -> impl Iterator<Item = &'static str> {
     DEPRECATIONS.iter().filter(move |(.., hides)| release.includes(hides)).map(|(name, ..)| *name)
 }
 
-/// The version that deprecated a metric; empty if the release knows of none.
+/// Returns the version that deprecated a metric, or "" if it is not deprecated in `release`.
 pub(super) fn deprecated_version(release: Release, metric: &str) -> &'static str {
     let mut known = DEPRECATIONS.iter().filter(|(_, _, since, _)| release.includes(since));
     known.find(|(name, ..)| *name == metric).map_or("", |(_, version, ..)| version)
@@ -201,7 +204,7 @@ pub(super) fn sli_has_dry_runs(release: Release) -> bool {
 mod tests {
     use super::*;
 
-    /// A property of a metric from 1.33 to 1.37.
+    /// Returns a property of a metric for each Kubernetes version from 1.33 to 1.37.
     fn by_release<T>(name: &str, of: impl Fn(Metric) -> T) -> Vec<Option<T>> {
         let find = |release| metrics(release).find(|metric| metric.name == name).map(&of);
         Release::all().take(5).map(find).collect()

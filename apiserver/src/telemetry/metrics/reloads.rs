@@ -38,7 +38,8 @@ pub(crate) struct ReloadMetrics {
 }
 
 impl Metrics {
-    /// `identity` is the name of the server's identity Lease, if it has one.
+    /// Creates the reload metrics of one file. `identity` is the name of the server's identity
+    /// Lease.
     pub(crate) fn reloads(
         &self,
         file: ReloadMetricNames,

@@ -25,8 +25,8 @@ const REJECTED: u16 = 429;
 const TIMED_OUT: u16 = 504;
 const TOTAL: &str = "apiserver_request_total";
 const TERMINATIONS: &str = "apiserver_request_terminations_total";
-/// The resources of an unavailable aggregated server are unknown. So the resource names in requests
-/// for it become labels only up to this number and length.
+/// Limits on the number and length of resource names that become labels when an aggregated server
+/// is unavailable. The names come from clients, and cannot be checked without that server.
 const AGGREGATED_NAMES_MAX: usize = 128;
 const AGGREGATED_NAME_BYTES_MAX: usize = 256;
 /// The most label sets that unauthorized requests may add. Anybody can send such requests for every
@@ -43,9 +43,9 @@ pub struct Answer {
     pub code: u16,
     /// Whether the server terminated it for lack of seats or on a timeout.
     pub is_terminated: bool,
-    /// How long it took.
+    /// The request's total duration.
     pub took: Duration,
-    /// How much of that it waited for seats.
+    /// The part of `took` that was spent waiting for APF seats.
     pub waited: Duration,
     /// The size of the request body, if one was read.
     pub body_bytes: Option<usize>,
@@ -75,14 +75,15 @@ pub struct RequestMetrics {
     unauthorized_endpoints: AtomicUsize,
     /// Indexed by [`Filter`].
     filters: [LazySeries<Histogram>; 4],
-    /// Failures, successes and errors.
+    /// Authentication attempts, indexed by result: failure, success, error.
     authentication: [AttemptSeries; 3],
-    /// Denied, allowed, errors and no opinion.
+    /// Authorization attempts, indexed by result: denied, allowed, error, no opinion.
     authorization: [AttemptSeries; 4],
     certificates: LazySeries<Histogram>,
-    /// The resources and subresources that are labels of the aggregator's terminations.
+    /// The (resource, subresource) pairs already used as labels for unavailable aggregated servers.
     aggregated_names: Mutex<BTreeSet<[String; 2]>>,
-    /// One for each of [`KNOWN_USERS`], one for email addresses, and one for all other names.
+    /// Request counters: one for each of [`KNOWN_USERS`], one for email addresses, and one for all
+    /// other user names.
     users: [LazySeries<Counter>; 7],
 }
 
@@ -181,8 +182,9 @@ impl RequestMetrics {
         let authorization = |result| {
             attempts("authorization_attempts_total", "authorization_duration_seconds", result)
         };
-        // Prometheus rules for the error ratio have no result until there is a series of failed
-        // reads. kube-apiserver gets such a series by polling its own readiness while it starts.
+        // Create a zero-valued series of failed reads, without which Prometheus rules for the error
+        // ratio have no result. kube-apiserver gets this series by polling its own readiness while
+        // it starts.
         families.counter(TOTAL, with_code(500, Endpoint::readiness_labels())).get().inc_by(0);
         let [admin, client, proxy, kubelet, account] = KNOWN_USERS;
         let user =
@@ -271,7 +273,8 @@ impl RequestMetrics {
         }
     }
 
-    /// Drops the names of a new endpoint above [`UNAUTHORIZED_ENDPOINTS_MAX`].
+    /// Replaces a new endpoint's resource labels with a placeholder, once unauthorized requests
+    /// have added [`UNAUTHORIZED_ENDPOINTS_MAX`] label sets.
     fn bounded<'a>(&self, endpoint: &'a Endpoint) -> Cow<'a, Endpoint> {
         let mut shards =
             std::iter::once(self.endpoints.for_this_thread()).chain(self.endpoints.all());
@@ -369,7 +372,7 @@ impl RequestMetrics {
     }
 }
 
-/// A watch or another long-running request that is being served, until this is dropped.
+/// A guard that counts a watch or other long-running request as active until it is dropped.
 #[derive(Debug)]
 pub struct Watching {
     metrics: Arc<RequestMetrics>,

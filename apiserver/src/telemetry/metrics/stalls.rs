@@ -17,7 +17,7 @@ pub(super) const METRICS: &[Metric] = &[Metric::new(
     "Number of times that a request kept a connection thread for 100 ms or more",
 )];
 
-/// Counts stalls.
+/// Counts how often a request blocked a connection thread for too long.
 #[derive(Debug, Clone)]
 pub(crate) struct StallCounter(Arc<MetricFamilies>);
 

@@ -21,10 +21,11 @@ use super::{Metrics, float};
 const API_SERVICES: (&str, &str) = ("apiregistration.k8s.io", "apiservices");
 const SIZE: &str = "apiserver_storage_size_bytes";
 const SIZE_INTERVAL: Duration = Duration::from_secs(30);
-/// Whoever may write a status chooses the reason, and a label must stay small.
+/// The longest `reason` that is used as a label. Any client that may write an APIService's status
+/// can choose the text.
 const REASON_BYTES_MAX: usize = 128;
 
-/// The current values.
+/// Reads the counters of each watch cache, and the availability of each APIService.
 pub(super) fn read(served: &Served) -> Vec<SeriesReading> {
     let counters = served.stores.iter().flat_map(|store| {
         let group = &store.resource.kind.group;
@@ -64,7 +65,7 @@ struct ApiServiceAvailability {
 }
 
 impl ApiServiceAvailability {
-    /// `None` until the APIService is checked.
+    /// Reads the condition. Returns `None` if the APIService does not have it yet.
     fn of(store: &ObjectStore, entry: &Entry<Object>) -> Option<Self> {
         let object: Json = entry.object.value(&store.resource);
         let mut conditions = object["status"].items("conditions").iter();
@@ -97,7 +98,7 @@ impl StoreFiles {
     }
 }
 
-/// Files that are removed meanwhile are skipped, and links are not followed.
+/// Sums the disk space used under a directory. Skips files that vanish, and follows no symlinks.
 fn allocated_below(directory: &Path) -> io::Result<u64> {
     const BLOCK_BYTES: u64 = 512;
     let sizes = directory.read_dir()?.flatten().map(|entry| match entry.metadata() {
@@ -118,7 +119,8 @@ impl Metrics {
             let Some((mut events, store)) = watched else { return };
             loop {
                 let Some(event) = events.recv().await else {
-                    // The cache was filled again, or is closed.
+                    // The subscription ended because the cache was refilled or closed. Subscribe
+                    // again.
                     tokio::time::sleep(Duration::from_secs(1)).await;
                     events = store.cache.subscribe_with_state().events;
                     continue;

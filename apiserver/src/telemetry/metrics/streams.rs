@@ -41,7 +41,7 @@ pub(super) const METRICS: &[Metric] = &[
     ),
 ];
 
-/// Counts streams.
+/// Counts `exec`, `attach`, `portforward` and `log` requests.
 #[derive(Debug, Clone)]
 pub(crate) struct StreamMetrics(Arc<MetricFamilies>);
 
@@ -52,17 +52,19 @@ impl Metrics {
 }
 
 impl StreamMetrics {
-    /// A translated command has ended. It `has_exited` if it ran to its end, with any exit code.
+    /// Counts a finished command that was translated from WebSocket to SPDY. `has_exited` is
+    /// whether it ran to its end, with any exit code.
     pub(crate) fn translated(&self, has_exited: bool) {
         self.count(TRANSLATED, [("code", if has_exited { "200" } else { "500" })]);
     }
 
-    /// A kubelet has answered the request for a tunnel.
+    /// Counts a port-forward tunnel by the status code of the kubelet's response.
     pub(crate) fn tunnelled(&self, code: u16) {
         self.count(TUNNELLED, [("code", &code.to_string())]);
     }
 
-    /// As in kube-apiserver, this counts whatever protocol the client speaks.
+    /// Counts a streaming request in the WebSocket metric. As in kube-apiserver, it is counted even
+    /// if the client uses another protocol.
     pub(crate) fn routed(&self, subresource: &str) {
         self.count(
             ROUTED,

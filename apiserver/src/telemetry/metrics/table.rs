@@ -1,8 +1,8 @@
 //! The table of the server's own metrics; those of flow control are in [`apf::metrics::METRICS`].
 //!
-//! Names, kinds, labels and bounds are those of the default release's kube-apiserver
-//! (`tests/data/metrics.json`), and so are the help texts of stable and beta metrics and of
-//! PodSecurity's. `releases` has what differs in other releases.
+//! Names, kinds, labels and buckets match kube-apiserver in the default Kubernetes version
+//! (`tests/data/metrics.json`). So do the help texts of stable, beta and PodSecurity metrics. The
+//! module `releases` has the differences of other versions.
 
 use apf::metrics::{Kind, METRICS, Metric, Stability};
 
@@ -22,10 +22,10 @@ const ACCESS_BOUNDS: &[f64] = &[
     0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096,
     8.192, 16.384,
 ];
-/// Prometheus' default.
+/// Prometheus' default histogram buckets.
 pub(super) const DEFAULT_BOUNDS: &[f64] =
     &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
-/// From 50 kB to 3.05 MB in steps of 100 kB.
+/// The buckets for request body sizes: from 50 kB to 3.05 MB in steps of 100 kB.
 const BODY_BOUNDS: &[f64] = &steps::<31>(50_000.0, 100_000.0);
 
 const fn steps<const COUNT: usize>(first: f64, step: f64) -> [f64; COUNT] {

@@ -25,7 +25,8 @@ const fn beta(name: &'static str, meaning: &'static str) -> Metric {
     Metric::new(name, Kind::Counter, Stability::Beta, &[], meaning)
 }
 
-/// Not `METRICS.len()`: an optimised build can report that as a cycle when a type depends on it.
+/// The length of `METRICS`. It is a literal, because an optimised build can report a dependency
+/// cycle if a type uses `METRICS.len()`.
 const COUNT: usize = 6;
 
 /// Indexed by [`TokenKind`].

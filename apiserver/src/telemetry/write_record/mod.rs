@@ -1,5 +1,5 @@
-//! `--record-writes`: a file with the writes of clients and the changes that were held from their
-//! watches. `apiserver stale-check` finds patterns in it.
+//! `--record-writes`: a file that lists the clients' writes, and the watch events that were
+//! delayed. `apiserver stale-check` analyses it.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -26,15 +26,15 @@ const CLOSE_WAIT: Duration = Duration::from_secs(1);
 /// once, since a test suite may kill its server, and locks the file until the record is complete.
 pub(crate) struct WriteRecord {
     began: Instant,
-    /// `None` ends the record.
+    /// The entries for the writer thread. Sending `None` makes it close the file.
     queue: mpsc::Sender<Option<Fact>>,
     has_overflowed: Arc<AtomicBool>,
-    /// The newest revisions that are recorded as delayed. Every watch reports them, but they are
-    /// recorded only once.
+    /// The latest revisions that were recorded as delayed. Every watch reports the same change, and
+    /// this set removes the duplicates.
     held: Mutex<BTreeSet<Revision>>,
 }
 
-/// A directory in which no record can be made.
+/// The file of `--record-writes` cannot be created in this directory.
 #[derive(Debug, thiserror::Error)]
 #[error("--record-writes {}: {source}", directory.display())]
 pub(crate) struct OpenWriteRecordError {
@@ -57,7 +57,8 @@ impl WriteRecord {
         let path = directory.join(uuid::Uuid::new_v4().to_string()).with_extension(EXTENSION);
         let overflow = Arc::clone(&has_overflowed);
         let writing = File::create_new(path).and_then(|file| {
-            // Where the file system has no locks, a reader may miss the last lines.
+            // The lock tells readers that the file is incomplete. Ignore a failure: on a file
+            // system without locks, a reader may just miss the last lines.
             drop(file.try_lock());
             std::thread::Builder::new().name("write-record".into()).spawn(move || {
                 if let Err(error) = write(file, facts, &overflow, FILE_BYTES_MAX) {
@@ -80,7 +81,7 @@ impl WriteRecord {
         }
     }
 
-    /// Notes that a watch gets a change only at `due`.
+    /// Records that the watch event for a change is delayed until `due`.
     pub(crate) fn note_held(
         &self,
         resource: &Resource,

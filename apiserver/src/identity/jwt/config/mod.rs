@@ -129,7 +129,7 @@ impl AuthenticationConfig {
             })?,
         };
         let configuration = flags::configuration(flags, authority);
-        // The flags have no expressions, so the release does not matter.
+        // The flags have no CEL expressions, so the Kubernetes version does not matter.
         Self::checked(
             &configuration,
             &flags.signing_algorithms,

@@ -261,7 +261,8 @@ impl JwtConfigValidator<'_> {
             self.compiled(compiled, &uid.expression, &at.child("expression"));
         }
         let verifies = self.extra(extra, &path.child("extra")) || verifies;
-        // An expression that exceeds this server's limits may use `email_verified` too.
+        // An expression that exceeds this server's limits was not compiled, so assume that it
+        // checks `email_verified`.
         let verifies = verifies || !self.restrictions.is_empty();
         if let Some(name) = name
             && name.names("email")

@@ -8,10 +8,11 @@ use serde_json::Value;
 use system::manifests::documents::Text;
 use system::manifests::files;
 
-/// The advice for a source of `--load` that must be rendered. `listed` are the source's files.
+/// If a `--load` source is a kustomization or Helm chart, returns a message that says how to render
+/// it. `listed` are the source's manifest files.
 pub(super) fn advice(source: &Path, listed: &[PathBuf]) -> Option<String> {
     if listed.is_empty() {
-        // A file without an extension is not listed.
+        // Check for `Kustomization` separately, because files without an extension are not listed.
         return advice_for_file(&source.join("Kustomization"));
     }
     listed.iter().find_map(|file| advice_for_file(file))
@@ -40,7 +41,7 @@ fn advice_for_file(file: &Path) -> Option<String> {
 }
 
 fn first_document(file: &Path) -> Option<Value> {
-    // A pipe can be read only once.
+    // Skip pipes: reading one here would consume the manifests.
     if !file.is_file() {
         return None;
     }
