@@ -1,4 +1,5 @@
-//! Deprecated items, which are kept for programs that were written against a release.
+//! Deprecated items, kept so that programs written for earlier versions of this crate still
+//! compile.
 
 use features::Release;
 
@@ -7,7 +8,7 @@ use crate::lint::{Policy, Report, TooLarge};
 use crate::{Configuration, Objects};
 
 impl Objects {
-    /// [`Self::bootstrap_in`] for the default release.
+    /// Calls [`Self::bootstrap_in`] with the default Kubernetes version.
     #[must_use]
     #[deprecated(
         since = "0.1.5",
@@ -18,7 +19,8 @@ impl Objects {
     }
 }
 
-/// Lints `configuration` for the default release. Its seats are compared with those of `before`.
+/// Lints `configuration` for the default Kubernetes version. `before` is the configuration before
+/// the change, and is used to report levels that lose seats.
 ///
 /// # Errors
 ///

@@ -19,7 +19,7 @@ use crate::Objects;
 pub struct Server {
     /// `--max-requests-inflight` plus `--max-mutating-requests-inflight`.
     pub seats: u64,
-    /// `--request-timeout`
+    /// The server's `--request-timeout`, from which the longest wait in a queue is derived.
     pub request_timeout: Duration,
 }
 
@@ -39,7 +39,7 @@ pub struct Configuration {
     levels: Vec<(usize, Allotment)>,
 }
 
-/// Where a request goes under a configuration.
+/// The FlowSchema and priority level that a configuration assigns to a request.
 #[derive(Clone, Copy)]
 pub(crate) struct Placed<'c> {
     pub(crate) route: Route,

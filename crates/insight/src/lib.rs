@@ -1,7 +1,8 @@
-//! Answers questions about API Priority and Fairness without a server: where a request goes and why
+//! Answers questions about API Priority and Fairness without a server: how a request is classified
 //! ([`explain`]), what is wrong with a configuration ([`lint`]), and what it would do to some
-//! traffic ([`simulate`]). [`top`] finds who uses the seats, and [`suggest`] sets a user apart.
-//! [`live`] keeps what a running server reports.
+//! traffic ([`simulate`]). [`top`] finds who uses the seats, and [`suggest`] generates a dedicated
+//! priority level for one user. [`live`] keeps a short history of a running server's metrics and
+//! debug dumps.
 //!
 //! All decisions are made by the classifier, estimator, queue sets and borrowing of [`apf`], which
 //! the server runs too. Nothing here opens a file or reads a clock. Each report is `Serialize`, and

@@ -13,7 +13,7 @@ use features::{Features, Release};
 /// Values from a cluster's metrics. The default is empty.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Metrics {
-    /// By group, then resource.
+    /// The statistics of each resource, keyed by API group and then by resource.
     resources: BTreeMap<String, BTreeMap<String, Stored>>,
     /// Before 1.34, a list's seats depend on the number of objects, not on their size.
     costs_by_count: bool,
@@ -27,7 +27,7 @@ pub struct Metrics {
     watch_executions: BTreeMap<(String, String), ExecutionTime>,
 }
 
-/// How long some requests held their seats in total.
+/// The sum and count of an execution time histogram: how long requests held their seats.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct ExecutionTime {
     pub(crate) seconds: f64,
@@ -46,13 +46,13 @@ pub(crate) struct LevelMetrics {
     pub(crate) rejected: f64,
 }
 
-/// What is known about a resource.
+/// A resource's object count, total size and number of watches.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Stored {
     pub(crate) count: Option<u64>,
     /// The total size of all objects.
     pub(crate) bytes: u64,
-    /// Watches over all namespaces.
+    /// The number of open watches across all namespaces.
     pub(crate) watches: u64,
 }
 
@@ -62,7 +62,7 @@ pub enum MetricsError {
     /// A sample that is needed cannot be read. Lines count from 1.
     #[error("line {0}: not a sample in Prometheus' text format")]
     Sample(usize),
-    /// None of the metrics that are needed is there.
+    /// The text contains none of the required metrics.
     #[error("no metrics of kube-apiserver: save the output of `kubectl get --raw /metrics`")]
     Empty,
 }
@@ -115,7 +115,7 @@ impl Metrics {
         Ok(Self { costs_by_count: !has_sizes, started, ..metrics })
     }
 
-    /// Selects the Kubernetes release whose seat estimates apply.
+    /// Sets the Kubernetes version whose rules are used to estimate a request's seats.
     #[must_use]
     pub fn in_release(self, release: Release) -> Self {
         Self { release, ..self }
@@ -169,8 +169,9 @@ impl Metrics {
         stored.copied().unwrap_or_default()
     }
 
-    /// The server's total seats, which equal the exempt level's borrowing limit. The fallback, the
-    /// sum of the nominal limits, is slightly too high.
+    /// The server's total seats, read from the exempt level's borrowing limit, which equals that
+    /// total. If that metric is missing, returns the sum of the nominal limits, which is slightly
+    /// too high.
     #[must_use]
     pub fn seats(&self) -> Option<u64> {
         let exact = self.levels.get(EXEMPT).and_then(|exempt| Some(exempt.most? - exempt.nominal));

@@ -1,4 +1,4 @@
-//! FlowSchemas and priority levels, and where each was written.
+//! A set of FlowSchemas and priority levels, with the source file of each.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub struct Objects {
     pub levels: BTreeMap<String, Entry<PriorityLevelConfiguration>>,
 }
 
-/// An object in v1, valid and with its defaults.
+/// A FlowSchema or priority level that has been converted to v1, defaulted and validated.
 #[derive(Clone)]
 pub struct Entry<T> {
     /// The object.
@@ -35,9 +35,10 @@ pub struct Entry<T> {
 pub struct Origin {
     /// The file's name as the user gave it.
     pub file: String,
-    /// The `apiVersion` that it was written in.
+    /// The object's `apiVersion` in the file, before conversion to v1.
     pub api_version: String,
-    /// Returns the line, from 1, of a field such as `spec.rules[0]`, or else of its nearest parent.
+    /// Returns the 1-based line number of a field such as `spec.rules[0]`. If the file omits the
+    /// field, returns the line of its nearest parent.
     pub line_of: Arc<dyn Fn(&str) -> usize + Send + Sync>,
 }
 
@@ -74,8 +75,8 @@ impl Objects {
         self.schemas.is_empty() && self.levels.is_empty()
     }
 
-    /// Treats these objects as a cluster's dump: each object with autoupdate on is marked as built
-    /// in, whichever version the cluster runs.
+    /// Marks each object whose autoupdate annotation is true as built in. Use this for objects read
+    /// from a cluster; it works for any Kubernetes version.
     #[must_use]
     pub fn into_cluster(mut self) -> Self {
         for entry in self.schemas.values_mut() {

@@ -30,7 +30,7 @@ pub enum RequestError {
     /// The user has no name.
     #[error("the user's name is empty")]
     NoUser,
-    /// The server would reject it before flow control.
+    /// The server would reject the request before it reaches flow control.
     #[error(transparent)]
     Unresolvable(#[from] RequestInfoError),
 }
@@ -67,7 +67,7 @@ impl Request {
     }
 }
 
-/// What flow control looks at in a request.
+/// Extracts the attributes that FlowSchemas match on: the verb, and the resource or path.
 #[must_use]
 #[inline]
 pub fn target(info: &RequestInfo) -> Target<'_> {
@@ -99,7 +99,7 @@ pub(crate) fn resolve<'u>(
     Ok((RequestInfo::resolve(method, path, query)?, query.unwrap_or_default()))
 }
 
-/// The HTTP method behind a verb.
+/// Maps a Kubernetes verb to its HTTP method.
 pub(crate) fn method_of(verb: &str) -> &str {
     match verb {
         "get" | "list" | "watch" => "GET",
@@ -111,7 +111,8 @@ pub(crate) fn method_of(verb: &str) -> &str {
     }
 }
 
-/// The `timeout` that a request asks for. A watch has no deadline.
+/// Parses the `timeout` query parameter. Returns `None` for long-running requests such as watches,
+/// which have no deadline.
 pub(crate) fn timeout(info: &RequestInfo, query: &str) -> Option<Duration> {
     let text = api::query::first(query, "timeout").filter(|_| !info.is_long_running())?;
     let nanos = u64::try_from(api::time::parse_go_duration(&text).ok()?).ok()?;
@@ -126,7 +127,8 @@ fn impersonated(name: &str, groups: &[String]) -> User {
         .map_or(wanted, |impersonated| impersonated.user)
 }
 
-/// A user with `groups`, plus the groups that the name implies.
+/// Builds a user with `groups`, plus the groups that the name implies, such as `system:nodes` for a
+/// node.
 pub(crate) fn least_user(name: &str, groups: &[String]) -> User {
     let mut user = impersonated(name, &[]);
     if auth::user::node_name(name).is_some() {
@@ -136,7 +138,7 @@ pub(crate) fn least_user(name: &str, groups: &[String]) -> User {
     user
 }
 
-/// A request in words: `list pods, all namespaces`.
+/// Describes a request for the user, as in `list pods, all namespaces`.
 pub(crate) fn describe(info: &RequestInfo) -> String {
     let RequestInfo { verb, api_group, resource, subresource, namespace, name, .. } = info;
     if !info.is_resource_request {

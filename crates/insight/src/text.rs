@@ -32,13 +32,13 @@ pub(crate) fn table(
     })
 }
 
-/// A row of anything that can be displayed.
+/// Builds a table row, a `Vec<String>`, from values that implement `Display`.
 macro_rules! row {
     ($($cell:expr),* $(,)?) => { vec![$($cell.to_string()),*] };
 }
 pub(crate) use row;
 
-/// `1 seat`, `2 seats`.
+/// Formats a count with its noun in singular or plural: `1 seat`, `2 seats`.
 pub(crate) fn counted(count: impl Into<u64>, noun: &str) -> String {
     match count.into() {
         1 => format!("1 {noun}"),
@@ -46,14 +46,14 @@ pub(crate) fn counted(count: impl Into<u64>, noun: &str) -> String {
     }
 }
 
-/// The first few of some names.
+/// Joins the first five names with commas, and appends "and others" if there are more.
 pub(crate) fn named(names: &[impl std::borrow::Borrow<str>]) -> String {
     const NAMED: usize = 5;
     names[..names.len().min(NAMED)].join(", ")
         + if names.len() > NAMED { " and others" } else { "" }
 }
 
-/// A duration with two or three digits.
+/// Formats a duration briefly in a suitable unit, as in `250ms` or `1.5s`.
 pub(crate) fn seconds(seconds: f64) -> String {
     match seconds {
         0.0 => "0".to_owned(),

@@ -1,11 +1,13 @@
-//! Changes to a configuration that no manifest can express: other seats, and deleted objects.
+//! Changes to a configuration that no manifest can express: a different total of seats, and the
+//! deletion of objects.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use crate::{Configuration, Entry, Metrics, Server};
 
-/// An object as kubectl names it: `flowschema/NAME` or `prioritylevelconfiguration/NAME`.
+/// An object to delete, named as for kubectl: `flowschema/NAME` or
+/// `prioritylevelconfiguration/NAME`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Removal {
     is_schema: bool,
@@ -22,10 +24,10 @@ pub enum RemovalError {
     /// There is no object of this kind and name.
     #[error("--remove: the base has no {0} {1:?}")]
     Missing(&'static str, String),
-    /// The object is a built-in one.
+    /// The object is built in, so kube-apiserver would create it again.
     #[error("--remove: kube-apiserver would create {0} {1:?} again")]
     BuiltIn(&'static str, String),
-    /// A manifest has the object too.
+    /// The object is also applied by a manifest given with `-f`.
     #[error("--remove contradicts -f, which has {0} {1:?}")]
     Applied(&'static str, String),
 }
@@ -55,8 +57,8 @@ impl Configuration {
     /// The server's seats according to the metrics, if they differ from this configuration's.
     #[must_use]
     pub fn other_seats_in(&self, metrics: &Metrics) -> Option<u64> {
-        // Without the exempt level's limit, the seats are a sum of limits that were each rounded
-        // up.
+        // If the metrics lack the exempt level's upper limit, the total is a sum of limits that
+        // were each rounded up. Then tolerate one extra seat per level.
         let is_exact = metrics.levels.get(apf::config::EXEMPT).is_some_and(|it| it.most.is_some());
         let rounding = if is_exact { 0 } else { metrics.levels.len() as u64 };
         let own = self.server.seats;

@@ -17,19 +17,20 @@ pub struct Attempt {
     pub schema: String,
     /// The FlowSchema's priority level.
     pub level: String,
-    /// The result.
+    /// Whether the FlowSchema matches the request, and whether it is the first to match.
     pub verdict: Verdict,
     /// The rule that matches or comes closest, such as `rules[0].resourceRules[1]`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub rule: String,
-    /// The fields of that rule that fail.
+    /// The fields of `rule` that do not match the request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_fields: Vec<&'static str>,
-    /// The subject that matches, or what the rule lacks.
+    /// Text for the user: the matching subject, or the values that `rule` would need in order to
+    /// match.
     pub detail: String,
 }
 
-/// Whether a FlowSchema takes a request.
+/// Whether a request is classified into a FlowSchema, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
@@ -48,7 +49,7 @@ pub enum Verdict {
 /// A field of a rule that does not match, and the value that the field lacks.
 type Lack = (&'static str, String);
 
-/// A FlowSchema that matches gets `if_matching` as its verdict.
+/// Matches one FlowSchema against a request. If it matches, the verdict is `if_matching`.
 pub(super) fn attempt(
     schema: &FlowSchema,
     digest: &RequestDigest<'_>,
@@ -82,7 +83,8 @@ pub(super) fn attempt(
     }
 }
 
-/// The part of a rule with the fewest failing fields.
+/// Finds the resource or non-resource rule that comes closest to matching `target`. Returns its
+/// field path and its mismatching fields.
 fn closest(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> (String, Vec<Lack>) {
     let (list, lacks): (_, Vec<Vec<Lack>>) = match target {
         Target::Resource(target) => {

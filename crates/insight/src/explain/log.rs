@@ -1,4 +1,5 @@
-//! Classifies an audit log's requests, and finds the ones that a new configuration moves.
+//! Classifies an audit log's requests, and finds the requests that a new configuration would send
+//! to another FlowSchema or level.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -22,7 +23,8 @@ pub struct LogExplanation {
     /// Where requests go under the base configuration. Sorted by 429s, then by requests,
     /// descending.
     pub landings: Vec<Landing>,
-    /// What the new configuration classifies differently; `None` without one.
+    /// The requests that the new configuration classifies differently; `None` if no new
+    /// configuration was given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub moves: Option<Vec<Move>>,
 }
@@ -33,7 +35,7 @@ pub struct LogExplanation {
 pub struct Landing {
     /// The FlowSchema.
     pub schema: String,
-    /// Its level.
+    /// The FlowSchema's priority level.
     pub level: String,
     /// The user.
     pub user: String,
@@ -43,20 +45,20 @@ pub struct Landing {
     pub rejected: u64,
 }
 
-/// Requests that would go elsewhere.
+/// Requests that the new configuration would send to another FlowSchema or priority level.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Move {
-    /// The requests, and where they go now.
+    /// The requests' user and counts, with their FlowSchema and level under the base configuration.
     #[serde(flatten)]
     pub from: Landing,
-    /// Their new FlowSchema.
+    /// The requests' FlowSchema under the new configuration.
     pub new_schema: String,
-    /// Their new level.
+    /// The requests' priority level under the new configuration.
     pub new_level: String,
 }
 
-/// The user, and the FlowSchema and level.
+/// Identifies a row of the report: (user, (FlowSchema, priority level)).
 type Key<'a> = (&'a str, (&'a str, &'a str));
 
 /// Classifies all requests of a log.

@@ -1,4 +1,5 @@
-//! Where requests go, and why: one [`request()`], or all of an audit [`log()`].
+//! Explains which FlowSchema and priority level requests get, for a single [`request()`] or a whole
+//! audit [`log()`].
 
 mod attempt;
 mod log;

@@ -15,13 +15,13 @@ use crate::{Configuration, Metrics, Request};
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Explanation {
-    /// The request in words.
+    /// A description of the request, such as `list pods, all namespaces`.
     pub request: String,
     /// The user's name.
     pub user: String,
     /// All the user's groups.
     pub groups: Vec<String>,
-    /// The FlowSchemas in matching order.
+    /// The result of matching each FlowSchema against the request, in matching order.
     pub attempts: Vec<Attempt>,
     /// `None` if the request bypasses flow control.
     pub placement: Option<Placement>,
@@ -47,7 +47,7 @@ pub struct Placement {
     pub wait_limit_seconds: f64,
     /// The seats that the request holds while it executes.
     pub seats: u64,
-    /// Seats for telling watchers of a write.
+    /// The seats that a write is charged for notifying watchers.
     pub final_seats: u64,
     /// How long the request keeps its seats after the response.
     pub additional_latency_seconds: f64,
@@ -123,7 +123,7 @@ fn placement(configuration: &Configuration, metrics: &Metrics, request: &Request
     }
 }
 
-/// The alternate form, `{:#}`, also lists the FlowSchemas about other subjects.
+/// The alternate form, `{:#}`, also lists the FlowSchemas whose subjects do not match the user.
 impl fmt::Display for Explanation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         line(out, &self.request)?;

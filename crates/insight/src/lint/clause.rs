@@ -12,7 +12,8 @@ use crate::request::method_of;
 
 const RESOURCE_VERBS: [&str; 8] =
     ["list", "get", "watch", "create", "update", "patch", "delete", "deletecollection"];
-/// The verbs to try for `*` on a path, where the verb is the HTTP method. Only `*` matches `post`.
+/// The verbs to try for a non-resource rule with the verb `*`. Such a request's verb is its HTTP
+/// method. A rule cannot list `post`, so it tests the wildcard itself.
 const PATH_VERBS: [&str; 2] = ["get", "post"];
 
 #[derive(Debug, Clone)]
@@ -21,7 +22,7 @@ pub(super) enum Clause<'a> {
     Path(Cow<'a, NonResourcePolicyRule>),
 }
 
-/// A method and a URI.
+/// A sample request to classify, as (HTTP method, URI).
 pub(super) type Candidate<'a> = (&'a str, String);
 
 /// The clauses of a rule, each with its field path relative to the rule.
@@ -51,9 +52,9 @@ impl Clause<'_> {
         }
     }
 
-    /// A request for each combination of the clause's values. `*` is replaced by a familiar value,
-    /// which makes a readable witness, and by `unnamed`, which only `*` matches. Once parsed, some
-    /// of these requests may not match the clause.
+    /// Generates a request for each combination of the clause's values. `*` is replaced by a
+    /// familiar value such as `pods`, which makes a readable example, and by `unnamed`, a name that
+    /// only `*` matches. Once parsed, some of these requests may not match the clause.
     pub(super) fn candidates<'s>(
         &'s self,
         unnamed: &'s str,

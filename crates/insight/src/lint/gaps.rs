@@ -1,4 +1,5 @@
-//! Requests that a FlowSchema takes or misses against its author's likely intent.
+//! Finds requests that a FlowSchema matches, or fails to match, although its author probably
+//! intended otherwise.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ use crate::request::target;
 
 const LEADER_ELECTION: &str = "leader-election";
 
-/// A resource rule, and the users that it is about.
+/// A resource rule to check, with sample users for the subjects that it applies to.
 struct Check<'a> {
     prober: &'a Prober<'a>,
     schema: Schema<'a>,
@@ -55,8 +56,9 @@ impl Check<'_> {
         is_all(&self.rule.api_groups) && is_all(&self.rule.resources)
     }
 
-    /// Finds a request that the FlowSchema misses. `vary` derives its verb and namespace from a
-    /// request with one of `verbs` that the FlowSchema takes.
+    /// Finds a request that falls through to another level although the FlowSchema matches a
+    /// similar request. Starts from matching requests with one of `verbs`, and lets `vary` change
+    /// their verb or namespace.
     fn escape(&self, verbs: &[&str], vary: fn(&RequestInfo) -> (&str, &str)) -> Option<Witness> {
         let verbs = verbs.iter().filter(|verb| list_matches(&self.rule.verbs, verb));
         let verbs = verbs.map(|verb| (*verb).to_owned()).collect();

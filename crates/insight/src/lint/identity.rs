@@ -1,5 +1,5 @@
-//! Sample users for a subject, with as few groups as possible. Any real user of that subject
-//! matches at least the subjects that its sample user matches.
+//! Builds sample users for the subjects of a rule. A sample user has as few groups as possible, so
+//! a rule that matches it also matches every real user that it stands for.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,8 @@ fn of_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
     }
 }
 
-/// A word that no rule names: as a user, namespace, group, resource or part of a path.
+/// Returns a name that appears in no rule as a user, namespace, group, resource or path segment.
+/// Only wildcards match it.
 pub(super) fn unnamed(objects: &Objects) -> String {
     const STEM: &str = "other";
     let mut named = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The seats of the levels, and what is wrong with them.
+//! Lint checks for priority levels, and the report's table of their seats.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,8 @@ pub(super) fn table(configuration: &Configuration, before: &Configuration) -> Ve
     configuration.seating.levels().iter().map(row).collect()
 }
 
-/// `used` are the levels that some request reaches.
+/// Checks the user-defined priority levels. `used` names the levels that at least one request can
+/// reach.
 pub(super) fn check(
     configuration: &Configuration,
     before: &Configuration,
@@ -76,7 +77,8 @@ fn starved(about: About<'_>, level: &Allotment) -> Option<Finding> {
     })
 }
 
-/// A request that needs more seats than its level has may still run alone, even at a limit of 0.
+/// Reports a rejecting level with 0 seats, which does not block its clients: a level always lets
+/// one request run, even if that request needs more seats than the level has.
 fn no_block(about: About<'_>, level: &Allotment) -> Option<Finding> {
     let rejects =
         matches!(level.spec.kind, LevelKind::Limited { response: LimitResponse::Reject, .. });
@@ -104,7 +106,8 @@ fn unused(about: About<'_>, level: &Allotment) -> Finding {
     )
 }
 
-/// Finds built-in levels that lose seats to new shares. Blames the level that adds the most shares.
+/// Reports if added shares cost a built-in level more than 10 % of its seats. The finding points at
+/// the level that adds the most shares.
 fn dilution(
     configuration: &Configuration,
     before: &Configuration,

@@ -1,8 +1,8 @@
 //! Finds likely mistakes in FlowSchemas and priority levels.
 //!
-//! Findings about matching are exact. Rules treat all values alike that no rule names, so it is
-//! enough to try the named values and one other. Lint sends these requests through the server's own
-//! classifier, as a sample user of each subject.
+//! Findings about matching are exact. All values that appear in no rule are classified alike, so it
+//! is enough to try the values in the rules plus one other value. Lint sends these requests through
+//! the server's own classifier, as a sample user of each subject.
 
 mod built_in;
 mod clause;

@@ -1,4 +1,4 @@
-//! Objects that the server does not use as they are written.
+//! Finds objects that the server would reject, ignore or revert, and subjects of an unknown kind.
 
 use apf::bootstrap::{self, AUTOUPDATE_ANNOTATION, BootstrapObject, BootstrapSpec};
 use api::flowcontrol::v1::{FlowSchema, VERSION};

@@ -1,4 +1,4 @@
-//! Tries requests on a configuration, up to a limit.
+//! Classifies sample requests ("probes") under a configuration, and limits their total number.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -16,17 +16,18 @@ use crate::{Configuration, Entry};
 
 /// The most requests that are tried for one configuration.
 pub(super) const PROBES_MAX: u64 = 5_000_000;
-/// Long lists are slow to match, so every this many values count as an additional try.
+/// Long lists are slow to match, so a probe counts once more towards `PROBES_MAX` for each
+/// `VALUES_PER_TRY` values in its rule.
 const VALUES_PER_TRY: u64 = 500;
 
 pub(super) struct Prober<'c> {
     pub(super) configuration: &'c Configuration,
-    /// A word that no rule names.
+    /// A name that appears in no rule, so that only wildcards match it.
     pub(super) unnamed: String,
     probes: Cell<u64>,
 }
 
-/// A FlowSchema in use.
+/// A FlowSchema that the classifier uses, with its position in the matching order.
 #[derive(Clone, Copy)]
 pub(super) struct Schema<'c> {
     pub(super) position: usize,
@@ -35,7 +36,7 @@ pub(super) struct Schema<'c> {
     entry: Option<&'c Entry<FlowSchema>>,
 }
 
-/// A request that was tried.
+/// A sample request, and how it was classified.
 pub(super) struct Probe<'p> {
     user: &'p User,
     candidate: Candidate<'p>,
@@ -60,7 +61,7 @@ impl<'c> Prober<'c> {
         })
     }
 
-    /// Counts tries, and says whether they may be made.
+    /// Adds `tries` to the number of probes. Returns `false` if the total now exceeds `PROBES_MAX`.
     pub(super) fn may_try(&self, tries: u64) -> bool {
         self.probes.set(self.probes.get() + tries);
         !self.is_exhausted()
@@ -70,7 +71,8 @@ impl<'c> Prober<'c> {
         self.probes.get() > PROBES_MAX
     }
 
-    /// `None` if the server would reject the request before flow control.
+    /// Classifies a sample request. Returns `None` if the server would reject it before flow
+    /// control.
     pub(super) fn send<'p>(
         &'p self,
         user: &'p User,
@@ -125,7 +127,7 @@ impl<'c> Schema<'c> {
         probe.placed.route.position == self.position
     }
 
-    /// Whether a request gets past this schema to another level.
+    /// Whether the request falls through to a later FlowSchema that has a different priority level.
     pub(super) fn misses(self, probe: &Probe<'_>) -> bool {
         probe.placed.route.position > self.position && probe.placed.level_name() != self.level()
     }

@@ -1,4 +1,5 @@
-//! `shadowed`: whether any request reaches a FlowSchema, and each of its rules.
+//! The lint rule `shadowed`: finds FlowSchemas and rules that get no requests, because earlier
+//! FlowSchemas match them all.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use crate::configuration::level_name;
 /// How many of the shadowing FlowSchemas a finding names.
 const NAMED: usize = 3;
 
-/// A rule all of whose requests go to earlier FlowSchemas.
+/// A rule that gets no requests, because earlier FlowSchemas match them all.
 struct Shadowed {
     number: usize,
     /// The positions of the earlier FlowSchemas.
@@ -20,7 +21,8 @@ struct Shadowed {
     witness: Witness,
 }
 
-/// Returns whether any request may reach the FlowSchema.
+/// Adds findings if the FlowSchema or any of its rules is shadowed. Returns whether a request may
+/// reach the FlowSchema.
 pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<Finding>) -> bool {
     let (mut is_reached, mut shadowed) = (false, Vec::new());
     'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {

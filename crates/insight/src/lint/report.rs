@@ -1,4 +1,4 @@
-//! Findings, and their text.
+//! The lint report, and its formatting for a terminal.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use super::{Rule, Severity};
 use crate::text::{counted, line, row, shell_word, table};
 use crate::{Origin, Request};
 
-/// All that lint found.
+/// The result of linting: the findings, and the seats of each priority level.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Report {
     /// Sorted by file and line.
@@ -22,7 +22,7 @@ pub struct Report {
 pub struct Finding {
     /// Which rule found it.
     pub rule: Rule,
-    /// How much it matters.
+    /// Whether the finding is an error, a warning or a note.
     pub severity: Severity,
     /// The object's file.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -45,7 +45,7 @@ pub struct Finding {
     pub witness: Option<Witness>,
 }
 
-/// A request, and where it goes.
+/// An example request that demonstrates a finding, and how it is classified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Witness {
     /// The user's name.
@@ -56,9 +56,9 @@ pub struct Witness {
     pub method: String,
     /// Path and query.
     pub uri: String,
-    /// Its FlowSchema; `None` if it bypasses flow control.
+    /// The request's FlowSchema; `None` if the request bypasses flow control.
     pub schema: Option<String>,
-    /// That schema's level.
+    /// The request's priority level; `None` if the request bypasses flow control.
     pub level: Option<String>,
 }
 
@@ -68,7 +68,7 @@ pub struct Witness {
 pub struct LevelSeats {
     /// The level.
     pub name: String,
-    /// `nominalConcurrencyShares`
+    /// The level's `nominalConcurrencyShares`, which determine its part of the server's seats.
     pub shares: u32,
     /// The seats that remain when the level lends as much as it may.
     pub least: u64,

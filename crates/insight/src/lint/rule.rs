@@ -1,4 +1,4 @@
-//! The rules, and how much each matters.
+//! The lint rules and their severities.
 
 use std::str::FromStr;
 

@@ -8,7 +8,8 @@ use super::prober::Prober;
 use super::{Policy, Report, TooLarge, gaps, levels, objects, reach, ties, values};
 use crate::Configuration;
 
-/// Lints `configuration`, whose seats are compared with those of `before`.
+/// Lints `configuration` for the Kubernetes version `release`. `before` is the configuration before
+/// the change, and is used to report levels that lose seats.
 ///
 /// # Errors
 ///

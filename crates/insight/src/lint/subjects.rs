@@ -1,4 +1,4 @@
-//! Subjects that no authenticator produces.
+//! Finds subjects that can never match, because no authenticator produces such a user or group.
 
 use apf::classify::{ALL, SubjectMatcher};
 use api::flowcontrol::v1::Subject;
@@ -20,7 +20,8 @@ const GROUPS: [&str; 5] = [
 const ACCOUNTS: &str = "a service account is the user system:serviceaccount:NAMESPACE:NAME, in the group \
                         system:serviceaccounts:NAMESPACE";
 
-/// Whether the subject has a vendor's own kind. All other valid subjects have a matcher.
+/// Whether the subject has a vendor-specific kind. Among valid subjects, only these become
+/// `SubjectMatcher::Nobody`.
 pub(super) fn is_unknown(subject: &Subject) -> bool {
     matches!(SubjectMatcher::new(subject), SubjectMatcher::Nobody)
 }
@@ -29,7 +30,8 @@ pub(super) fn is_possible(subject: &Subject) -> bool {
     impossible(0, subject).is_none()
 }
 
-/// Why the subject can never match, if so. `index` is its position in its rule.
+/// Explains why the subject can never match, or returns `None` if it can. `index` is its position
+/// in the rule's `subjects`.
 pub(super) fn impossible(index: usize, subject: &Subject) -> Option<Impossible> {
     let user = subject.user.as_ref().map(|user| user.name.as_str());
     let name = user.or(subject.group.as_ref().map(|group| group.name.as_str()))?;
@@ -49,7 +51,8 @@ pub(super) fn impossible(index: usize, subject: &Subject) -> Option<Impossible> 
     Some(Impossible { field: format!("subjects[{index}]"), message, fix: fix.to_owned() })
 }
 
-/// Leaves out `system:kube-scheduler` and the like, which some installers also use as groups.
+/// Whether `name` is certainly a user and not a group. Names such as `system:kube-scheduler` do not
+/// count, because some installers also use them as groups.
 fn names_a_user(name: &str) -> bool {
     name == ANONYMOUS
         || name.starts_with("system:node:")

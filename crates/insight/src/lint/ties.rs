@@ -1,4 +1,5 @@
-//! `tie`: FlowSchemas of equal precedence and different levels that match the same request.
+//! The lint rule `tie`: finds FlowSchemas that have equal precedence and match the same request,
+//! but have different levels.
 //!
 //! Thousands of FlowSchemas may share the default precedence, so they are indexed instead of being
 //! compared pair by pair.
@@ -17,11 +18,11 @@ use crate::request::target;
 pub(super) struct Ties<'c> {
     prober: &'c Prober<'c>,
     peers: BTreeMap<(i32, SubjectMatcher), Peers<'c>>,
-    /// The positions of the pairs that were reported.
+    /// The pairs of FlowSchemas that were already reported, as positions in the matching order.
     reported: BTreeSet<(usize, usize)>,
 }
 
-/// The clauses of one precedence and subject.
+/// An index of all resource and non-resource rules that have the same precedence and subject.
 #[derive(Default)]
 struct Peers<'c> {
     clauses: Vec<(Schema<'c>, Clause<'c>)>,
@@ -47,7 +48,8 @@ impl<'c> Ties<'c> {
         Self { prober, peers, reported: BTreeSet::new() }
     }
 
-    /// The first tie of a FlowSchema, unless it was already reported for the other FlowSchema.
+    /// Finds the first FlowSchema that ties with `schema`. Returns `None` if there is none, or if
+    /// the pair was already reported.
     pub(super) fn check(&mut self, schema: Schema<'c>) -> Option<Finding> {
         let (pair, finding) = schema.object.spec.rules.iter().find_map(|rule| {
             identity::of_rule(rule, &self.prober.unnamed).iter().find_map(|user| {

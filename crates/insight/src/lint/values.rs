@@ -1,4 +1,5 @@
-//! `never-matches`: values that the API accepts and no request has.
+//! The lint rule `never-matches`: finds values that pass validation but can never occur in a
+//! request.
 
 use apf::classify::{ALL, is_all};
 use api::flowcontrol::v1::{PolicyRulesWithSubjects, ResourcePolicyRule};
@@ -8,7 +9,7 @@ use super::clause::{self, Clause};
 use super::prober::{Prober, Schema};
 use super::{Finding, Rule, Witness, built_in, identity, subjects};
 
-/// A value of a rule that no request has.
+/// A value in a rule that can never match a request, such as a kind in place of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Impossible {
@@ -92,7 +93,8 @@ fn plural(kind: &str) -> String {
     }
 }
 
-/// The values of a rule that no request has. Lets other kinds, such as Fault, check their rules.
+/// Finds the values in a rule that can never match a request. It is public so that other kinds with
+/// such rules, such as Fault, can check them.
 #[must_use]
 pub fn impossible_values(rule: &PolicyRulesWithSubjects) -> Vec<Impossible> {
     let misspelt =
@@ -109,7 +111,8 @@ pub fn impossible_values(rule: &PolicyRulesWithSubjects) -> Vec<Impossible> {
     without_witness(rule).chain(misspelt).collect()
 }
 
-/// The classifier would accept these values, but no client sends them.
+/// Finds subjects and resources that the classifier could match, but that no real client sends.
+/// Their findings have no example request.
 fn without_witness(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = Impossible> {
     let subjects =
         rule.subjects.iter().enumerate().filter_map(|(index, it)| subjects::impossible(index, it));
@@ -163,7 +166,8 @@ pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<
     }
 }
 
-/// Each mistake, with a copy of the rule whose faulty list has only the corrected value.
+/// Finds malformed API groups and resources. Each comes with a copy of the rule in which the
+/// corrected value replaces the faulty list.
 fn mistakes(rule: &ResourcePolicyRule) -> Vec<(Impossible, Clause<'static>)> {
     let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
         let mistake = group_mistake(group)?;
@@ -178,8 +182,8 @@ fn mistakes(rule: &ResourcePolicyRule) -> Vec<(Impossible, Clause<'static>)> {
     groups.chain(resources).collect()
 }
 
-/// For a clause that matches nothing although each value is valid: the cause, the fix, and a
-/// request that it was probably meant to match.
+/// Explains why a clause matches nothing although each of its values is valid. Returns the cause,
+/// the fix, and a request that it was probably meant to match.
 fn why_empty(
     prober: &Prober<'_>,
     users: &[User],

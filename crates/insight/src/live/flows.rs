@@ -10,7 +10,8 @@ use super::WINDOW;
 /// How many flows of each sample are kept. This bounds the memory.
 const KEPT: usize = 64;
 
-/// Level, FlowSchema and distinguisher; or user, request and level.
+/// Identifies a row: [level, FlowSchema, distinguisher] in the table of flows, or [user, request,
+/// level] in the table of users.
 type Key = [String; 3];
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -23,7 +24,7 @@ pub(crate) struct Load {
 pub(crate) struct Flow<'a> {
     pub(crate) key: &'a Key,
     pub(crate) now: Load,
-    /// The means are taken over all samples.
+    /// The seats in use, averaged over all samples. A sample without this flow counts as zero.
     pub(crate) mean_seats: f64,
     pub(crate) mean_waiting: f64,
 }

@@ -7,13 +7,14 @@ use crate::simulate::Point;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct History {
     pub(crate) points: Vec<Point>,
-    /// How many points came since the last scrape.
+    /// How many points were added since `/metrics` was last scraped.
     unscraped: usize,
 }
 
 impl History {
-    /// Adds a sample taken `elapsed` seconds after the previous one, and spreads its 429s over that
-    /// gap. The gap repeats the sample, or has no seats and no limit if the server was away.
+    /// Adds a sample taken `elapsed` seconds after the previous sample, and spreads its 429s over
+    /// those seconds. The seconds in between get copies of the sample, or zeros if the server was
+    /// unreachable (`was_away`).
     pub(super) fn add(&mut self, elapsed: u64, was_away: bool, mut point: Point) {
         point.mean_wait = self.points.last().map_or(0.0, |last| last.mean_wait);
         if elapsed == 0 {

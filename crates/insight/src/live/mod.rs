@@ -25,15 +25,17 @@ use crate::metrics::LevelMetrics;
 use crate::simulate::Point;
 use crate::{Configuration, Metrics, Objects, Request, Server, explain};
 
-/// How many seconds are kept.
+/// How many seconds of history are kept.
 const WINDOW: usize = 300;
 
-/// Identifies the page's own request, which appears in every dump.
+/// The path prefix of the debug dumps. It is used to hide the live page's own request, which
+/// appears in every dump.
 const DUMPS: &str = "/debug/api_priority_and_fairness/";
 /// Paths are truncated, because a client can make them very long.
 const TARGET_CHARACTERS_MAX: usize = 120;
 
-/// One reading of the three dumps.
+/// A snapshot of the three APF debug endpoints: `dump_priority_levels`, `dump_queues` and
+/// `dump_requests`.
 #[derive(Debug, Clone, Default)]
 pub struct Sample {
     levels: Vec<LevelRow>,
@@ -72,7 +74,8 @@ impl Linted {
         let server = Server::default();
         let server = Server { seats: seats.unwrap_or(server.seats), ..server };
         let configuration = Configuration::new(objects.into_cluster(), server);
-        // Any release will do: all have the same levels, and a cluster marks its built-in objects.
+        // The Kubernetes version does not matter here: all versions have the same built-in levels,
+        // and a cluster's built-in objects are recognised by their annotation.
         let release = Release::default();
         let report = lint_in(
             release,
@@ -90,15 +93,15 @@ impl Linted {
 /// The inputs from a server. Each is fetched separately, and can fail separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
-    /// The three dumps.
+    /// The debug endpoints `dump_priority_levels`, `dump_queues` and `dump_requests`.
     Dumps,
-    /// `/metrics`
+    /// The server's `/metrics` endpoint.
     Metrics,
     /// FlowSchemas and priority levels.
     Objects,
 }
 
-/// A Fault and its counts.
+/// A fault injection object (kind Fault), with the counters from its status.
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
     pub(crate) name: String,
@@ -124,7 +127,7 @@ pub struct Monitor {
     flows: Flows,
     users: Flows,
     pub(crate) servers: Servers,
-    /// A counter of 429s in the dumps has changed since the last scrape.
+    /// Whether a 429 counter in the debug dumps has changed since `/metrics` was last scraped.
     is_scrape_behind: bool,
     metrics: Metrics,
     pub(crate) linted: Option<Linted>,
@@ -133,7 +136,8 @@ pub struct Monitor {
     pub(crate) problems: BTreeMap<Source, String>,
     /// When the last sample was taken. All times here are seconds since 1970.
     pub(crate) sampled: Option<u64>,
-    /// When another process began to respond.
+    /// When a response last came from a different API server process, as after a restart or behind
+    /// a load balancer.
     pub(crate) server_changed: Option<u64>,
 }
 
@@ -193,13 +197,15 @@ impl Monitor {
         );
     }
 
-    /// Whether 429s are counted for each server, which needs the metrics.
+    /// Whether 429s can be counted separately for each API server. That needs the process start
+    /// time from `/metrics`.
     pub(crate) fn tells_servers_apart(&self) -> bool {
         self.metrics.started.is_some()
     }
 
-    /// Without metrics, 429s are counted from the dumps. That fails once a counter decreases, which
-    /// means that another server has responded.
+    /// Whether the count of 429s is reliable. Without metrics it comes from the debug dumps. If a
+    /// counter there decreases, another server has responded, and the count is unknown for the next
+    /// `WINDOW` seconds.
     pub(crate) fn knows_rejections(&self, now: u64) -> bool {
         self.tells_servers_apart()
             || self.server_changed.is_none_or(|time| time + WINDOW as u64 <= now)
@@ -209,7 +215,8 @@ impl Monitor {
         self.levels.values_mut().for_each(|level| level.history.forget_rejections());
     }
 
-    /// Whether the dumps hint at new 429s or at another server, which only a scrape can confirm.
+    /// Whether `/metrics` should be scraped now. A changed counter in the debug dumps means either
+    /// new 429s or another server, and only the metrics show which.
     #[must_use]
     pub fn wants_scrape(&self) -> bool {
         self.is_scrape_behind && !self.problems.contains_key(&Source::Metrics)
@@ -258,7 +265,7 @@ impl Monitor {
         self.metrics = metrics;
     }
 
-    /// Records the cluster's objects; `None` if they have not changed.
+    /// Records the cluster's linted FlowSchemas and levels. Pass `None` if they have not changed.
     pub fn configure(&mut self, linted: Option<Linted>) {
         self.problems.remove(&Source::Objects);
         self.linted = linted.or(self.linted.take());
@@ -280,7 +287,8 @@ impl Monitor {
         self.metrics.seats()
     }
 
-    /// Where a request would go; `None` until the objects are read.
+    /// Explains how the cluster would classify a request. Returns `None` until its FlowSchemas and
+    /// levels have been read.
     #[must_use]
     pub fn explain(&self, request: &Request) -> Option<explain::Explanation> {
         Some(explain::request(&self.linted.as_ref()?.configuration, &self.metrics, request))
@@ -296,7 +304,7 @@ impl Monitor {
         configured.or((level == EXEMPT).then_some(LevelKind::Exempt))
     }
 
-    /// The same as [`Self::heaviest_flows`] by user, verb and resource.
+    /// Like [`Self::heaviest_flows`], but groups requests by user, verb and resource.
     pub(crate) fn heaviest_users(&self, count: usize) -> Vec<Flow<'_>> {
         self.users.heaviest(count)
     }

@@ -21,7 +21,7 @@ pub(crate) struct Server {
     levels: BTreeMap<String, LevelMetrics>,
 }
 
-/// What a level of one server did between two scrapes.
+/// The 429s and the mean wait of one level on one server, between two scrapes of `/metrics`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Change {
     pub(super) seconds: u64,

@@ -18,9 +18,10 @@ const TICKS: [u64; 16] =
 /// Maps the points of a timeline to times.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct TimeAxis {
-    /// The length of a step.
+    /// The time between two points of the timeline.
     pub step_seconds: f64,
-    /// The second of the day, in UTC, of the first step. Without it time counts from zero.
+    /// The time of the first point, in seconds since midnight UTC. If `None`, labels show the
+    /// elapsed time.
     pub start: Option<u64>,
 }
 
@@ -54,8 +55,8 @@ const MEASURES: [Measure; 4] = [
     },
 ];
 
-/// The charts of each timeline, on common scales. A chart that is empty for every timeline is left
-/// out, unless it is the chart of seats.
+/// Renders the charts of each timeline as HTML, all with the same scales. The seats chart is always
+/// drawn; the others are omitted if all timelines have only zeros.
 #[must_use]
 pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String> {
     let mut charts = vec![String::new(); timelines.len()];
@@ -81,7 +82,8 @@ impl Measure {
     }
 }
 
-/// A round number above a value, whose half is round too.
+/// Picks the top of the y axis: a round number above `value`. Half of it is round too, for the
+/// middle grid line.
 fn round_up(value: f64) -> f64 {
     let value = value.max(0.01);
     let unit = 10_f64.powf(value.log10().floor());

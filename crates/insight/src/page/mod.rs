@@ -1,4 +1,5 @@
-//! Reports as HTML with inline SVG: a simulation as one file without a script, and the [`live`] page.
+//! Renders HTML with inline SVG: the report of a simulation, which is one file without scripts, and
+//! the [`live`] page.
 //!
 //! [`document`], [`STYLE`] and [`level_charts`] know nothing of simulations, so that any page about
 //! levels over time can use them.

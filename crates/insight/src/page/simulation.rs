@@ -1,4 +1,4 @@
-//! The page of a simulation.
+//! Renders a simulation's report as an HTML page.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -69,7 +69,8 @@ pub fn forecast(forecast: &Forecast) -> String {
     document(TITLE, &body)
 }
 
-/// Each row comes with a CSS class, which applies to all cells but the first two.
+/// Renders an HTML table. Each row comes with a CSS class, which applies to all cells but the first
+/// two.
 fn table(
     columns: &[impl AsRef<str>],
     rows: impl Iterator<Item = (&'static str, Vec<String>)>,
@@ -154,7 +155,8 @@ fn figures(forecast: &Forecast) -> String {
     };
     let logged = logged_rejected
         .map(|it| format!("<div><dt>429s <small>logged</small></dt><dd>{it}</dd></div>\n"));
-    // A working jail can raise the total of 429s, so the jailed users are counted separately.
+    // A level that throttles a user on purpose (a "jail") can raise the total of 429s, so the
+    // throttled users are counted separately.
     if let Some(([was, is], new)) = forecast.jailed().zip(*new) {
         let (before, after) = (base.rejected - was, new.rejected - is);
         return format!(
@@ -207,7 +209,8 @@ fn level(report: &Report, row: &LevelRow) -> String {
 fn flows(forecast: &Forecast) -> String {
     let report = &forecast.report;
     let jailed = forecast.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
-    // The empty name selects the row of totals, which includes the jailed users.
+    // The levels whose rows are not coloured as better or worse, because they throttle a user on
+    // purpose. The empty name stands for the row of totals, which includes those users.
     let jails: BTreeSet<&str> = jailed.flat_map(|change| [change.level.as_str(), ""]).collect();
     let columns = report.columns();
     let groups = columns.chunk_by(|a, b| a.0 == b.0);

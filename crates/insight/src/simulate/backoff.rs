@@ -1,5 +1,5 @@
-//! The `Retry-After` of one level. It grows while rejections last, so it depends on what happened
-//! before a log starts.
+//! Simulates the `Retry-After` header of one priority level. The value grows while rejections
+//! continue, so it also depends on rejections before the audit log starts.
 
 use apf::retry_after::RetryAfter;
 

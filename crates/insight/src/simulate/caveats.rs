@@ -1,4 +1,5 @@
-//! The reasons to distrust a report, and the limits that it states.
+//! Builds a report's warnings: why its numbers may be wrong, and what the simulation does not
+//! model.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,9 @@ const LOAD: &str =
 const BORROWING: &str =
     "Borrowing starts from an idle server, and the phase of its 10s period is a guess.";
 
-/// Where the replay of the base configuration contradicts the logs.
+/// Returns a warning if the replay of the base configuration disagrees with the logs about the
+/// number of 429s, and another if it disagrees about FlowSchemas. `replayed` is the replay's number
+/// of 429s.
 pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<String> {
     let logged: u64 = logged_rejections(trace).iter().sum();
     let rejections = (logged.abs_diff(replayed) > FEW_REJECTIONS.max(logged / 5)).then(|| {
@@ -44,12 +47,14 @@ pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<Str
     rejections.into_iter().chain(schemas).collect()
 }
 
-/// The server also logs a 429 when a client leaves a queue. Names such clients if they explain most
-/// of the 429s that are `missing` from the replay.
+/// The server also logs a 429 when a client cancels a queued request. Returns a hint that names
+/// such clients, if they explain most of the `missing` 429s: those that are in the log but not in
+/// the replay.
 fn clients_that_gave_up(trace: &Trace, base: &Plan<'_>, missing: u64) -> Option<String> {
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
     let abandoned = requests.filter(|request| {
-        // A full queue rejects at once, and the server's own timeout comes at the wait limit.
+        // A full queue rejects at once, and the server times out at the wait limit. A 429 in
+        // between suggests that the client cancelled.
         let early = SECOND / 4..base.route(request.class).wait_limit * 9 / 10;
         request.outcome == Outcome::Rejected
             && request.duration.is_some_and(|waited| early.contains(&u64::from(waited)))
@@ -102,8 +107,8 @@ pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
         let [was, is] =
             [base, new].map(|run| outcomes(run, "list")).map(|it| it.requests - it.rejected);
         let [watched, watches] = [base, new].map(|run| outcomes(run, "watch").requests);
-        // The client usually watches after a list, and the missing watches exceed a tenth of all
-        // requests.
+        // Warn if the client usually watches after a list, and the missing watches exceed a tenth
+        // of all requests.
         2 * watched > was
             && is
                 > was
@@ -132,7 +137,7 @@ pub(super) fn moved_bursts(habits: &Habits, runs: &Runs<'_>) -> Option<String> {
     })
 }
 
-/// What makes the seat times and waits of a log inexact.
+/// Returns sentences that explain why the seat times and waits computed from a log are inexact.
 pub(crate) fn limits_of_usage(base: &Plan<'_>, is_timed: bool) -> Vec<String> {
     if !is_timed {
         return vec!["The log has no durations, so seat times and waits are unknown.".to_owned()];

@@ -1,8 +1,9 @@
-//! The clients of one server, described or logged: when each sends its next request.
+//! Simulates the clients of one server, which come from a workload file or an audit log. Decides
+//! when each sends its next request.
 //!
-//! A client has workers, and tasks for them. A worker sends a request, retries it, pauses, and sends
-//! the task's next one. A client that does not wait has a task and a worker for every request.
-//! Times are microseconds from the start.
+//! A client has workers, and tasks for them. A worker sends a request, retries it, pauses, and
+//! sends the task's next request. An open-loop client, which does not wait for responses, has a
+//! task and a worker for every request. Times are microseconds from the start.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -10,9 +11,9 @@ use std::collections::{BTreeSet, BinaryHeap};
 use super::plan::Job;
 use crate::trace::SECOND;
 
-/// How often client-go retries a 429.
+/// How many times client-go retries a request after a 429.
 pub(super) const RETRIES: u8 = 10;
-/// The workers of a client that does not wait.
+/// The worker count of an open-loop client, which sends without waiting for responses.
 pub(super) const UNLIMITED: usize = usize::MAX;
 
 pub(super) struct Client<'a> {
@@ -23,13 +24,14 @@ pub(super) struct Client<'a> {
     pub(super) extra_pause: ExtraPause,
     /// For how long after its first attempt a request is retried; 0 for no retries.
     pub(super) patience: u64,
-    /// A request leaves its queue after this long, and is not retried.
+    /// The client-side timeout. A request that is still queued after this long is cancelled, and
+    /// not retried.
     pub(super) timeout: u64,
     /// When the client stops sending.
     pub(super) end: u64,
 }
 
-/// What a worker adds to its pause, depending on the response.
+/// The additional time that a worker sleeps after a served or a rejected request, in microseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct ExtraPause {
     pub(super) served: u64,
@@ -42,7 +44,7 @@ impl ExtraPause {
     }
 }
 
-/// Requests that one worker sends in turn.
+/// A sequence of requests that one worker sends, each after the previous response.
 pub(super) struct Task<'a> {
     pub(super) start: u64,
     /// The current request.
@@ -55,8 +57,8 @@ pub(super) struct Task<'a> {
     pub(super) deadline: u64,
     /// Whether the remaining requests are sent only if the current one is served.
     pub(super) needs_success: bool,
-    /// Tasks with the same number are attempts at one piece of work. Each is sent only if all
-    /// earlier attempts were rejected.
+    /// Tasks with the same ID are repeated attempts at the same operation. Such a task is skipped
+    /// unless all earlier attempts were rejected.
     pub(super) work_item: Option<u32>,
 }
 
@@ -95,14 +97,16 @@ struct Worker<'a> {
 
 pub(super) struct Clients<'a> {
     clients: Vec<Client<'a>>,
-    /// By client, the worker whose task has yet to start. Tasks are fetched one at a time.
+    /// For each client, the worker that is waiting for its task's start time. The client's next
+    /// task is fetched only when that task starts.
     starting: Vec<Option<usize>>,
     workers: Vec<Worker<'a>>,
-    /// The unused places in `workers`.
+    /// The indexes in `workers` that are free for reuse.
     vacant: Vec<usize>,
     /// When each worker acts next, as (time, client, worker).
     due: BinaryHeap<Reverse<(u64, usize, usize)>>,
-    /// The (client, work item) pairs that are in flight or served.
+    /// The (client, `Task::work_item`) pairs that are in flight or were served. Further attempts at
+    /// them are skipped.
     accepted: BTreeSet<(usize, u32)>,
 }
 
@@ -140,7 +144,8 @@ impl<'a> Clients<'a> {
         worker.task.deadline.min(worker.gives_up)
     }
 
-    /// Returns the time since the request's first attempt.
+    /// Records that the worker's request was served, and schedules its next request. Returns the
+    /// latency since the first attempt.
     pub(super) fn served(&mut self, now: u64, worker: usize) -> u64 {
         let latency = now - self.workers[worker].sent;
         self.send_next(now, worker, false);

@@ -1,4 +1,4 @@
-//! One server in virtual time: its levels and seating, driven by a heap of events.
+//! A discrete-event simulation of one server's priority levels and of the borrowing between them.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -17,8 +17,8 @@ use super::slowdown::Processor;
 use super::tally::Run;
 
 pub(super) const PERIOD: u64 = ADJUSTMENT_PERIOD.as_micros() as u64;
-/// The phase of the server's periodic seat adjustment is unknown. Half a period minimises the
-/// error.
+/// When the seat limits are first recomputed. The real server does so periodically, at an unknown
+/// offset; assuming half a period minimises the error.
 pub(super) const FIRST_ADJUSTMENT: u64 = PERIOD / 2;
 
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +28,8 @@ struct Active {
     arrived: u64,
 }
 
-/// Of events at the same time, those that free seats come first.
+/// The order of the variants matters: at equal times, events that free seats are handled before
+/// timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Finish(usize, RequestId),
@@ -39,9 +40,9 @@ enum Event {
 struct Engine<'a, 'c> {
     plan: &'a Plan<'a>,
     traffic: Clients<'c>,
-    /// By level.
+    /// The `Retry-After` state of each priority level.
     backoffs: Vec<Backoff>,
-    /// The level and ID of each request that executes.
+    /// The executing requests, each identified by (level index, request ID).
     processor: Processor<'a, (usize, RequestId)>,
     seating: Seating,
     /// In the same order as in `seating`. A level is created when its first request arrives.
@@ -55,7 +56,7 @@ pub(super) fn moment(micros: u64) -> Moment {
     Moment::ZERO + Duration::from_micros(micros)
 }
 
-/// Rounds up, so that an event never fires before its moment.
+/// Converts to microseconds since the start. Rounds up, so that an event never fires early.
 pub(super) fn micros(moment: Moment) -> u64 {
     moment.since(Moment::ZERO).as_nanos().div_ceil(1000) as u64
 }
@@ -109,7 +110,8 @@ impl Engine<'_, '_> {
         let route = self.plan.route(job.class);
         let (index, now) = (route.placed.level_index, moment(self.now));
         let level = self.levels[index].get_or_insert_with(|| {
-            // The level's demand has been zero since the last adjustment.
+            // Create the level as of the last seat adjustment, so that the time since then counts
+            // as zero demand.
             let adjusted = self.now.saturating_sub((self.now + PERIOD - FIRST_ADJUSTMENT) % PERIOD);
             let configuration = self.seating.levels()[route.placed.level_name()].configuration();
             Level::new(moment(adjusted), configuration)

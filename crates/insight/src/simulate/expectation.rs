@@ -1,4 +1,5 @@
-//! `level=tight,rejected<20`: what a configuration has to meet.
+//! Parses and evaluates expectations: assertions about a simulation's result, such as
+//! `level=tight,rejected<20`.
 
 use std::str::FromStr;
 
@@ -10,7 +11,7 @@ use super::tally::Run;
 use super::{Error, Outcomes};
 use crate::text::seconds;
 
-/// Bounds on the outcomes of some requests.
+/// An assertion about the 429s or waits of selected requests, such as `level=tight,rejected<20`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Expectation {
     text: String,

@@ -1,8 +1,12 @@
 //! Replays traffic through two configurations in virtual time.
 //!
-//! The traffic is a [`log()`], whose service times and clients have to be inferred, or a described
-//! [`workload()`]. A [`Forecast`] adds who gains and how far the numbers can be off. Equal input
-//! gives equal reports.
+//! The traffic comes from an audit [`log()`], for which service times and client behaviour have to
+//! be inferred, or from a [`workload()`] file. A [`Forecast`] adds who gains or loses, and how
+//! uncertain the numbers are. The same input always gives the same report.
+//!
+//! A request's *service time* is how long it executes, without its wait in a queue. A *class* is a
+//! set of requests that flow control cannot tell apart, and is usually passed as an index. The
+//! *base* configuration is the current one.
 
 mod backoff;
 mod caveats;
@@ -44,17 +48,17 @@ pub use workload::{Workload, WorkloadError};
 /// The factors on service times with which [`Sensitivity`] is measured.
 const SENSITIVITY: [f64; 2] = [0.8, 1.2];
 
-/// What to compare.
+/// The inputs of a simulation other than its traffic.
 pub struct Simulation<'a> {
     /// The current configuration.
     pub base: &'a Configuration,
     /// The proposed configuration; `None` to run only the current one.
     pub new: Option<&'a Configuration>,
-    /// The objects and watchers of the cluster.
+    /// The cluster's metrics, which give object counts, object sizes and numbers of watchers.
     pub metrics: &'a Metrics,
-    /// Changes of the traffic, for both configurations.
+    /// Multipliers for parts of the traffic. They apply under both configurations.
     pub scales: &'a [Scale],
-    /// What the proposal has to meet.
+    /// Assertions about the result under `new`, or under `base` if `new` is `None`.
     pub expectations: &'a [Expectation],
     /// Seeds all random choices.
     pub seed: u64,
@@ -67,18 +71,19 @@ impl<'a> Simulation<'a> {
     }
 }
 
-/// Why there is no report.
+/// Why a simulation cannot be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The traffic has more than [`REQUESTS_MAX`] requests.
     #[error("the traffic has more than the limit of {REQUESTS_MAX} requests")]
     TooMany,
-    /// A log has no durations, and the metrics do not make up for it.
+    /// The log has no request durations, and the metrics have no execution time for this
+    /// FlowSchema.
     #[error(
         "the log has no durations: give --metrics, for the mean execution time of FlowSchema {0}"
     )]
     NoDurations(String),
-    /// A scale or an expectation selects no request.
+    /// The selector of this `Scale` or `Expectation` matches no request.
     #[error("{0:?} selects no request")]
     SelectsNothing(String),
 }
@@ -95,7 +100,7 @@ pub fn log(simulation: &Simulation<'_>, trace: &Trace) -> Result<Report, Error> 
     Ok(report)
 }
 
-/// Runs a described workload.
+/// Simulates the traffic that a workload file describes.
 ///
 /// # Errors
 ///

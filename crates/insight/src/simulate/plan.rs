@@ -1,7 +1,9 @@
-//! The route and the cost of each class of requests under a configuration, computed once.
+//! Precomputes the FlowSchema, priority level and seats of each request class under one
+//! configuration.
 //!
 //! A watch holds seats until its initial events are sent. While it is open, writes cost more seats.
-//! The metrics add the watches across all namespaces that the log lacks, except for pods.
+//! Watches across all namespaces that are missing from the log are counted from the metrics, except
+//! for watches of pods.
 
 use apf::estimate::WorkEstimate;
 
@@ -13,13 +15,13 @@ pub(crate) struct Plan<'a> {
     pub(super) configuration: &'a Configuration,
     pub(super) metrics: &'a Metrics,
     pub(super) classes: &'a [Class],
-    /// By class.
+    /// The classification and cost of each entry in `classes`.
     pub(super) routes: Vec<Routed<'a>>,
 }
 
 pub(super) struct Routed<'a> {
     pub(super) placed: Placed<'a>,
-    /// In microseconds.
+    /// How long the request may wait in a queue, in microseconds.
     pub(super) wait_limit: u64,
     /// The cost of the request if nobody watches.
     work: WorkEstimate,
@@ -29,11 +31,11 @@ pub(super) struct Routed<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Job {
     pub(super) class: u32,
-    /// In microseconds, before any slowdown.
+    /// The execution time in microseconds, before any slowdown by concurrent requests.
     pub(super) service: u32,
     /// For a write, how many watches it notifies.
     pub(super) watchers: u32,
-    /// The seats in the server's log; 0 if they are not known.
+    /// The request's seats according to kube-apiserver's own log; 0 if unknown.
     pub(super) logged_seats: u8,
 }
 

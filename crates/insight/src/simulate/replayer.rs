@@ -1,4 +1,5 @@
-//! A log with its service times, ready to run under any number of configurations.
+//! Infers an audit log's service times and client behaviour once, and replays it under any number
+//! of configurations.
 
 use std::collections::VecDeque;
 
@@ -35,7 +36,8 @@ impl<'t> Replayer<'t> {
         self.run_reading(plan, estimate, LogReading::default())
     }
 
-    /// Runs the less likely readings, starting with the closest to the likeliest.
+    /// Simulates each alternative set of assumptions about the clients. Sets that differ least from
+    /// the likeliest come first.
     pub(super) fn other_readings(
         &self,
         plan: &Plan<'_>,
@@ -50,7 +52,8 @@ impl<'t> Replayer<'t> {
         })
     }
 
-    /// The runs with the longest and the shortest service times that the log allows.
+    /// Simulates twice: with the longest and then the shortest service times that are consistent
+    /// with the log.
     pub(super) fn other_service_times(&self, plan: &Plan<'_>) -> impl Iterator<Item = Run> {
         [Estimate::Long, Estimate::Short].into_iter().map(move |estimate| self.run(plan, estimate))
     }
@@ -65,7 +68,8 @@ impl<'t> Replayer<'t> {
         run
     }
 
-    /// The outcomes of a user and of all others, with the longest service times that the log allows.
+    /// Simulates with the longest service times that are consistent with the log. Returns the
+    /// outcomes of `user`, then of all other users.
     pub(crate) fn at_worst(&self, plan: &Plan<'_>, user: &str) -> [Outcomes; 2] {
         let run = self.run(plan, Estimate::Long);
         let (own, others): (Vec<_>, Vec<_>) =
@@ -73,7 +77,8 @@ impl<'t> Replayer<'t> {
         [run.outcomes(&own), run.outcomes(&others)]
     }
 
-    /// Scales the traffic, for later runs too, and runs both configurations.
+    /// Simulates both configurations and builds the report. First applies `simulation.scales`,
+    /// which also affects all later runs.
     pub(super) fn compare<'p>(
         &mut self,
         simulation: &Simulation<'_>,

@@ -1,4 +1,4 @@
-//! What a simulation found.
+//! The types of a simulation's report.
 
 use serde::Serialize;
 
@@ -20,29 +20,32 @@ pub struct Report {
     pub start: Option<String>,
     /// The duration of the traffic.
     pub seconds: f64,
-    /// What was left out of the log.
+    /// Counts of the log records that were skipped or incomplete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<Reading>,
     /// Where the service times of a log come from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_times: Option<ServiceTimes>,
-    /// The sum of all flows. Its names are empty.
+    /// The totals over all flows. The FlowSchema, distinguisher and level names are empty in this
+    /// row.
     pub total: FlowRow,
     /// The flows, sorted by 429s and then by wait, descending.
     pub flows: Vec<FlowRow>,
-    /// The levels that get requests, in the same order.
+    /// The levels that get requests, sorted like `flows`.
     pub levels: Vec<LevelRow>,
-    /// How service times affect the 429s under the new configuration, or else the base.
+    /// How the number of 429s depends on service times. Measured under the new configuration, or
+    /// under the base if there is no new one.
     pub sensitivity: Sensitivity,
     /// The result of each expectation, in the order given.
     pub expectations: Vec<Judged>,
-    /// What the simulation leaves out.
+    /// Sentences for the user about what the simulation does not model.
     pub limits: Vec<String>,
     /// Seats, queues and rejections over time.
     pub timelines: Timelines,
 }
 
-/// One flow's requests under both configurations. Names come from the new one, if there is one.
+/// One flow's outcomes under both configurations. The flow is named as the new configuration
+/// classifies it, if one was given.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FlowRow {
@@ -64,7 +67,8 @@ pub struct FlowRow {
     pub new: Option<Outcomes>,
 }
 
-/// A level under both configurations. The requests may differ.
+/// One priority level's outcomes under both configurations, which may send different requests to
+/// it.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LevelRow {
@@ -82,7 +86,7 @@ pub struct LevelRow {
 pub struct Outcomes {
     /// The number of requests.
     pub requests: u64,
-    /// How many got 429: the sum of the three reasons.
+    /// How many requests got a 429: the sum of `queue_full`, `concurrency_limit` and `time_out`.
     pub rejected: u64,
     /// The 429s because of a full queue.
     pub queue_full: u64,
@@ -96,25 +100,26 @@ pub struct Outcomes {
     pub p99_wait_seconds: f64,
 }
 
-/// How many service times come from each source, the best first.
+/// Counts requests by how their service time (execution without queueing) was determined. The most
+/// accurate source comes first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ServiceTimes {
-    /// `apf_execution_time` in the server's log.
+    /// Read from `apf_execution_time` in kube-apiserver's own log.
     pub server_log: u64,
-    /// The duration less the annotated wait.
+    /// Computed as the request's duration minus the queue wait in its audit annotation.
     pub annotated: u64,
-    /// The whole duration, because the level had room.
+    /// Taken to be the request's whole duration, because its level had free seats when it arrived.
     pub without_wait: u64,
     /// Estimated by dividing a total seat time among requests.
     pub inferred: u64,
     /// Copied from a similar request, because the request was rejected.
     pub drawn: u64,
-    /// The FlowSchema's mean in the metrics.
+    /// Taken from the FlowSchema's mean execution time in the metrics.
     pub from_metrics: u64,
 }
 
-/// Rejections if requests took a fifth less or more time.
+/// The number of 429s if requests executed 20 % shorter or longer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Sensitivity {
     /// With service times 20 % shorter.
@@ -124,7 +129,7 @@ pub struct Sensitivity {
 }
 
 impl Report {
-    /// Whether all expectations are met, by a simulation that can be trusted.
+    /// Whether all expectations are met. No expectation counts as met if `distrust` has an entry.
     #[must_use]
     pub fn passes(&self) -> bool {
         self.expectations.iter().all(|judged| judged.met && self.distrust.is_empty())
@@ -132,7 +137,8 @@ impl Report {
 }
 
 impl FlowRow {
-    /// `schema/distinguisher`
+    /// The flow's display name: `schema/distinguisher`, only the FlowSchema if there is no
+    /// distinguisher, or `all` for the totals.
     #[must_use]
     pub fn name(&self) -> String {
         match (self.schema.as_str(), self.distinguisher.as_str()) {

@@ -1,14 +1,15 @@
-//! `user=alice,verb=list`: which requests a scale or an expectation is about.
+//! Selectors such as `user=alice,verb=list`, which choose the requests that a `Scale` or an
+//! `Expectation` applies to.
 
 use std::str::FromStr;
 
 use super::Error;
 use super::plan::Plan;
 
-/// Why a scale or an expectation cannot be read.
+/// Why a `Scale` or an `Expectation` cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SyntaxError {
-    /// A term selects by something unknown.
+    /// A selector term is not `KEY=VALUE`, or its key is unknown.
     #[error("{0:?} is not KEY=VALUE with one of the keys {keys}", keys = KEYS.map(|(name, _)| name).join(", "))]
     Term(String),
     /// The factor is missing, negative or not a number.
@@ -40,7 +41,7 @@ const KEYS: [(&str, Key); 7] = [
     ("resource", Key::Resource),
 ];
 
-/// Terms that must all hold.
+/// A list of `KEY=VALUE` terms. A request is selected if it matches all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Selector(Vec<(Key, String)>);
 
@@ -53,7 +54,8 @@ impl Selector {
         Ok(())
     }
 
-    /// The selected classes. If there are none, the error quotes `text`.
+    /// Returns the indexes of the matching request classes. Fails with an error that quotes `text`
+    /// if none matches.
     pub(super) fn classes(&self, plan: &Plan<'_>, text: &str) -> Result<Vec<usize>, Error> {
         let selects = |number: &usize| {
             let (class, placed) = (&plan.classes[*number], plan.routes[*number].placed);
@@ -72,7 +74,7 @@ impl Selector {
     }
 }
 
-/// `user=alice:3`: three times as many of these requests.
+/// A multiplier for part of the traffic. For example, `user=alice:3` triples alice's requests.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Scale {
     text: String,
@@ -93,7 +95,7 @@ impl FromStr for Scale {
     }
 }
 
-/// The factor of each class; `None` without scales.
+/// Returns the traffic multiplier of each request class; `None` if `scales` is empty.
 pub(super) fn factors(scales: &[Scale], plan: &Plan<'_>) -> Result<Option<Vec<f64>>, Error> {
     let mut factors = vec![1.0; plan.classes.len()];
     for Scale { text, selector, factor } in scales {

@@ -1,4 +1,4 @@
-//! From the tallies of classes to the rows of a report.
+//! Aggregates the counters of each request class into the rows of a report.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,12 @@ pub(super) struct Runs<'p> {
     pub(super) sensitivity: Sensitivity,
 }
 
-/// The schema, the distinguisher, the level, and the level under the base configuration.
+/// Identifies a row of the report: [FlowSchema, distinguisher, level, level under the base
+/// configuration].
 type FlowKey<'a> = [&'a str; 4];
 
 impl<'p> Runs<'p> {
-    /// The new configuration, or else the base.
+    /// The run under the new configuration, or under the base if there is no new one.
     pub(super) fn last(&self) -> &(&'p Plan<'p>, Run) {
         self.new.as_ref().unwrap_or(&self.base)
     }

@@ -1,4 +1,4 @@
-//! What became of the requests of one run.
+//! Counts the served and rejected requests of one simulation run, and records their waits.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::timeline::Recorder;
 use crate::trace::SECOND;
 
 pub(super) struct Run {
-    /// By class.
+    /// The counters of each request class.
     pub(super) tallies: Vec<Tally>,
     pub(super) timeline: Recorder,
     pub(super) requests: usize,
@@ -22,10 +22,11 @@ pub(super) struct Run {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
-    /// How many requests were served without a wait. `waits` has the others, in microseconds.
+    /// How many requests were served without waiting. `waits` has the wait of every other served
+    /// request, in microseconds.
     immediate: usize,
     waits: Vec<u32>,
-    /// In the order of [`RejectReason::ALL`].
+    /// The number of 429s for each reason, in the order of [`RejectReason::ALL`].
     rejected: [u64; 3],
     /// How many requests finished before the end of the log or workload.
     finished_in_time: u64,

@@ -27,7 +27,8 @@ impl Report {
         service_times.into_iter().chain(self.log.iter().flat_map(|log| log.remarks())).collect()
     }
 
-    /// The heads of the columns of [`FlowRow::cells`]: a group, and a name within it.
+    /// The column headings for [`FlowRow::cells`], each as (heading, subheading), such as
+    /// `("429s", "base")`.
     pub(crate) fn columns(&self) -> Vec<(&'static str, &'static str)> {
         let sides = &["base", "new"][..1 + usize::from(self.total.new.is_some())];
         let mut columns = vec![("", "FLOW"), ("", "LEVEL")];
@@ -57,7 +58,7 @@ impl FlowRow {
 }
 
 impl Outcomes {
-    /// `12 queue-full, 3 time-out`
+    /// Formats the 429s by reason, as in `12 queue-full, 3 time-out`.
     pub(crate) fn reasons(&self) -> String {
         let counts = [self.queue_full, self.concurrency_limit, self.time_out];
         let reasons = apf::queueset::RejectReason::ALL.iter().zip(counts).filter(|(_, it)| *it > 0);
@@ -67,7 +68,7 @@ impl Outcomes {
     }
 }
 
-/// The least and the greatest limit over time.
+/// Formats the range of a level's seat limit over time, as in `10..25`.
 fn limits(timelines: &[LevelTimeline], level: &str) -> String {
     let found = timelines.binary_search_by(|timeline| timeline.level.as_str().cmp(level));
     let Some(timeline) = found.ok().map(|at| &timelines[at]).filter(|it| !it.exempt) else {

@@ -1,4 +1,5 @@
-//! The levels over time, summed over the servers.
+//! Records each priority level's seats, queued requests and 429s over time, summed over all
+//! servers.
 
 use std::collections::BTreeSet;
 
@@ -8,28 +9,29 @@ use serde::Serialize;
 use super::plan::Plan;
 use crate::trace::SECOND;
 
-/// The most steps of a timeline.
+/// The maximum number of points in a timeline.
 const STEPS_MAX: u64 = 150;
-/// The lengths that a step may have, in milliseconds.
+/// The possible intervals between two points of a timeline, in milliseconds.
 const STEPS: [u64; 14] = [
     100, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000, 120_000, 300_000, 600_000, 1_800_000,
     3_600_000, 21_600_000,
 ];
 
-/// The levels that get requests, in steps of equal length.
+/// A time series for each priority level that gets requests. Time is divided into steps of equal
+/// length.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Timelines {
     /// The length of a step.
     pub step_seconds: f64,
-    /// Under the base configuration.
+    /// The time series under the base configuration.
     pub base: Vec<LevelTimeline>,
-    /// Under the new configuration, if there is one.
+    /// The time series under the new configuration, if one was given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new: Option<Vec<LevelTimeline>>,
 }
 
-/// One level.
+/// The time series of one priority level.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct LevelTimeline {
     /// The level's name.
@@ -40,16 +42,16 @@ pub struct LevelTimeline {
     pub points: Vec<Point>,
 }
 
-/// A level during one step.
+/// A priority level's load during one time step.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct Point {
     /// The mean of the level's current seat limit.
     pub limit: f64,
     /// The mean of the seats in use.
     pub seats: f64,
-    /// The mean of the requests in its queues.
+    /// The mean number of requests in the level's queues.
     pub waiting: f64,
-    /// How many requests it rejected.
+    /// How many requests the level rejected during the step.
     pub rejected: u64,
     /// The mean wait in seconds. Set only for a live server.
     #[serde(skip)]
@@ -59,12 +61,13 @@ pub struct Point {
 pub(super) struct Recorder {
     step: u64,
     end: u64,
-    /// By level; `None` for a level that gets no request.
+    /// The recording of each priority level; `None` for a level that gets no request.
     tracks: Vec<Option<Track>>,
 }
 
 struct Track {
-    /// Each server adds its part to the means.
+    /// The result so far. Servers are simulated one after another, and each adds its values to
+    /// these points.
     timeline: LevelTimeline,
     /// The level's state on the server that is being simulated. It last changed at `since`.
     state: Point,

@@ -8,9 +8,11 @@ use crate::{Configuration, Objects};
 
 pub(super) const LEADER_ELECTION: &str = "leader-election";
 pub(super) const LEASE_VERBS: [&str; 3] = ["get", "create", "update"];
-/// Kubernetes' default. One user is one flow, so several queues would act like one longer queue.
+/// The queue length for a throttled user, which is Kubernetes' default. The level has one queue: a
+/// single user is a single flow, so more queues would only act like a longer queue.
 const JAIL_QUEUE_LENGTH: u32 = 50;
-/// As many requests as one flow may queue in `workload-low`.
+/// The queue length for a protected user. It equals what one flow may queue in the built-in level
+/// `workload-low`.
 const PROTECTED_QUEUE_LENGTH: u32 = 300;
 
 pub(super) struct Draft<'a> {
@@ -56,7 +58,8 @@ impl Draft<'_> {
             self.schema(&lease_schema(&self.name), LEADER_ELECTION, precedence, rule)
         });
         let schema = self.schema(&self.name, &self.name, self.precedence, everything);
-        // Applied in this order, the objects never send a Lease renewal to the new level.
+        // The FlowSchema for Leases comes before the general one, so that no Lease renewal goes to
+        // the new level while the objects are being applied.
         [self.level(shares)].into_iter().chain(leases).chain([schema]).collect()
     }
 
@@ -103,7 +106,7 @@ impl Draft<'_> {
         Ok(Configuration::new(self.before.objects.with(&objects), self.before.server))
     }
 
-    /// The level's nominal seats in a result of [`Self::applied`].
+    /// The suggested level's nominal seats. `applied` must come from [`Self::applied`].
     pub(super) fn seats(&self, applied: &Configuration) -> u64 {
         applied.seating.levels()[&self.name].limits.nominal
     }

@@ -1,4 +1,5 @@
-//! Writes the FlowSchemas and the priority level that set one user apart from the others.
+//! Generates a dedicated priority level and FlowSchemas for one user, to throttle ("jail") or to
+//! protect that user.
 
 mod draft;
 mod place;
@@ -17,7 +18,7 @@ use crate::simulate::{self, Forecast, Simulation};
 use crate::text::{counted, line};
 use crate::trace::Trace;
 
-/// Why a user is set apart.
+/// The purpose of giving a user a dedicated priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -33,7 +34,7 @@ pub enum Goal {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Suggestion {
-    /// Whether the user is jailed or protected.
+    /// Whether the objects throttle or protect the user.
     pub goal: Goal,
     /// The user's name.
     pub user: String,
@@ -41,7 +42,7 @@ pub struct Suggestion {
     pub objects: Vec<Value>,
     /// The level's nominal seats on each server.
     pub seats: u64,
-    /// What to know before applying the objects.
+    /// Warnings to read before the objects are applied.
     pub notes: Vec<String>,
     /// The objects' effect on the logged traffic; `None` without a log.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -52,21 +53,23 @@ pub struct Suggestion {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The name is empty or a pattern.
+    /// The user name is empty or contains `*`.
     #[error("{0:?} is not the name of one user, such as system:serviceaccount:ci:bot")]
     Name(String),
-    /// The log does not have the user, but perhaps one with a similar name.
+    /// The log has no request from this user. The second field is a similar user name from the log,
+    /// if any.
     #[error("the log has no request of {0:?}: {hint}", hint = hint(.1.as_deref()))]
     NotInLog(String, Option<String>),
     /// The user is in `system:masters`.
     #[error("{0:?} is in system:masters, which flow control never limits")]
     Exempt(String),
-    /// No precedence is free below that of the named FlowSchema.
+    /// The suggested FlowSchemas must precede the named FlowSchema, but too few lower
+    /// `matchingPrecedence` values are unused.
     #[error(
         "no precedence is free before FlowSchema {0:?}, which matches the user: raise its matchingPrecedence"
     )]
     NoPrecedence(String),
-    /// The manifests do not fit the API's types.
+    /// The generated manifests cannot be deserialized into the API types.
     #[error(transparent)]
     Manifest(#[from] serde_json::Error),
     /// The log cannot be simulated.
@@ -83,8 +86,8 @@ fn hint(similar: Option<&str>) -> String {
     })
 }
 
-/// Suggests objects to add to the new configuration, or else to the base. With a log, the level's
-/// size is chosen by simulation.
+/// Suggests a priority level and FlowSchemas for `user`, to be added to `simulation.new`, or to
+/// `simulation.base` if that is `None`. With a log, the level's size is chosen by simulation.
 ///
 /// # Errors
 ///

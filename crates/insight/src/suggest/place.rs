@@ -1,4 +1,4 @@
-//! A free name and free precedences for the suggested objects.
+//! Chooses an unused name and unused `matchingPrecedence` values for the suggested objects.
 //!
 //! Without a log, a person's groups are unknown, so any group outside `system:` is assumed to
 //! match.
@@ -17,13 +17,15 @@ use crate::configuration::level_name;
 use crate::request::least_user;
 use crate::trace::{Class, Trace};
 
-/// The default precedence. A suggestion stays below it, to precede later FlowSchemas that set none.
+/// The default `matchingPrecedence`. Suggested values are lower, so that they also win over
+/// FlowSchemas that are added later with the default.
 const PRECEDENCE_LIMIT: i32 = 1000;
-/// Built-in FlowSchemas of these levels keep their requests: probes, leases and node heartbeats.
+/// The levels for health probes, leader election and node heartbeats. A suggestion does not try to
+/// precede their built-in FlowSchemas.
 const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, "node-high"];
 const NAME_CHARACTERS: usize = 48;
-/// Above this many Lease requests per second, a user is not just renewing its leadership, which
-/// takes one every two seconds.
+/// Above this many Lease requests per second, a user is doing more than leader election, which
+/// needs one request every two seconds.
 const LEASE_RATE_MAX: u64 = 10;
 
 pub(super) fn draft<'a>(
@@ -105,7 +107,8 @@ fn floods_leases(user: &str, trace: &Trace) -> bool {
     renewals as u64 > LEASE_RATE_MAX * (1 + trace.span / crate::trace::SECOND)
 }
 
-/// Whether an earlier FlowSchema takes the user's leases in any namespace, and would shadow ours.
+/// Whether an earlier FlowSchema already matches the user's Lease renewals in every namespace. It
+/// would shadow a suggested FlowSchema for Leases.
 fn has_lease_schema(
     user: &str,
     groups: &[String],
@@ -120,8 +123,8 @@ fn has_lease_schema(
     })
 }
 
-/// A name such as `jail-ci-bot`. It may be that of an earlier suggestion for the user, but of no
-/// other object.
+/// Chooses a name such as `jail-ci-bot`. The name of an earlier suggestion for the same user is
+/// reused. A number is appended if FlowSchemas for other subjects, or their levels, have the name.
 fn name(goal: Goal, user: &str, before: &Configuration) -> String {
     let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
     let short = user.trim_start_matches("system:").trim_start_matches("serviceaccount:");

@@ -1,23 +1,27 @@
 //! How many shares the suggested level gets.
 //!
-//! Each candidate is simulated with the longest service times that fit the log. The 429s and the
-//! p99 wait of the users to be helped are compared first, and then the 429s of everyone else.
+//! Each candidate is simulated with the longest service times that fit the log. Candidates are
+//! ranked by the 429s and the p99 wait of those who should benefit: the protected user, or everyone
+//! but the throttled user. The remaining users' 429s break ties.
 
 use super::{Draft, Error, Goal};
 use crate::Configuration;
 use crate::simulate::{Outcomes, Plan, Replayer, Simulation};
 use crate::trace::Trace;
 
-/// The sizes that are tried. A jail is no larger than `catch-all`.
+/// The values of `nominalConcurrencyShares` to try. A throttled user gets no more shares than the
+/// level `catch-all` has.
 const JAIL_SHARES: [u32; 4] = [1, 2, 3, 5];
 const PROTECTED_SHARES: [u32; 5] = [5, 10, 15, 20, 25];
-/// Without a log, the size at this position is taken.
+/// The index of the candidate that is chosen if there is no log to simulate.
 const DEFAULT: usize = 1;
-/// An outcome ties with the best if it is within this factor or, for a wait, within `WAIT_SECONDS`.
+/// A result counts as equal to the best if it is within this factor. A wait may exceed that by
+/// another `WAIT_SECONDS`.
 const TOLERANCE: f64 = 1.1;
 const WAIT_SECONDS: f64 = 0.05;
 
-/// The sizes that take no more than a tenth of any other level's seats, or else one share.
+/// Returns the share counts that cost no other level more than 10 % of its seats, each with the
+/// resulting configuration. Falls back to one share if none qualifies.
 fn candidates(draft: &Draft<'_>) -> Result<Vec<(u32, Configuration)>, Error> {
     let sizes: &[u32] = if draft.goal == Goal::Jail { &JAIL_SHARES } else { &PROTECTED_SHARES };
     let mut candidates = Vec::new();
@@ -41,7 +45,8 @@ pub(super) fn by_default(draft: &Draft<'_>) -> Result<u32, Error> {
     Ok(candidates(draft)?.iter().take(DEFAULT + 1).next_back().map_or(1, |(shares, _)| *shares))
 }
 
-/// The fewest shares with the best outcome for the users to be helped. Other users break ties.
+/// Returns the fewest shares that give the best simulated result for the users who should benefit.
+/// The other users' 429s break ties.
 pub(super) fn by_simulation(
     draft: &Draft<'_>,
     simulation: &Simulation<'_>,

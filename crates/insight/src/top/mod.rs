@@ -1,4 +1,4 @@
-//! Who uses the seats in an audit log.
+//! Sums an audit log's seat usage by user, resource or another property, for `apiserver apf top`.
 
 mod query;
 mod text;
@@ -13,24 +13,24 @@ use crate::trace::{Outcome, Reading, SECOND, Trace};
 use crate::{Configuration, Metrics};
 pub use query::{By, Moment, Order, Query, QueryError};
 
-/// The requests of a log, summed by some of their properties.
+/// A table of a log's requests, grouped by properties such as user or resource.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Top {
     /// The properties by which requests are grouped.
     pub by: Vec<By>,
-    /// The first arrival that is counted.
+    /// When the first counted request arrived.
     pub start: Timestamp,
-    /// The last arrival that is counted.
+    /// When the last counted request arrived.
     pub end: Timestamp,
     /// The groups, sorted as the query asks.
     pub rows: Vec<Row>,
-    /// The sum of all rows. It has no names.
+    /// The totals over all rows. Its `names` are empty.
     pub total: Row,
-    /// What was left out of the log.
+    /// Counts of the log records that were skipped or incomplete.
     pub log: Reading,
-    /// What makes seat times and waits inexact.
+    /// Sentences for the user that explain why the seat times and waits are inexact.
     pub limits: Vec<String>,
 }
 
@@ -39,13 +39,13 @@ pub struct Top {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Row {
-    /// A value for each of [`Top::by`].
+    /// The group's value for each property in [`Top::by`], such as the user's name.
     pub names: Vec<String>,
     /// The level that gets most of the requests.
     pub level: String,
     /// The number of requests.
     pub requests: u64,
-    /// How many flow control rejected.
+    /// How many of the requests flow control rejected.
     pub rejected: u64,
     /// The sum of each request's seats, multiplied by the time that it held them.
     pub seat_seconds: Option<f64>,
@@ -63,7 +63,8 @@ struct Sum<'a> {
     waits: Vec<u32>,
 }
 
-/// Sums a log that was written under `configuration`.
+/// Groups and sums a log's requests as `query` asks. `configuration` must be the one that the
+/// server had when it wrote the log.
 ///
 /// # Errors
 ///
@@ -94,7 +95,8 @@ fn time(trace: &Trace, micros: u64) -> Timestamp {
     Timestamp::from_microsecond(trace.start.saturating_add_unsigned(micros)).unwrap_or_default()
 }
 
-/// `executed` has the service time of each request of each server.
+/// Groups and sums a log's requests as `query` asks. `executed` has the service time of each
+/// request of each server.
 pub(crate) fn of_usage(
     trace: &Trace,
     plan: &Plan<'_>,

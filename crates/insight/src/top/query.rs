@@ -1,4 +1,4 @@
-//! Which requests are summed, by what, and in which order.
+//! The options of `apiserver apf top`: the period, the grouping and the sort order.
 
 use std::ops::Range;
 use std::str::FromStr;
@@ -13,7 +13,7 @@ use crate::trace::{Class, Trace};
 
 const DAY: i64 = 86_400_000_000;
 
-/// What to sum.
+/// Selects the requests to count, and how to group and sort them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Query {
@@ -32,7 +32,7 @@ pub struct Query {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum By {
-    /// The impersonated user, else the user.
+    /// The impersonated user if there is one, and otherwise the authenticated user.
     User,
     /// The verb.
     Verb,
@@ -48,23 +48,24 @@ pub enum By {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Order {
-    /// Seat time.
+    /// Seats multiplied by the time for which they were held.
     Seats,
-    /// Requests.
+    /// The number of requests.
     Requests,
     /// The p99 wait.
     Wait,
-    /// 429s.
+    /// The number of 429s.
     Rejected,
 }
 
-/// A time in a log. One without a zone is in UTC.
+/// The start or end of a query's period. A time without a time zone is taken as UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Moment {
-    /// `2026-03-02T10:15:00Z`
+    /// A full timestamp, such as `2026-03-02T10:15:00Z`.
     At(Timestamp),
-    /// `10:15`, on the day that puts it nearest to the middle of the log.
+    /// A time of day, such as `10:15`. The date is chosen so that the time is nearest to the middle
+    /// of the log.
     OfDay(Time),
 }
 
@@ -72,7 +73,7 @@ pub enum Moment {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum QueryError {
-    /// A word is unknown. Holds the valid words.
+    /// The name of a property or a sort order is unknown. Holds the valid names.
     #[error("use one of {}", .0.join(", "))]
     Unknown(Vec<&'static str>),
     /// A time cannot be parsed.
@@ -173,7 +174,8 @@ impl FromStr for Moment {
 
     fn from_str(text: &str) -> Result<Self, QueryError> {
         let in_utc = |_| Offset::UTC.to_timestamp(text.parse::<DateTime>()?);
-        // The parser of a time of day would ignore an offset.
+        // Refuse a time of day with a UTC offset, because the parser would silently ignore the
+        // offset.
         let of_day =
             || text.parse().ok().filter(|_| text.contains(':') && !text.contains(['+', '-']));
         let at = text.parse().or_else(in_utc).ok().map(Self::At);

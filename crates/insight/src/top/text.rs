@@ -1,4 +1,4 @@
-//! The table for a terminal, and the cells that the page shares with it.
+//! Formats a `Top` table for a terminal. The HTML page reuses the cells.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! From audit events to a [`Trace`].
+//! Builds a [`Trace`] from audit events.
 
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io::{self, Read};
@@ -16,9 +16,9 @@ use super::{Basis, Class, Logged, Outcome, Reading, SECOND, Shape, Trace, watche
 use crate::Metrics;
 use crate::request::{least_user, method_of, resolve};
 
-/// The most requests of a trace or a simulation.
+/// The maximum number of requests in a trace or a simulation.
 pub const REQUESTS_MAX: usize = 20_000_000;
-/// The longest trace or simulation.
+/// The maximum length of a trace or a simulation, in days.
 pub const SPAN_DAYS_MAX: u64 = 31;
 /// How many characters of an unreadable record are shown.
 const EXCERPT: usize = 80;
@@ -53,7 +53,7 @@ fn explained(reading: &Reading) -> String {
 /// Collects the events of any number of files.
 #[derive(Default)]
 pub struct Builder {
-    /// The groups to assume where a log has none, by user.
+    /// Pairs of (user, group): the memberships to assume if the log does not record groups.
     groups: Vec<(String, String)>,
     /// The key is the user's name and groups, each followed by a zero byte.
     users: IndexMap<String, Arc<User>, RandomState>,
@@ -71,14 +71,16 @@ pub struct Builder {
 }
 
 impl Builder {
-    /// `groups` are pairs of a user and a group, for logs that have no groups.
+    /// Creates an empty builder. `groups` lists the (user, group) memberships to assume if the log
+    /// does not record groups.
     #[must_use]
     pub fn new(groups: Vec<(String, String)>) -> Self {
         Self { groups, ..Self::default() }
     }
 
-    /// Reads an audit log, or a tar archive of logs. Unless a log store's record names the server,
-    /// files are assigned to servers by their names and times.
+    /// Reads an audit log, or a tar archive of logs. If a logging service's metadata names the API
+    /// server of an event, that name is used. Otherwise files are assigned to servers by their
+    /// names and times.
     ///
     /// # Errors
     ///
@@ -103,8 +105,8 @@ impl Builder {
         audit::read::read(input, self)
     }
 
-    /// Skips an archive's unrelated files, such as other API servers' logs in OpenShift's
-    /// must-gather.
+    /// Reads one file of an archive. Skips unrelated files, such as other API servers' logs in
+    /// OpenShift's must-gather.
     fn read_member(&mut self, archive: &str, path: &str, input: &mut dyn Read) -> io::Result<()> {
         let name = path.rsplit('/').next().unwrap_or(path);
         let folder = path.split_once("audit_logs/").and_then(|(_, rest)| rest.split_once('/'));
@@ -134,8 +136,9 @@ impl Builder {
         read.map_err(|why| TraceError::Unreadable(file.into(), why))
     }
 
-    /// Joins and sorts the events. `servers` says how many servers wrote the logs, and
-    /// `metrics` adds the watches that the log misses.
+    /// Merges the events of each request, and sorts the requests by arrival. `servers` says how
+    /// many servers wrote the logs. `metrics` is used to count watches that are missing from the
+    /// log.
     ///
     /// # Errors
     ///
@@ -150,7 +153,8 @@ impl Builder {
         let mut servers = servers::of_sources(self.servers.into_iter().collect(), servers)?;
         servers.iter_mut().for_each(|server| join_stages(&mut server.requests));
         let all = || servers.iter().flat_map(|server| &server.requests);
-        // A watch with only its final event began before the log, so it does not define the start.
+        // If only a watch's final event is logged, the watch began before the log did. Ignore it
+        // when looking for the log's start time.
         let is_timed =
             |it: &&Logged| it.duration.is_some() || !classes[it.class as usize].shape.is_watch();
         let start = all().filter(is_timed).map(|request| request.arrival).min();
@@ -209,7 +213,8 @@ impl Sink for Builder {
     }
 
     fn record_with_agent(&mut self, record: &Record<'_>, agent: &str) -> Result<(), RecordError> {
-        // This stage lacks the impersonated user, and a later stage repeats everything else.
+        // Skip `RequestReceived`: it lacks the impersonated user, and a later stage repeats
+        // everything else.
         if record.stage == Stage::RequestReceived {
             return Ok(());
         }
@@ -252,7 +257,8 @@ impl Sink for Builder {
         };
         // Records without groups come from GKE, whose file names say nothing about the server.
         let unnamed = if record.groups.is_none() { "" } else { &self.server_of_file };
-        // `grep` prefixes each line with its file's name.
+        // In the output of `grep`, each line is prefixed with its file's name. Derive the server
+        // from that name.
         let grepped = record.server.filter(|name| name.contains(".log")).map(servers::of_file);
         let name = grepped.as_deref().or(record.server).unwrap_or(unnamed);
         let index = self.servers.get_index_of(name).unwrap_or_else(|| {

@@ -1,4 +1,5 @@
-//! Requests that flow control cannot tell apart. A million requests fall into a few thousand classes.
+//! Groups requests that flow control cannot tell apart into classes. A million requests typically
+//! fall into a few thousand classes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +14,17 @@ use crate::request::timeout;
 const FROM_REVISION: &str = "&resourceVersion=1";
 const SEND_INITIAL_EVENTS: &str = "&sendInitialEvents=true";
 
-/// The requests with the same user, shape and user agent.
+/// A set of requests with the same user, user agent, verb, target and cost-relevant parameters.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Class {
     pub(crate) user: Arc<User>,
     pub(crate) shape: Arc<Shape>,
-    /// The `userAgent`.
+    /// The audit event's `userAgent`.
     pub(crate) agent: Arc<str>,
 }
 
-/// What is asked for, without the object's name and the values that do not change the cost.
+/// A request's verb, target and parameters. Omits the object's name and any value that does not
+/// affect the request's cost.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Shape {
     pub(crate) verb: String,
@@ -33,7 +35,7 @@ pub(crate) struct Shape {
     pub(crate) subresource: String,
     pub(crate) namespace: String,
     pub(crate) has_name: bool,
-    /// A watch of one node's pods.
+    /// Whether this is a watch that selects one `spec.nodeName`, as a kubelet's watch of pods does.
     pub(crate) is_of_one_node: bool,
     pub(crate) query: String,
     pub(crate) timeout: Option<Duration>,
@@ -64,7 +66,8 @@ impl Shape {
         }
     }
 
-    /// `deployments.apps/scale`, or the path.
+    /// Formats the resource as in `deployments.apps/scale`. For a non-resource request, returns the
+    /// path.
     pub(crate) fn resource_name(&self) -> String {
         let parts = [("", &self.resource), (".", &self.api_group), ("/", &self.subresource)];
         let parts = parts.into_iter().filter(|(_, part)| !part.is_empty());
@@ -79,7 +82,8 @@ impl Shape {
         self.is_watch() && self.query.contains(SEND_INITIAL_EVENTS)
     }
 
-    /// A watch of a collection also begins with the existing objects if it names no revision.
+    /// Whether this watch starts by sending the existing objects. Streaming lists do, and so do
+    /// watches of a collection whose `resourceVersion` is unset or 0.
     pub(crate) fn sends_initial_events(&self) -> bool {
         self.is_streaming_list()
             || (self.is_watch() && !self.has_name && !self.query.contains(FROM_REVISION))
@@ -103,7 +107,8 @@ impl Shape {
     }
 }
 
-/// A query that costs the same, without the tokens and versions that differ in every request.
+/// Normalises a list's query without changing its seat estimate. Continue tokens, resource versions
+/// and selectors, which vary between requests, become placeholders.
 fn plain_query(query: &str) -> String {
     let Ok(query) = ListQuery::decode(query) else { return "limit=invalid".to_owned() };
     let version = match query.resource_version.as_str() {

@@ -1,4 +1,4 @@
-//! The requests of audit logs, in the order of their arrival and in 48 bytes each.
+//! A compact form of audit logs: the requests are sorted by arrival, and take 48 bytes each.
 
 mod builder;
 mod class;
@@ -14,20 +14,20 @@ pub(crate) use class::{Class, Shape};
 
 use crate::text::counted;
 
-/// Times and durations are whole microseconds, as in audit events.
+/// One second. Times and durations are whole microseconds, as in audit events.
 pub(crate) const SECOND: u64 = 1_000_000;
 
-/// Requests that reached flow control.
+/// The requests in a set of audit logs that reached flow control, grouped by API server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Trace {
     pub(crate) classes: Vec<Class>,
     pub(crate) servers: Vec<ServerTrace>,
     /// The first arrival, in microseconds since 1970.
     pub(crate) start: i64,
-    /// From the first arrival to the last.
+    /// The time from the first arrival to the last, in microseconds.
     pub(crate) span: u64,
-    /// The FlowSchema names from the server's log. [`Logged::schema`] is an index into them, from
-    /// 1.
+    /// The FlowSchema names from kube-apiserver's own log. [`Logged::schema`] is a 1-based index
+    /// into this list.
     pub(crate) logged_schemas: Vec<String>,
     pub(crate) reading: Reading,
 }
@@ -38,28 +38,29 @@ pub(crate) struct ServerTrace {
     pub(crate) requests: Vec<Logged>,
 }
 
-/// One request.
+/// One request from an audit log.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Logged {
-    /// Since 1970 while logs are read, then since [`Trace::start`].
+    /// The arrival time in microseconds. It counts from 1970 while logs are being read, and from
+    /// [`Trace::start`] in the finished trace.
     pub(crate) arrival: u64,
-    /// A hash of its audit ID.
+    /// A hash of the request's audit ID.
     id: u64,
     pub(crate) class: u32,
-    /// From its arrival until it gave up its seats or its place in a queue.
+    /// The microseconds from the request's arrival until it freed its seats or was rejected.
     pub(crate) duration: Option<u32>,
     /// The part of `duration` in which the request executed.
     pub(crate) service: u32,
     pub(crate) basis: Basis,
-    /// A hash of its object's name; 0 without one.
+    /// A hash of the requested object's name; 0 if the request names no object.
     pub(crate) name: u32,
     /// For a watch, its length in milliseconds. For a write, how many watches it notifies.
     pub(crate) watch: u32,
-    /// A hash of its user and address.
+    /// A hash of the request's user and source address.
     pub(crate) client: u16,
-    /// The FlowSchema in the server's log; 0 if it is not known.
+    /// A 1-based index into `Trace::logged_schemas`; 0 if the request's FlowSchema was not logged.
     pub(crate) schema: u16,
-    /// The seats in the server's log; 0 if they are not known.
+    /// The request's seats according to kube-apiserver's own log; 0 if unknown.
     pub(crate) seats: u8,
     pub(crate) outcome: Outcome,
 }
@@ -82,11 +83,12 @@ pub(crate) enum Basis {
     Unknown,
     ServerLog,
     Annotation,
-    /// A share of the time that the metrics have for the watches of its FlowSchema.
+    /// Estimated from the metrics, by dividing the execution time of a FlowSchema's watches among
+    /// them.
     WatchMetrics,
 }
 
-/// What was left out of a trace.
+/// Counts of the log records that were skipped or incomplete when a trace was built.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Reading {

@@ -1,4 +1,5 @@
-//! kube-apiserver's own line about each request, in klog's text format or in JSON.
+//! Parses the line that kube-apiserver logs for each request at `-v=3`, in klog's text format or in
+//! JSON.
 
 use std::io::{self, BufRead as _, Read};
 
@@ -78,8 +79,8 @@ impl ServerLog {
     }
 }
 
-/// The value of `name=value` or `"name":value`. The last one counts: the client's URI and user
-/// agent stand before these fields.
+/// Extracts the value of `name=value` or `"name":value`. Uses the last occurrence, because the URI
+/// and the user agent come earlier in the line and could contain the same text.
 fn field<'l>(line: &'l str, name: &str) -> Option<&'l str> {
     let rest = line.rmatch_indices(name).find_map(|(at, _)| {
         let rest = &line[at + name.len()..];

@@ -1,18 +1,19 @@
-//! Which events were written by one server. Each has seats of its own, so a wrong count of servers
-//! is a wrong count of seats.
+//! Works out which API server wrote which audit events. Each server has its own seats, so a wrong
+//! number of servers would simulate the wrong capacity.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::{Logged, ServerTrace, TraceError};
 
-/// Words in a file's name that say nothing about its server. A number after one is a part number.
+/// Words in a file name that do not identify a server. A number after such a word, as in `part-2`,
+/// numbers the file and not the server.
 const COMMON_WORDS: [&str; 12] = [
     "audit", "log", "json", "jsonl", "csv", "txt", "gz", "part", "page", "chunk", "results", "data",
 ];
 
-/// The events with the same server name, which comes from a log store's record (the envelope) or
-/// from the file's name.
+/// The events with the same server name. The name comes from the metadata that a logging service
+/// wraps around each event (the envelope), or from the file name.
 pub(super) struct Source {
     is_named_by_envelope: bool,
     requests: Vec<Logged>,
@@ -31,8 +32,9 @@ impl Source {
     }
 }
 
-/// A path without what rotation and splitting add to it: `a/audit-2026-01-01T00.log.gz` is
-/// `a/audit`, and `a/000001.gz` is `a/`. The number of `node-1.log` stays.
+/// Derives a server name from a log file's path, by removing what log rotation and splitting add.
+/// `a/audit-2026-01-01T00.log.gz` becomes `a/audit`, and `a/000001.gz` becomes `a/`. `node-1.log`
+/// keeps its number.
 pub(super) fn of_file(path: &str) -> String {
     let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     let is_number = |word: &str| word.chars().all(|it| it.is_ascii_digit() || "TZ".contains(it));
@@ -59,13 +61,15 @@ fn has_address(name: &str) -> bool {
     numbers.any(|it| it.trim_matches('.').parse::<std::net::Ipv4Addr>().is_ok())
 }
 
-/// Whether a name is that of kube-apiserver's own file, in a folder that is not named by a date.
+/// Whether the file seems to be one server's own log and not part of an export: its name ends in
+/// `audit`, and its folder is not a date.
 fn is_original(name: &str) -> bool {
     let folder = name.rsplit('/').nth(1);
     name.ends_with("audit") && folder.is_none_or(|it| it.contains(char::is_alphabetic))
 }
 
-/// `count` is how many servers the user says there are.
+/// Assigns the events of all sources to API servers. `count` is the number of servers, if the user
+/// gave it.
 pub(super) fn of_sources(
     sources: Vec<(String, Source)>,
     count: Option<u16>,
@@ -86,13 +90,14 @@ pub(super) fn of_sources(
     }
 }
 
-/// A file that starts when another has ended continues it.
+/// Merges files whose periods follow each other, because they are taken to be parts of one server's
+/// log.
 fn join_consecutive(mut parts: Vec<(String, Source)>) -> Vec<(String, Source)> {
     parts.sort_by_key(|(_, part)| part.written);
     let (mut joined, mut ends) = (Vec::<(String, Source)>::new(), BinaryHeap::new());
     for (name, mut part) in parts {
         let (first, last) = part.written;
-        // Lines are not written in the exact order of their times.
+        // Allow a small overlap, because lines are not written in exact timestamp order.
         let slack = ((last - first) / 20).min(super::SECOND.cast_signed());
         let index = match ends.peek() {
             Some(&Reverse((end, index))) if end < first + slack => {
@@ -111,7 +116,7 @@ fn join_consecutive(mut parts: Vec<(String, Source)>) -> Vec<(String, Source)> {
     joined
 }
 
-/// Files that have a request in common are overlapping exports of one log.
+/// Merges files that have a request in common, because they are overlapping exports of one log.
 fn join_overlapping(mut all: Vec<(String, Source)>) -> impl Iterator<Item = ServerTrace> {
     let files = || all.iter().enumerate().filter(|(_, (_, it))| !it.is_named_by_envelope);
     let mut requests = Vec::new();

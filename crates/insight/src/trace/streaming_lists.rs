@@ -1,4 +1,4 @@
-//! The seat time of streaming lists.
+//! Estimates how long streaming lists (watches with `sendInitialEvents`) held their seats.
 //!
 //! A watch holds its seats until its initial events are sent. The audit log does not have that
 //! moment, because the stage `ResponseStarted` comes before the first event. The server's own log
@@ -20,9 +20,10 @@ const IS_UNKNOWN: &str = "is unknown, because an audit log does not show when th
 #[derive(Default)]
 struct LoggedWatches<'t> {
     count: usize,
-    /// The sum of the seat times that the server's log has.
+    /// The total seat time of the watches for which it is already known, as from kube-apiserver's
+    /// own log.
     known_micros: f64,
-    /// The other watches that send initial events.
+    /// The watches that send initial events and whose seat time is still unknown.
     untimed: Vec<&'t mut Logged>,
 }
 
@@ -58,7 +59,7 @@ impl Trace {
         }
     }
 
-    /// Names the users of the streaming lists whose seat time is unknown.
+    /// Returns a warning that names the users whose streaming lists held seats for an unknown time.
     pub(crate) fn untimed_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
         let users = self.limited_users(configuration, Shape::is_streaming_list, |basis| {
             !basis.includes_initial_events()
@@ -66,7 +67,8 @@ impl Trace {
         Some(format!("the seat time of the streaming lists of {users} {IS_UNKNOWN}"))
     }
 
-    /// Names the users of ordinary watches with initial events whose seat time is unknown.
+    /// Returns a warning that names the users whose watches held seats for an unknown time. Covers
+    /// watches that send initial events but are not streaming lists.
     pub(crate) fn untimed_watches(&self, configuration: &Configuration) -> Option<String> {
         let is_ordinary =
             |shape: &Shape| shape.sends_initial_events() && !shape.is_streaming_list();
@@ -75,7 +77,8 @@ impl Trace {
         Some(format!("The seat time of the watches of {users} {IS_UNKNOWN}"))
     }
 
-    /// Names the users of the streaming lists whose seat time comes from the metrics.
+    /// Returns a warning that names the users whose streaming lists were given an average seat time
+    /// from the metrics.
     pub(crate) fn averaged_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
         let users = self.limited_users(configuration, Shape::is_streaming_list, |basis| {
             basis == Basis::WatchMetrics
@@ -86,7 +89,8 @@ impl Trace {
         ))
     }
 
-    /// Names the users of the served, non-exempt requests that pass both tests.
+    /// Formats the names of the users who have served, non-exempt requests that satisfy both
+    /// `has_shape` and `has_basis`.
     fn limited_users(
         &self,
         configuration: &Configuration,
@@ -113,11 +117,13 @@ impl Trace {
 }
 
 impl LoggedWatches<'_> {
-    /// Divides the measured time equally, but gives no watch more than it lasted.
+    /// Divides the execution time from the metrics equally among the `untimed` watches. No watch
+    /// gets more time than it was open.
     fn share_out(mut self, measured: ExecutionTime, servers: usize) {
         let mean = measured.seconds / measured.requests * SECOND as f64;
-        // The mean includes resumed watches, which take almost no time. Their part is known only
-        // if the log has most of the watches that the metrics of one server count.
+        // The mean includes resumed watches, which hold seats for almost no time. That can be
+        // corrected only if the log contains most of the watches that the metrics count. The
+        // metrics cover just one server.
         let covers_metrics = 2.0 * self.count as f64 >= measured.requests * servers as f64;
         let mut left = if covers_metrics {
             mean * self.count as f64 - self.known_micros
@@ -140,7 +146,8 @@ impl Basis {
 }
 
 impl Logged {
-    /// A watch's response starts right after its dispatch, so the time until then was its wait.
+    /// How long a watch was queued. Its response starts right after its dispatch, so the time until
+    /// then counts as waiting.
     fn wait_of_watch(&self) -> u32 {
         self.duration.unwrap_or(0).saturating_sub(self.service)
     }

@@ -8,7 +8,8 @@ use apf::watch_tracker::WatchTracker;
 use super::{Class, Logged, Outcome, Shape};
 use crate::Metrics;
 
-/// Sets [`Logged::watch`] of the writes. The requests are in the order of their arrival.
+/// Stores in [`Logged::watch`] of each write how many watches it notifies. `requests` must be
+/// sorted by arrival.
 pub(super) fn count(requests: &mut [Logged], classes: &[Class], metrics: &Metrics) {
     let logged = open_at_end(requests, classes);
     let tracker = Arc::new(WatchTracker::default());
@@ -47,9 +48,9 @@ fn open_at_end<'c>(requests: &[Logged], classes: &'c [Class]) -> BTreeMap<(&'c s
     open
 }
 
-/// Counts the watches that the metrics have and the log lacks: they outlast the log, or its policy
-/// drops them. Pods are skipped, because the metric includes the kubelets' watches, which cost no
-/// seats.
+/// Counts the watches that appear in the metrics but not in the log, because they outlast the log
+/// or the audit policy drops them. Pods are skipped, because the metric includes the kubelets'
+/// watches, which cost no seats.
 fn missed(shape: &Shape, logged: &BTreeMap<(&str, &str), u64>, metrics: &Metrics) -> u64 {
     let Shape { api_group, resource, .. } = shape;
     let all = if resource == "pods" { 0 } else { metrics.of(api_group, resource).watches };

@@ -1,4 +1,4 @@
-//! One level: its charts and its queues.
+//! Renders the charts and queues of the selected priority level.
 
 use apf::config::{LevelKind, LimitResponse};
 use apf::dump::QueueRow;

@@ -8,14 +8,14 @@ use super::escape;
 use crate::live::{Monitor, Source};
 use crate::text::{counted, seconds};
 
-/// The page without content. It loads `view.css` and `view.js`.
+/// The static HTML frame of the page, which the script fills in. It loads `view.css` and `view.js`.
 pub const SHELL: &str = include_str!("shell.html");
-/// `view.js`
+/// The page's script, served as `view.js`.
 pub const SCRIPT: &str = include_str!("view.js");
-/// `view.css`
+/// The page's style sheet, served as `view.css`.
 pub const STYLE: &str = concat!(include_str!("../style.css"), include_str!("view.css"));
 
-/// An older sample is shown as stale.
+/// The page is marked as stale when the latest sample is older than this.
 const FRESH_SECONDS: u64 = 3;
 const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
 

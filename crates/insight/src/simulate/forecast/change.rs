@@ -1,4 +1,4 @@
-//! Who gains and who loses.
+//! Finds the users who are better or worse off under the new configuration.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,8 @@ pub struct Change {
     pub range: Option<Range>,
 }
 
-/// How a change affects a user. The 429s decide, or the p99 wait if the 429s stay the same.
+/// How the new configuration affects a user. It is judged by the rate of 429s, or by the p99 wait
+/// if that rate hardly changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -46,12 +47,13 @@ pub enum Verdict {
     Loses,
     /// The user is better off.
     Gains,
-    /// The user is worse off on purpose: it is alone in a level with a borrowing limit, or has
-    /// fewer seats while others gain.
+    /// The user is throttled on purpose. It was moved to a new level, where it either is alone and
+    /// has a borrowing limit, or has fewer seats while other users gain.
     Jailed,
 }
 
-/// The changes for all users. `ends` are the runs under less likely assumptions.
+/// Compares each user's outcomes under the two configurations. `ends` are the runs under less
+/// likely assumptions, which give the range of 429s.
 pub(super) fn all(runs: &Runs<'_>, ends: &[Run]) -> Vec<Change> {
     let Some((plan, run)) = &runs.new else { return Vec::new() };
     let flows =

@@ -1,4 +1,4 @@
-//! Says in one sentence which open question decides the number of 429s.
+//! Explains a wide range of predicted 429s, by naming the uncertain assumption that causes it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use crate::simulate::plan::Plan;
 use crate::simulate::tally::Run;
 use crate::text::named;
 
-/// Whether two numbers of 429s are worth telling apart.
+/// Whether two counts of 429s differ by enough to be worth reporting.
 fn differ(least: u64, most: u64) -> bool {
     most.saturating_sub(least) > FEW_REJECTIONS.max(most / 5)
 }
@@ -34,8 +34,9 @@ pub(super) fn of_service_times(runs: &[Run]) -> Option<String> {
     })
 }
 
-/// Explains how the clients' behaviour affects the 429s; `None` if all readings agree. `runs` must
-/// be sorted by distance from the likeliest reading.
+/// Explains how the assumptions about clients affect the 429s; `None` if they hardly do. `runs`
+/// must start with the likeliest assumptions, and be sorted by how many assumptions differ from
+/// those.
 pub(super) fn of_clients(
     habits: &Habits,
     plan: &Plan<'_>,
@@ -47,7 +48,8 @@ pub(super) fn of_clients(
     if !differ(least, most) {
         return None;
     }
-    // Pick the most similar pair of readings near the two ends, to keep the sentence short.
+    // Pick a run with few 429s and a run with many that differ in as few assumptions as possible,
+    // to keep the sentence short.
     let near = |end: u64| {
         runs.iter()
             .filter(move |(_, run)| run.rejected().abs_diff(end) <= end.min(most - least) / 10)

@@ -1,4 +1,5 @@
-//! A priority level that ends one user's 429s, however the log is read.
+//! Searches for a dedicated priority level in which one user gets no 429s, under all assumptions
+//! that fit the log.
 
 use std::fmt;
 use std::iter::successors;
@@ -16,9 +17,9 @@ use crate::{Configuration, Objects};
 
 /// The name of the trial objects. It is invalid, so it cannot clash with a user's object.
 const NAME: &str = "%trial";
-/// The default of Kubernetes.
+/// Kubernetes' default `queueLengthLimit`.
 const QUEUE_LENGTH_MIN: usize = 50;
-/// How many sizes are tried. Each has twice the shares of the previous one.
+/// How many level sizes are tried. The shares double with each try.
 const SIZES: usize = 6;
 
 /// A level for one user, with one queue, that neither lends nor borrows.
@@ -52,7 +53,8 @@ impl DedicatedLevel {
 
         let in_flight = replayer.habits.most_in_flight(&classes.iter().copied().collect());
         let queue_length = in_flight.max(QUEUE_LENGTH_MIN);
-        // A level with fewer seats than the user can use now would cost it throughput.
+        // Start from the seats that the user can use now, because a smaller level would reduce its
+        // throughput.
         let worst_class = classes.iter().max_by_key(|class| most_rejected(&[**class]))?;
         let present = plan.routes[*worst_class].placed.allotment.limits.nominal;
         sizes(plan.configuration, present.min(in_flight as u64)).find_map(|shares| {
@@ -68,7 +70,8 @@ impl DedicatedLevel {
     }
 }
 
-/// The shares to try, from the equivalent of `seats` up to a third of the server.
+/// Returns the values of `nominalConcurrencyShares` to try. They start at about `seats` seats and
+/// double, up to a third of the server.
 fn sizes(configuration: &Configuration, seats: u64) -> impl Iterator<Item = u64> {
     let sum =
         apf::config::share_sum(configuration.seating.levels().values().map(|level| &level.spec));

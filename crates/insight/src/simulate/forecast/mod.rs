@@ -1,4 +1,5 @@
-//! A report with what a decision needs: who gains and who loses, and how far the numbers can be off.
+//! Extends a simulation's report with the users who gain or lose, and with the uncertainty of its
+//! numbers.
 
 mod change;
 mod disagreement;
@@ -22,36 +23,41 @@ pub(crate) use pools::PoolRow;
 
 /// The largest relative error that a trusted prediction may have.
 const WIDTH_MAX: f64 = 0.25;
-/// The report warns if this fraction of the execution time is at a concurrency that the log lacks.
+/// The report warns of extrapolation if more than this fraction of the simulated execution time is
+/// at a concurrency that the log does not cover.
 const UNSEEN_MIN: f64 = 0.1;
 
-/// A [`Report`], and what follows from it.
+/// A [`Report`], plus its uncertainty and the users who gain or lose.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Forecast {
-    /// The likeliest outcomes.
+    /// The simulation's result under the likeliest assumptions.
     #[serde(flatten)]
     pub report: Report,
     /// The seats of each server under the base configuration.
     pub base_seats: u64,
-    /// The names of the servers, from the log store's records or from file names.
+    /// The names of the API servers, taken from the logging service's metadata or from the file
+    /// names.
     pub server_names: Vec<String>,
-    /// The range of all 429s under the new configuration, or else the base; `None` for a workload.
+    /// The range of the total number of 429s under the new configuration, or under the base if
+    /// there is no new one. `None` if the traffic comes from a workload file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub range: Option<Range>,
     /// The flows that the new configuration affects.
     pub changes: Vec<Change>,
     /// The kinds of requests that the log shows to be slower at higher concurrency.
     pub slowdowns: Vec<Slowed>,
-    /// Which part of the predicted load the log does not cover, if any.
+    /// A warning, set if the simulation ran at a concurrency for which the log has no service
+    /// times.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extrapolation: Option<String>,
-    /// The clients that wait for their responses.
+    /// The throughput and latency of closed-loop clients, which wait for a response before they
+    /// send again.
     pub(crate) worker_pools: Vec<PoolRow>,
-    /// A level that would end the 429s of the most rejected user.
+    /// A suggested priority level in which the user with the most 429s would get none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fix: Option<DedicatedLevel>,
-    /// Who used the seats in the log.
+    /// The log's seat usage, as one table by user and one by resource.
     #[serde(skip)]
     pub(crate) top: Vec<Top>,
     #[serde(skip)]
@@ -68,13 +74,14 @@ pub struct Range {
     pub most: u64,
 }
 
-/// The service time of some requests at the least and the greatest concurrency of a log.
+/// How one kind of request slows down: its service time at the lowest and the highest concurrency
+/// in the log.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Slowed {
-    /// Their verb and resource, and their user if they have one in common.
+    /// The requests' verb and resource, and the user if all come from the same user.
     pub requests: String,
-    /// How many requests the server executed at once.
+    /// The lowest and the highest number of requests that the server executed at once.
     pub concurrency: [f64; 2],
     /// The mean service time at each of the two concurrencies.
     pub seconds: [f64; 2],
@@ -94,7 +101,8 @@ impl Forecast {
         });
         let (runs, report) = replayer.compare(simulation, &base, new.as_ref())?;
         let (plan, likely) = runs.last();
-        // If nothing changes, the log already shows what the clients do.
+        // Without a new configuration or scaled traffic, the log shows exactly what the clients do,
+        // so no other assumptions about them are simulated.
         let (readings, mut ends) = if new.is_none() && simulation.scales.is_empty() {
             (Vec::new(), Vec::new())
         } else {
@@ -118,8 +126,8 @@ impl Forecast {
                 }
             }
         }
-        // Decided before a wide range adds to `distrust`, because an expectation that holds across
-        // the range must pass.
+        // Compute this before a wide range is added to `distrust` below: an expectation that holds
+        // across the whole range must pass, however wide the range is.
         forecast.passes = forecast.report.passes();
         if forecast.report.distrust.is_empty() {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
@@ -148,7 +156,7 @@ impl Forecast {
         })
     }
 
-    /// Runs a described workload.
+    /// Simulates the traffic that a workload file describes.
     ///
     /// # Errors
     ///
@@ -182,8 +190,8 @@ impl Forecast {
         }
     }
 
-    /// Whether all expectations are met, by a simulation that can be trusted. A range that is too
-    /// wide does not matter to an expectation that holds across it.
+    /// Whether all expectations are met and the simulation can be trusted. A wide range of 429s is
+    /// no failure if the expectations hold across the whole range.
     #[must_use]
     pub fn passes(&self) -> bool {
         self.passes
@@ -191,7 +199,8 @@ impl Forecast {
 }
 
 impl Range {
-    /// Spans the counts, and widens each end by its square root to allow for chance.
+    /// Returns the range from the lowest to the highest count. Each bound is widened by its square
+    /// root, to allow for random variation.
     fn of(counts: impl Iterator<Item = u64> + Clone) -> Self {
         let (least, most) = (counts.clone().min().unwrap_or(0), counts.max().unwrap_or(0));
         Self { least: least - least.isqrt(), most: most + most.isqrt() }
@@ -204,8 +213,9 @@ impl Range {
     }
 }
 
-/// Whether the prediction would be wrong if `end` were the truth. That can happen even in a narrow
-/// range, because the prediction need not be in its middle.
+/// Whether the predicted 429s (`likely`) would be too far off if the alternative run `end` were
+/// correct. That can happen even in a narrow range, because the prediction need not be in its
+/// middle.
 fn is_far(likely: &Run, end: &Run) -> bool {
     let miss = likely.rejected().abs_diff(end.rejected());
     miss > caveats::FEW_REJECTIONS.max(end.requests as u64 / 100)

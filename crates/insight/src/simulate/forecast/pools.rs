@@ -1,4 +1,5 @@
-//! The throughput and latency of worker pools. A queue turns their 429s into latency.
+//! Reports the throughput and latency of worker pools. If their requests are queued, overload shows
+//! as latency and not as 429s.
 
 use std::collections::BTreeMap;
 
@@ -18,13 +19,15 @@ pub(crate) struct PoolRow {
     user: String,
     /// The number of workers before `--scale` is applied.
     workers: usize,
-    /// The pause and `retries` describe the user's largest pool.
+    /// The pause between a worker's requests. Like `retries`, it is taken from the user's largest
+    /// pool.
     pause_seconds: f64,
     retries: Option<bool>,
     base: Progress,
     #[serde(skip_serializing_if = "Option::is_none")]
     new: Option<Progress>,
-    /// Under the new configuration, or else the base; `None` for a workload.
+    /// The uncertainty of the throughput under the new configuration, or under the base if there is
+    /// no new one. `None` for a workload file.
     #[serde(skip_serializing_if = "Option::is_none")]
     served_per_second_range: Option<ThroughputRange>,
 }
@@ -43,7 +46,8 @@ struct Progress {
     mean_latency_seconds: f64,
 }
 
-/// The users with the most workers come first. `ends` are the other runs of the range.
+/// Builds a row for each user, sorted by workers, descending. `ends` are the runs under less likely
+/// assumptions, which give the range of the throughput.
 pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>, ends: &[Run]) -> Vec<PoolRow> {
     let mut users = BTreeMap::<&str, Vec<&Pool>>::new();
     for pool in pools {

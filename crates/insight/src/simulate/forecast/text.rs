@@ -40,7 +40,7 @@ impl Change {
 }
 
 impl Forecast {
-    /// `1 server of 600 seats, 80s, 910 simulated requests`
+    /// Summarises what was simulated, as in `1 server of 600 seats, 80s, 910 simulated requests`.
     pub(crate) fn scope(&self) -> String {
         let report = &self.report;
         let mut seats = counted(self.base_seats, "seat");
@@ -63,7 +63,8 @@ impl Forecast {
         servers.into_iter().chain(self.report.remarks()).chain(slowdowns).collect()
     }
 
-    /// The 429s of the jailed flows under the base configuration and the new one.
+    /// Sums the 429s of the flows that are throttled on purpose, as [base, new]. Returns `None` if
+    /// there are no such flows.
     pub(crate) fn jailed(&self) -> Option<[u64; 2]> {
         let jailed = self.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
         let counts = jailed.map(|change| [change.base.rejected, change.new.rejected]);
@@ -84,7 +85,7 @@ impl Forecast {
         }
     }
 
-    /// Up to `most` changes of each verdict.
+    /// Returns the changes to display: at most `most` for each `Verdict`.
     pub(crate) fn first_changes(&self, most: usize) -> Vec<&Change> {
         let verdicts = self.changes.chunk_by(|a, b| a.verdict == b.verdict);
         verdicts.flat_map(|changes| changes.iter().take(most)).collect()
@@ -104,7 +105,8 @@ impl Forecast {
         writeln!(out)
     }
 
-    /// Writes the reasons for distrust, the changes and the range.
+    /// Writes the top of the report: warnings, the users who gain or lose, worker pools and the
+    /// range of 429s.
     pub(crate) fn write_summary(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let report = &self.report;
         report

@@ -8,15 +8,16 @@ use super::timing::median;
 use crate::simulate::plan::Job;
 use crate::trace::{Logged, Outcome, SECOND, Trace};
 
-/// Events that are at most this far apart belong to one restart.
+/// Watches that end within this time of each other are taken as a sign that their client process
+/// stopped.
 const RESTART: u64 = SECOND / 10;
 /// The longest pause between a list and the watch that belongs to it.
 const PAUSE_MAX: u64 = 2 * SECOND;
 
 type Requests<'a> = Vec<(&'a Logged, Job)>;
 
-/// Splits a program's requests into one part for each resource's informers, marked `true`, and one
-/// for the rest.
+/// Splits one client program's requests into a part for each resource that it runs informers on,
+/// and a part for the rest. The flag is `true` for the informer parts.
 pub(super) fn split<'a>(trace: &Trace, mut rest: Requests<'a>) -> Vec<(Requests<'a>, bool)> {
     let resource = |job: Job| {
         let shape = &*trace.classes[job.class as usize].shape;
@@ -73,8 +74,8 @@ impl Life {
     }
 }
 
-/// Sets each call's deadline to the time when its process stopped. `attempts` is parallel to
-/// `requests`.
+/// Sets each call's deadline to the time when its client process stopped. `attempts[i]` belongs to
+/// `requests[i]`.
 pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts: &mut [Call]) {
     let mut lives = BTreeMap::<u16, Life>::new();
     for (number, (request, job)) in requests.iter().enumerate() {
@@ -95,6 +96,7 @@ pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts
 }
 
 /// Removes the watches that followed a list from `calls`, and attaches such a watch to every list.
+/// The replay then sends a watch only if its list is served.
 pub(super) fn attach_watches(trace: &Trace, calls: &mut Vec<Call>) {
     let served = calls.iter().filter(|call| !call.is_rejected && !is_watch(trace, call.job));
     let mut ends = BTreeMap::<u16, VecDeque<u64>>::new();

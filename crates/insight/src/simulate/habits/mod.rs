@@ -1,7 +1,9 @@
-//! What a log shows of its clients: whether they retry, and whether they wait for their responses.
+//! Infers from an audit log how its clients behave: whether they retry, and whether they wait for a
+//! response before they send again.
 //!
-//! A log often fits several sets of assumptions about its clients, called readings. The likeliest
-//! reading gives the prediction, and the others widen its range.
+//! A log often fits several sets of assumptions about its clients. Variables and reports call such
+//! a set a "reading" of the log. The likeliest set gives the prediction, and the others give its
+//! range of uncertainty.
 
 mod informers;
 mod pace;
@@ -31,20 +33,21 @@ struct Call {
     start: u64,
     /// When the call ended. Lies after the log's end if a retry was still pending.
     end: u64,
-    /// The end of its last logged attempt.
+    /// When the response to the call's last logged attempt was sent.
     last_response: u64,
     job: Job,
-    /// [`Logged::name`]
+    /// A hash of the object's name, copied from [`Logged::name`].
     name: u32,
-    /// Shared with the calls that may be repeats of this one.
+    /// An ID that this call shares with other calls that may be attempts at the same operation.
     work_item: Option<u32>,
     /// Whether the call ended with a 429 that was not retried.
     is_rejected: bool,
-    /// [`Logged::client`]
+    /// A hash of the client's user and address, copied from [`Logged::client`].
     source: u16,
-    /// When its client stopped, if the log shows that.
+    /// When the client process stopped; `u64::MAX` if the log does not show that.
     deadline: u64,
-    /// For an informer's list, the pause and the watch that follow.
+    /// Set if this is an informer's list: the delay until the informer starts its watch, and that
+    /// watch.
     watch: Option<(u64, Job)>,
 }
 
@@ -65,20 +68,21 @@ impl Call {
     }
 }
 
-/// Workers that wait for their responses.
+/// A closed-loop client: a fixed number of workers, each of which waits for a response before it
+/// sends again.
 pub(super) struct Pool {
     pub(super) classes: BTreeSet<usize>,
     pub(super) workers: usize,
     /// The median pause after a served request, in microseconds.
     pub(super) pause: u64,
-    /// `None` if the log has too few 429s to tell.
+    /// Whether the workers retry after a 429; `None` if the log has too few 429s to tell.
     pub(super) retries: Option<bool>,
 }
 
-/// How one client differs between two readings.
+/// How one client's behaviour differs between two sets of assumptions.
 pub(super) struct ClientContrast<'a> {
     pub(super) classes: &'a BTreeSet<usize>,
-    /// For each reading, the words that complete "if the client ...".
+    /// For each set of assumptions, a phrase such as "retries" that completes "if the client ...".
     pub(super) phrases: [String; 2],
 }
 
@@ -93,7 +97,8 @@ pub(super) struct Habits {
 }
 
 impl Habits {
-    /// `arrivals` are the trace's requests with their service times.
+    /// Infers the behaviour of every client in the trace. `arrivals` has each server's requests
+    /// with their service times.
     pub(super) fn infer(trace: &Trace, base: &Plan<'_>, arrivals: Vec<Vec<Arrival>>) -> Self {
         let programs =
             classes_by(base, |it| (&trace.classes[it].user.name, &trace.classes[it].agent));
@@ -115,7 +120,8 @@ impl Habits {
         self.servers.iter().flat_map(|server| &server.senders)
     }
 
-    /// The traffic of each server.
+    /// Builds each server's simulated clients under the given assumptions, with its initial
+    /// `Retry-After` state.
     pub(super) fn clients(
         &self,
         reading: LogReading,
@@ -126,13 +132,14 @@ impl Habits {
         })
     }
 
-    /// The worker pools in the likeliest reading.
+    /// The clients that are worker pools under the likeliest assumptions.
     pub(super) fn pools(&self) -> Vec<Pool> {
         self.senders().filter_map(Sender::pool).collect()
     }
 
-    /// The readings that change one more assumption than `reading`. Skips changes that cannot
-    /// affect `run`. Starting from the likeliest reading, this reaches each combination once.
+    /// Returns the sets of assumptions that differ from `reading` in one more point. Skips changes
+    /// that cannot affect `run`. Applied repeatedly from the likeliest set, this reaches each
+    /// combination once.
     pub(super) fn variations(&self, reading: LogReading, run: &Run) -> Vec<LogReading> {
         let mut variations = Vec::new();
         if reading == LogReading::default() {
@@ -152,7 +159,7 @@ impl Habits {
         variations
     }
 
-    /// The clients that behave differently in two readings.
+    /// Describes each client that behaves differently under the two sets of assumptions.
     pub(super) fn contrasts(
         &self,
         readings: [LogReading; 2],
@@ -170,7 +177,8 @@ impl Habits {
         })
     }
 
-    /// How many calls the clients of these classes may have in flight on one server.
+    /// The peak number of concurrent calls on any one server, from the clients that send only these
+    /// request classes.
     pub(super) fn most_in_flight(&self, classes: &BTreeSet<usize>) -> usize {
         let sums = self.servers.iter().map(|server| {
             let own = server.senders.iter().filter(|sender| sender.classes.is_subset(classes));
@@ -179,7 +187,8 @@ impl Habits {
         sums.max().unwrap_or(0)
     }
 
-    /// The classes of the clients that wait for all responses before their next burst.
+    /// Returns the request classes of clients that send in bursts, and wait for all responses
+    /// before the next burst.
     pub(super) fn waiting_between_bursts(&self) -> BTreeSet<usize> {
         let senders = self.senders().filter(|sender| sender.waits_between_bursts);
         senders.flat_map(|sender| &sender.calls).map(|call| call.job.class as usize).collect()
@@ -189,7 +198,7 @@ impl Habits {
         self.senders().map(|sender| sender.calls.len()).sum()
     }
 
-    /// Applies `--scale`. `factors` has one entry for each class.
+    /// Multiplies the traffic as `--scale` asks. `factors` has one entry for each request class.
     pub(super) fn scale(
         &mut self,
         factors: &[f64],
@@ -242,7 +251,8 @@ impl Server {
     }
 }
 
-/// A controller's watches and leader election do not run on its workers.
+/// Whether this is a watch or a Lease request. A controller sends these independently of its worker
+/// pool.
 fn is_background(class: &Class) -> bool {
     class.shape.is_watch() || class.shape.resource == "leases"
 }

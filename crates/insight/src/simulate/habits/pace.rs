@@ -1,4 +1,5 @@
-//! Whether a client waits for its responses, and with how many workers.
+//! Infers a client's pace from the timing of its calls: whether it sends on a schedule (open loop)
+//! or waits for responses (closed loop), and how many workers it has.
 
 use std::iter::successors;
 
@@ -7,44 +8,50 @@ use super::timing::{Gaps, Timing, median};
 use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
 
-/// How many candidate paces a client has. The first is the likeliest.
+/// How many alternative `Pace` values are inferred for each client. The first is the likeliest.
 pub(super) const PACES: usize = 3;
-/// The fewest calls and pauses from which a pace is inferred.
+/// The minimum numbers of calls, and of pauses between calls, that are needed to infer a client's
+/// `Pace`.
 const CALLS_MIN: usize = 20;
 const PAUSES_MIN: usize = 10;
 /// Above this many calls, the busiest half is also analysed alone, because a log may have quiet
 /// times.
 const HALVED_FROM: usize = 200;
 const WORKERS_MAX: usize = 1000;
-/// One spread is clearly less than another if their ratio is below this.
+/// When two models of a client's timing are compared, one fits clearly better if its `Gaps::spread`
+/// is below this fraction of the other's.
 const CLEARLY: f64 = 0.6;
-/// Starts are steady, and pauses constant, below these dispersions.
+/// Thresholds for `Gaps::dispersion`, which is 1 for random arrivals. Start times count as steady
+/// below `STEADY`, and pauses count as constant below `CONSTANT`.
 const STEADY: f64 = 0.5;
 const CONSTANT: f64 = 0.15;
 /// A pool counts as never pausing if fewer than this many workers are idle on average.
 const ALWAYS_BUSY: f64 = 0.25;
-/// Start times drift if their spread over few calls is below this fraction of their spread over
-/// many.
+/// The threshold for detecting delays that accumulate, as they do for workers but not for a timer:
+/// the time for a few calls must vary by less than this fraction of the variation for many calls.
 const DRIFTING: f64 = 0.8;
-/// The sleeps, in milliseconds, that are tried for a worker that pauses after only some responses.
+/// Candidate sleep times in milliseconds, for a worker that sleeps only after a success or only
+/// after a 429.
 const SLEEPS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500, 1000, 2000, 5000];
-/// The most calls in a burst, and the shortest silence that ends one.
+/// A burst has at most `BURST_CALLS_MAX` calls, and ends with a gap of at least `SILENCE_MIN`.
 const BURST_CALLS_MAX: usize = 100;
 const SILENCE_MIN: u64 = SECOND / 20;
-/// The fewest silences from which the trigger of bursts is inferred.
+/// The minimum number of gaps between bursts that is needed to tell whether each burst waits for
+/// the previous burst.
 const SILENCES_MIN: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// Calls start as logged, whatever the responses are.
+    /// An open loop: calls start at their logged times, regardless of the responses.
     Open,
-    /// Calls start as logged, but wait for one of this many workers, as with a timer or a work
-    /// queue.
+    /// Calls start at their logged times, but at most this many are in flight. This models workers
+    /// that are fed by a timer or a work queue.
     Capped(usize),
     /// This many workers each wait for a response, pause, and call again.
     Pool(usize, ExtraPause),
-    /// This many workers have only the logged work. No call starts earlier than it did, and a
-    /// repeat of a rejected call is sent only if it is still needed.
+    /// This many workers send the logged calls and no others. No call starts before its logged
+    /// time, and a logged repeat is skipped unless the earlier attempt is rejected in the
+    /// simulation too.
     LoggedWork(usize, ExtraPause),
 }
 
@@ -54,7 +61,8 @@ fn pool(workers: usize) -> Pace {
     Pace::Pool(workers, ExtraPause::default())
 }
 
-/// The likeliest pace, and others that the log does not rule out.
+/// Infers how a client times its calls. Returns the likeliest `Pace` first, then alternatives that
+/// also fit the log.
 pub(super) fn readings(calls: &[Call]) -> Readings {
     if calls.len() < CALLS_MIN {
         return [Pace::Open; PACES];
@@ -67,12 +75,14 @@ pub(super) fn readings(calls: &[Call]) -> Readings {
     });
     recognised.unwrap_or_else(|| match is_bursty(calls) {
         true => [Pace::Open; PACES],
-        // A work queue gives random starts too, and so do workers with long random pauses.
+        // The start times look random. That fits an open loop, but also a work queue, or workers
+        // with long random pauses.
         false => unclear(calls.len(), peak, 4 * peak),
     })
 }
 
-/// The pace with the least work that fits a client that was not recognised as a pool.
+/// Returns the `Pace` that causes the least load and still fits the log. Used for clients that were
+/// not recognised as worker pools.
 pub(super) fn logged_work(calls: &[Call]) -> Pace {
     // A 429 returns at once, so rejected bursts do not show how many calls would be in flight.
     let hides_peak = is_often_rejected(calls) && calls.iter().all(|call| call.work_item.is_none());
@@ -86,8 +96,8 @@ pub(super) fn peak_in_flight(calls: &[Call]) -> usize {
     Timing::new(calls, ExtraPause::default()).in_flight(100)
 }
 
-/// The paces of a client with inconclusive timing. They include a pool only if each worker would
-/// have made several calls.
+/// Returns the `Pace` candidates for a client whose timing is inconclusive. A worker pool is
+/// included only if each worker would have made several calls.
 fn unclear(calls: usize, peak: usize, workers: usize) -> Readings {
     let third = if calls >= PAUSES_MIN * workers { pool(workers) } else { Pace::Open };
     [Pace::Open, Pace::Capped(peak), third]
@@ -131,12 +141,13 @@ fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
     let (idle, is_constant) = (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT);
     let follows_ends = pauses.spread < CLEARLY * periods.spread;
     let is_mostly_busy = idle < workers as f64 / 2.0;
-    // A full queue also keeps the calls in flight constant, so with 429s the pauses must be regular.
+    // A full queue keeps the number of calls in flight constant, just as a pool does. So if there
+    // are many 429s, also require constant pauses.
     let is_pool = match is_rejected {
         true => follows_ends && is_constant,
         false if follows_ends => is_constant || is_mostly_busy,
-        // With equal durations, a pool looks like a timer. But a timer would rarely fire just after
-        // each response.
+        // If all calls take equally long, a pool looks like a timer. But here calls start right
+        // after responses, which is unlikely for a timer.
         false if 0.0 < idle && idle < ALWAYS_BUSY => true,
         false => {
             is_mostly_busy
@@ -144,7 +155,8 @@ fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
                 && pauses.dispersion(spacing) < STEADY / 2.0
         }
     };
-    // If pauses vary, the workers are never all in flight at once, so the count is too low.
+    // If pauses vary, the workers are never all in flight at once, so `workers` is an
+    // underestimate. Allow for the idle workers.
     let unseen = if is_constant { 0 } else { idle.round() as usize };
     let most = workers.max(peak) + 2 * unseen;
     is_pool.then(|| [workers + unseen / 2, workers, most].map(|it| Pace::Pool(it, extra)))
@@ -164,7 +176,8 @@ fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
     };
     let (round, of_periods) = best(&spread)?;
     let (workers, of_pauses) = best(&|size| timing.pauses(size).spread)?;
-    // A timer makes up for a delay. The delays of a worker add up.
+    // A timer returns to its schedule after a delay, but a worker's delays accumulate. So more
+    // variation over four rounds than over one indicates workers.
     let drifts = timing.count() >= 8 * round && of_periods < CLEARLY * spread(4 * round);
     let capped = Pace::Capped(round.max(peak));
     Some(if timing.in_flight(95) > workers {
@@ -191,7 +204,8 @@ fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
     if least > STEADY {
         return None;
     }
-    // A busy server takes requests in bunches, which raises the dispersion over a few calls.
+    // A busy server accepts requests in batches, which raises the dispersion over a few calls. So
+    // measure that value instead of assuming 1.
     let middle = least.midpoint(timing.dispersion(4).clamp(1.0, 1.5));
     let halfway = sizes(2, many).find(|calls| timing.dispersion(*calls) < middle)?;
     let workers = peak.max(2 * halfway + timing.in_flight(50));
@@ -204,12 +218,14 @@ fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
                 .map_or([workers, least, most], |it| [it; PACES])
                 .map(pool)
         }
-        // A rate limit or a timer, which hides the workers behind it.
+        // A rate limiter or a timer sets the start times, so they do not reveal the number of
+        // workers.
         false => unclear(timing.count(), peak, workers),
     })
 }
 
-/// Whether each burst follows the last response to the one before, as after a shell's `wait`.
+/// Whether the client starts a burst only after all responses to the previous burst, like a shell
+/// script that uses `wait`.
 pub(super) fn waits_between_bursts(calls: &[Call]) -> bool {
     if calls.len() < CALLS_MIN || !is_bursty(calls) {
         return false;
@@ -226,7 +242,8 @@ pub(super) fn waits_between_bursts(calls: &[Call]) -> bool {
         return false;
     }
     let [pauses, periods] = [&ends, &starts].map(|from| Gaps::between(from, &starts[1..]));
-    // Overlapping random bursts pass the first test too, but their pauses are not constant.
+    // The second condition requires nearly constant pauses. It excludes random bursts that overlap,
+    // which also meet the first condition.
     pauses.spread < CLEARLY * periods.spread && pauses.spread < periods.median / 20.0
 }
 

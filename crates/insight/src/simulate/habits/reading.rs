@@ -1,48 +1,50 @@
-//! The ways to fill in what a log leaves open about its clients.
+//! Assumptions about client behaviour that an audit log neither confirms nor rules out.
 
 use super::pace::{PACES, Pace};
 use crate::text::{counted, seconds};
 use crate::trace::SECOND;
 
-/// One answer to each open question, for all clients at once. The default is the likeliest.
+/// One set of assumptions about pacing, retries and timeouts, applied to all clients. The default
+/// is the likeliest set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::simulate) struct LogReading {
-    /// An index into each client's candidate paces. The value [`PACES`] selects only the logged
-    /// work.
+    /// Selects one of each client's `Pace` candidates by index. The value [`PACES`], one past the
+    /// last index, means that clients send only the logged calls.
     pub(super) pace: usize,
-    /// Inverts the guess whether a client retries, where the log leaves that open.
+    /// For clients where the log does not show whether they retry, assume the opposite of the
+    /// likeliest guess.
     pub(super) swaps_retries: bool,
-    /// Clients give up as early as the log allows.
+    /// Assume that each client has the shortest timeout that is consistent with the log.
     pub(super) gives_up: bool,
 }
 
 impl LogReading {
-    /// How many questions the two readings answer differently.
+    /// Counts the assumptions in which `self` and `other` differ.
     pub(in crate::simulate) fn distance(self, other: Self) -> usize {
         usize::from(self.pace != other.pace)
             + usize::from(self.swaps_retries != other.swaps_retries)
             + usize::from(self.gives_up != other.gives_up)
     }
 
-    /// The readings that differ from the likeliest only in their pace.
+    /// Returns the likeliest assumptions once for each alternative value of `pace`.
     pub(super) fn other_paces() -> impl Iterator<Item = Self> {
         (1..=PACES).rev().map(|pace| Self { pace, ..Self::default() })
     }
 }
 
-/// What one client does in one reading.
+/// How one client behaves under one set of assumptions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ClientBehaviour {
     pub(super) pace: Pace,
     /// For how long a request is retried; 0 for no retries.
     pub(super) patience: u64,
-    /// How long a request stays in a queue.
+    /// The client-side timeout in microseconds, after which a queued request is cancelled.
     pub(super) timeout: Option<u64>,
 }
 
 impl ClientBehaviour {
-    /// Completes "if the client ..." with what differs from `other`. Also mentions retries if they
-    /// differ from `likely`.
+    /// Describes how this behaviour differs from `other`, as a phrase that completes "if the client
+    /// ...". Also mentions retries if they differ from `likely`.
     pub(super) fn in_contrast_to(self, other: Self, likely: Self) -> String {
         let mut phrases = Vec::new();
         if self.pace != other.pace {

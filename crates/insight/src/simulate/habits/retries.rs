@@ -1,4 +1,5 @@
-//! Whether a program retries after `Retry-After`, and which of its requests are those retries.
+//! Detects whether a client program retries after `Retry-After`, and which of its logged requests
+//! are retries.
 //!
 //! A log records neither the header nor which requests are retries. But the header can be computed
 //! from the level's logged 429s, and a retry is an equal request that arrives just after that
@@ -12,26 +13,32 @@ use crate::simulate::clients::{RETRIES, is_in_time};
 use crate::simulate::plan::{Job, Plan};
 use crate::trace::{Logged, Outcome, SECOND, Trace};
 
-/// How late a retry may reach a busy server.
+/// A request counts as a retry only if it arrives within this many microseconds after `Retry-After`
+/// expires. The margin allows for a busy server.
 const LATE_MAX: u64 = 300_000;
-/// The fewest 429s from which retries are inferred, and the most that are examined.
+/// Retry detection needs at least `REJECTIONS_MIN` 429s, and examines at most `REJECTIONS_MAX`.
 const REJECTIONS_MIN: usize = 5;
 const REJECTIONS_MAX: usize = 1000;
-/// Roughly how many retries are needed to accept a [`History`] other than the likeliest.
+/// Roughly how many retries must fit an alternative [`History`] before it can replace the default,
+/// which assumes no overload before the log.
 const HISTORY_RETRIES_MIN: usize = 40;
-/// If `Retry-After` beats a fixed sleep by this much [`lateness`], the [`excess`] test is skipped.
+/// If the [`lateness`] score is this much lower for `Retry-After` than for a fixed one-second
+/// sleep, the client obviously retries, and the [`excess`] check is skipped.
 const OBVIOUSLY: f64 = 0.5;
-/// Offsets from the due times, in microseconds, for measuring how many requests match by chance.
+/// Deliberately wrong offsets, in microseconds, that are added to the expected retry times to
+/// measure how many requests match by chance.
 const WRONG_TIMES: [i64; 3] = [1_000_000, -130_000, -370_000];
-/// Real retries have less than this fraction of the [`lateness`] of chance matches.
+/// Requests count as retries only if their [`lateness`] score is below this fraction of the score
+/// of chance matches. Also used as the share of expected retries that must arrive.
 const CLEARLY: f64 = 0.7;
 /// kube-apiserver counts 429s per second of its wall clock. Other servers' seconds may start at any
 /// offset, so this many offsets are tried.
 const PHASES: u64 = 10;
 
-/// Equal requests have the same class, name and address.
+/// What a retry has in common with its original: (request class, hash of the object's name, hash of
+/// the user and address).
 type Key = (u32, u32, u16);
-/// A request's key, a time, and its number in the program's requests.
+/// An arrival or an expected retry, as (request key, time, index in the client's requests).
 type Mark = (Key, u64, usize);
 
 fn key(request: &Logged) -> Key {
@@ -42,11 +49,11 @@ pub(super) fn end(request: &Logged) -> u64 {
     request.arrival + u64::from(request.duration.unwrap_or(0))
 }
 
-/// The 429s of one server.
+/// The `Retry-After` values that one server may have sent, reconstructed from its logged 429s.
 pub(super) struct Rejections<'a> {
     base: &'a Plan<'a>,
-    /// How `Retry-After` developed from each possible state at the log's start, the likeliest
-    /// first.
+    /// The server's state at the start of the log is unknown, so there is one history for each
+    /// possible state. The likeliest comes first.
     histories: Vec<History>,
 }
 
@@ -117,7 +124,8 @@ struct Program<'a> {
     last: u64,
 }
 
-/// Merges each request and its retries into one call. `calls` is parallel to `requests`.
+/// Merges each request and its retries into one call. On input, `calls[i]` belongs to
+/// `requests[i]`.
 pub(super) fn join(
     requests: &[(&Logged, Job)],
     calls: Vec<Call>,
@@ -139,7 +147,7 @@ pub(super) fn join(
 }
 
 impl Program<'_> {
-    /// When the retries of the first `most` 429s are due.
+    /// Returns the expected retry times for the first `most` rejected requests.
     fn dues(&self, history: usize, most: usize) -> Vec<Mark> {
         let marks = self.rejected.iter().take(most).map(|number| {
             let (request, _) = self.requests[*number];
@@ -152,12 +160,14 @@ impl Program<'_> {
         )
     }
 
-    /// The history in which most retries come on time; `None` if the program does not retry.
+    /// Returns the index of the `Retry-After` history that predicts the most retries; `None` if the
+    /// client does not retry.
     fn best_history(&self) -> Option<usize> {
         let fits = (0..self.rejections.histories.len()).filter_map(|history| {
             let dues = self.dues(history, REJECTIONS_MAX);
             let support = self.support(&dues)?;
-            // Many histories are tried, so one may explain a few requests by chance.
+            // Many histories are tried, so an alternative may match a few requests by chance.
+            // Require more evidence for it than for the default.
             (history == 0 || support > CLEARLY * dues.len().max(HISTORY_RETRIES_MIN) as f64)
                 .then_some((history, support))
         });
@@ -166,13 +176,15 @@ impl Program<'_> {
         best.map(|(history, _)| history)
     }
 
-    /// About how many retries came when they were due; `None` if chance or a timer would do as well.
+    /// Estimates how many retries arrived at the expected times `dues`. Returns `None` if chance or
+    /// a fixed sleep explains the arrivals equally well.
     fn support(&self, dues: &[Mark]) -> Option<f64> {
         let late = lateness(dues, &self.arrivals);
         let beats = |shift| {
             late < CLEARLY * self.lateness_at(dues, |(_, at, _)| at.saturating_add_signed(shift))
         };
-        // A script that sleeps for a second does not follow a growing `Retry-After`.
+        // Compare with a client that always sleeps for one second after a 429, and ignores a
+        // growing `Retry-After`.
         let after_sleep = self.lateness_at(dues, |(.., it)| end(self.requests[*it].0) + SECOND);
         let inner = || dues.iter().filter(|(_, at, _)| at + 2 * LATE_MAX < self.last);
         let is_supported = dues.len() >= REJECTIONS_MIN
@@ -221,8 +233,9 @@ impl Program<'_> {
     }
 }
 
-/// A client may also repeat a rejected call on a schedule of its own, as a work queue does. Gives
-/// the same work item to such a call and to the next equal one for that object.
+/// Gives a rejected call and the next identical call for the same object the same `work_item`. A
+/// client may repeat a call on its own schedule, as a work queue does, instead of after
+/// `Retry-After`.
 pub(super) fn link_repeats(calls: &mut [Call]) {
     let mut rejected = BTreeMap::<(u32, u32), usize>::new();
     for number in 0..calls.len() {
@@ -242,7 +255,8 @@ fn sorted(marks: impl Iterator<Item = Mark>) -> Vec<Mark> {
     marks
 }
 
-/// Pairs each due retry with the next equal request that is not taken, unless that is too late.
+/// Pairs each expected retry with the next unpaired arrival that has the same key, if it comes
+/// within `LATE_MAX`.
 fn matches(dues: &[Mark], arrivals: &[Mark]) -> impl Iterator<Item = (Mark, Mark)> {
     let mut rest = arrivals;
     dues.iter().filter_map(move |due| {
@@ -252,14 +266,15 @@ fn matches(dues: &[Mark], arrivals: &[Mark]) -> impl Iterator<Item = (Mark, Mark
     })
 }
 
-/// From 0 if every retry is on time to 1 if none comes.
+/// Scores how late the expected retries arrive: 0 if all are exactly on time, 1 if none arrives.
 fn lateness(dues: &[Mark], arrivals: &[Mark]) -> f64 {
     let spare: u64 = matches(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
     1.0 - spare as f64 / (LATE_MAX * dues.len().max(1) as u64) as f64
 }
 
-/// How many more of these marks are near the due times than in the periods around. A busy client
-/// always has a request at hand that could be a retry, but true retries add to its traffic.
+/// Counts how many more `marks` lie near the expected retry times than just before and after. A
+/// busy client always has some request that looks like a retry, but real retries show as extra
+/// traffic.
 fn excess<'m>(dues: impl Iterator<Item = &'m Mark>, marks: &[Mark]) -> i64 {
     let each = dues.map(|(key, at, _)| {
         let before = |time| marks.partition_point(|it| (it.0, it.1) < (*key, time)) as i64;

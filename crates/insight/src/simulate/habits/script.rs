@@ -1,4 +1,5 @@
-//! A pool's logged calls as tasks. Each call goes to the worker that has been free for longest.
+//! Converts a worker pool's logged calls into tasks for simulated workers. Each call is attributed
+//! to the worker that has been idle longest.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -13,8 +14,8 @@ use crate::trace::SECOND;
 /// A worker has run out of work if it rests for `IDLE_PAUSES` median pauses plus `IDLE_MIN`.
 const IDLE_PAUSES: u64 = 3;
 const IDLE_MIN: u64 = SECOND / 2;
-/// A shorter stretch is replayed as a fixed number of calls, a longer one as a loop for a fixed
-/// time.
+/// A worker's busy period of at least this length is replayed as a loop that runs for the same
+/// time. A shorter period is replayed as the same number of calls.
 const LOOP_MIN: u64 = 5 * SECOND;
 /// Without a pause, a worker that is rejected at once would keep virtual time from advancing.
 const PAUSE_MIN: u64 = 100;
@@ -22,14 +23,14 @@ const PAUSE_MIN: u64 = 100;
 pub(super) struct Script {
     /// Sorted by start time.
     stretches: Vec<Stretch>,
-    /// The steps of all stretches, one stretch after the other.
+    /// The `steps` of all entries in `stretches`, concatenated.
     all_steps: Vec<(u64, Job)>,
     /// The median pause between a worker's calls.
     pub(super) pause: u64,
     span: u64,
 }
 
-/// What one worker did until it ran out of work.
+/// The consecutive calls of one worker, until it ran out of work.
 struct Stretch {
     start: u64,
     end: u64,
@@ -59,7 +60,8 @@ impl Script {
                     (script.stretches.len() - 1, pause)
                 }
             };
-            // A simulated 429 takes no time, so a short real one counts as part of the pause.
+            // A simulated 429 takes no time, so add the duration of a quick logged 429 to the pause
+            // instead.
             let refusal =
                 Some(call.end - call.start).filter(|it| call.is_rejected && *it < IDLE_MIN);
             let stretch = &mut script.stretches[index];
@@ -76,7 +78,7 @@ impl Script {
         IDLE_PAUSES * self.pause + IDLE_MIN
     }
 
-    /// Turns each stretch into `factor` tasks, on average.
+    /// Creates `factor` tasks, on average, for each busy period of a worker.
     pub(super) fn tasks(&self, factor: f64) -> impl Iterator<Item = Task<'_>> {
         let total = move |count: usize| (count as f64 * factor).ceil() as usize;
         let copies = self.stretches.iter().enumerate();
@@ -89,8 +91,8 @@ impl Script {
                 true => (usize::MAX, end + self.pause / 2),
                 false => (steps.len(), u64::MAX),
             };
-            // A worker that was held up has shown little of its loop, so its further work is like
-            // that of the whole pool.
+            // A worker that was delayed has few calls in the log. When they run out, continue with
+            // the calls of the whole pool, from a random position.
             let (earlier, later) = self.all_steps.split_at(random.usize(..self.all_steps.len()));
             let further = later.iter().chain(earlier).cycle();
             let mut steps = steps.iter().chain(further).take(count).copied();

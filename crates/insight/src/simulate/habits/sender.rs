@@ -1,4 +1,4 @@
-//! The requests of one user and user agent from one address, as a simulated client.
+//! Turns the logged requests with the same user, user agent and address into a simulated client.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +11,16 @@ use crate::simulate::clients::{Client, ExtraPause, Task, UNLIMITED};
 use crate::simulate::tally::Run;
 use crate::trace::{SECOND, Trace};
 
-/// The pause after a 429 of a pool that might not retry.
+/// How long a pool's worker pauses after a 429, if the log does not show whether it retries and it
+/// is assumed not to.
 const ASSUMED_BACKOFF: u64 = SECOND / 10;
 /// The shortest deadline that a client is assumed to have.
 const TIMEOUT_MIN: u64 = SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SenderKind {
-    /// Watches, Leases and requests without durations, which always start as logged.
+    /// Sends watches, Lease requests or requests without a logged duration. These are always
+    /// replayed at their logged times.
     Background,
     Informer,
     Foreground,
@@ -27,14 +29,15 @@ pub(super) enum SenderKind {
 pub(super) struct Sender {
     pub(super) calls: Vec<Call>,
     pub(super) classes: BTreeSet<usize>,
-    /// The replay cannot model such a client, so the report warns of it.
+    /// Whether the client starts a burst only when the previous burst is answered. The replay
+    /// cannot model that, so the report warns of it.
     pub(super) waits_between_bursts: bool,
     retries: Retries,
     /// Whether most rejected calls are sent again, although not when `Retry-After` ends. These may
     /// be retries that the client's own backoff or rate limit has moved.
     repeats_rejected: bool,
     paces: [Pace; PACES],
-    /// A script for each entry of `paces` that is a pool.
+    /// For each entry of `paces` that is a worker pool, the calls that its workers replay.
     scripts: [Option<Script>; PACES],
     logged_work: Pace,
     shortest_timeout: Option<u64>,
@@ -43,9 +46,11 @@ pub(super) struct Sender {
     factor: f64,
 }
 
-/// A client's deadline is not logged, but it is no shorter than the client was seen to wait.
+/// Returns a lower bound for the client's timeout. The timeout is not logged, but it is at least as
+/// long as the client was seen to wait.
 fn shortest_timeout(trace: &Trace, calls: &[Call], retries: Retries) -> Option<u64> {
-    // The server rejects a request long before the timeout that the request states.
+    // If requests have a `timeout` parameter, the server rejects them from the queue long before
+    // the client would give up.
     if calls.iter().all(|call| trace.classes[call.job.class as usize].shape.timeout.is_some()) {
         return None;
     }
@@ -63,7 +68,8 @@ impl Sender {
     ) -> Self {
         let paces = match kind {
             SenderKind::Background => [Pace::Open; PACES],
-            // Workers may also list and watch in a loop.
+            // What looks like an informer may be workers that list and watch in a loop, so keep
+            // that as the last candidate.
             SenderKind::Informer => [Pace::Open, Pace::Open, pace::readings(&calls)[0]],
             SenderKind::Foreground => pace::readings(&calls),
         };
@@ -118,7 +124,8 @@ impl Sender {
         (workers as f64 * self.factor).ceil() as usize
     }
 
-    /// The most calls that were in flight in the log, or that any reading has workers for.
+    /// The client's peak number of concurrent calls: the logged peak or the largest inferred worker
+    /// count, whichever is higher.
     pub(super) fn most_in_flight(&self) -> usize {
         let workers = self.paces.iter().filter_map(|pace| match pace {
             Pace::Pool(workers, _) | Pace::Capped(workers) => Some(*workers),
@@ -127,7 +134,8 @@ impl Sender {
         self.scaled(workers.fold(self.peak_in_flight, usize::max))
     }
 
-    /// Whether the client gets a 429 in this run, while the log does not show whether it retries.
+    /// Whether the opposite assumption about retries could change `run`: the client gets a 429
+    /// there, and the log does not show whether it retries.
     pub(super) fn might_retry_otherwise(&self, reading: LogReading, run: &Run) -> bool {
         self.behaviour(reading) != self.behaviour(LogReading { swaps_retries: true, ..reading })
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
@@ -141,10 +149,11 @@ impl Sender {
     }
 
     pub(super) fn behaviour(&self, reading: LogReading) -> ClientBehaviour {
-        // Most pools use client-go, which retries.
+        // If the log does not tell, assume that a worker pool retries, because most use client-go.
         let is_pool = self.scripts[0].is_some();
         let pace = self.paces.get(reading.pace).copied().unwrap_or(self.logged_work);
-        // Other paces send every logged repeat, so retries would count twice.
+        // Only `LoggedWork` skips logged repeats. With any other pace, simulated retries would
+        // duplicate them.
         let may_retry = self.repeats_rejected && matches!(pace, Pace::LoggedWork(..));
         ClientBehaviour {
             pace,
@@ -186,8 +195,9 @@ impl Sender {
         Client { tasks, workers, extra_pause, patience, timeout: timeout.unwrap_or(u64::MAX), end }
     }
 
-    /// Applies `--scale`. A pool gets more workers. Otherwise each call is made `factor` times, on
-    /// average. The copies are spread over a second, to avoid creating bursts.
+    /// Multiplies the client's traffic as `--scale` asks. A pool gets more workers. Otherwise each
+    /// call is made `factor` times, on average. The copies are spread over a second, to avoid
+    /// creating bursts.
     pub(super) fn scale(
         &mut self,
         factor: impl Fn(&Call) -> f64,

@@ -1,7 +1,8 @@
 //! Statistics of when one client's calls start and end.
 //!
-//! With N workers, start number i + N follows end number i by a pause. On a timer, it follows start
-//! number i by a period. So the spread of those gaps shows the kind of client, and N.
+//! With N workers, call `i + N` starts one pause after the `i`th response. With a timer, it starts
+//! one period after call `i` started. Whichever of these two gaps varies less reveals the kind of
+//! client, and N.
 
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
@@ -9,7 +10,7 @@ use std::ops::RangeInclusive;
 use super::Call;
 use crate::simulate::clients::ExtraPause;
 
-/// The most gaps that are sampled for a spread.
+/// At most this many intervals are sampled to compute a median and a spread.
 const SAMPLES: usize = 400;
 /// Stepping by this fraction samples evenly, and avoids aliasing with periodic traffic.
 const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
@@ -26,7 +27,7 @@ pub(super) struct Timing {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Gaps {
     pub(super) median: f64,
-    /// The mean distance from the median, without the farthest tenth.
+    /// The mean absolute deviation from the median, ignoring the 10 % of values that deviate most.
     pub(super) spread: f64,
 }
 
@@ -52,8 +53,8 @@ impl Gaps {
         Self { median, spread: nearest.iter().sum::<f64>() / kept.max(1) as f64 }
     }
 
-    /// The variance of the gaps, relative to that of random calls with a mean distance of
-    /// `spacing`.
+    /// The variance of the intervals, divided by the variance that random (Poisson) arrivals would
+    /// have if they were `spacing` apart on average.
     pub(super) fn dispersion(self, spacing: f64) -> f64 {
         (self.spread / NORMAL_SPREAD).powi(2) / (self.median * spacing).max(1.0)
     }
@@ -86,14 +87,14 @@ impl Timing {
         Gaps::between(&self.ends, &self.starts[workers..])
     }
 
-    /// The gaps between each start and the start that is `calls` places later.
+    /// Statistics of the time from the start of call `i` to the start of call `i + calls`.
     pub(super) fn periods(&self, calls: usize) -> Gaps {
         Gaps::between(&self.starts, &self.starts[calls..])
     }
 
-    /// Whether the slowest responses leave the next round on time, as with a timer.
-    /// [`Gaps::spread`] drops these outliers, but they are the only evidence if most calls are
-    /// rejected at once.
+    /// Whether the next round of calls starts on time even after the slowest responses, which
+    /// indicates a timer. [`Gaps::spread`] ignores these outliers, but they are the only evidence
+    /// if most calls are rejected at once.
     pub(super) fn ignores_slowest(&self, round: usize) -> bool {
         let mut slowest = Vec::from_iter(0..self.count() - round);
         slowest.sort_by_key(|it| Reverse(self.ends[*it] - self.starts[*it]));
@@ -116,7 +117,8 @@ impl Timing {
         (is_clear && sizes.contains(&size)).then_some(size)
     }
 
-    /// 1 for random starts, more for bursts, and less for steady ones.
+    /// Measures how irregular the start times are over windows of `calls` calls: 1 for random
+    /// arrivals, more for bursts, and less for a steady rate.
     pub(super) fn dispersion(&self, calls: usize) -> f64 {
         let periods = self.periods(calls);
         periods.dispersion(periods.median / calls as f64)

@@ -1,9 +1,10 @@
-//! Estimates which part of each logged duration was service time. That estimate is called a credit.
+//! Estimates how much of each logged duration was execution and not queueing. The execution time
+//! that is attributed to a request is called its credit.
 //!
 //! The served requests are replayed through the base configuration's levels, and end at their
 //! logged times. That shows when each was dispatched. If the replay dispatches in the wrong order,
-//! requests with equal seats trade places. So a level's seat time is right even if one request's is
-//! not.
+//! requests with equal seats are swapped. So a level's total seat time is right, even if the
+//! estimate for a single request is wrong.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -17,16 +18,16 @@ use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, micros, moment};
 use crate::simulate::plan::Plan;
 use crate::trace::{Logged, Outcome};
 
-/// What the replay says about a served request.
+/// The execution time that the replay attributes to a served request.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Credit {
-    /// From its dispatch to its end; `None` if it was never dispatched.
+    /// The time from the request's dispatch to its end; `None` if the replay never dispatched it.
     pub(super) micros: Option<u32>,
-    /// Whether the level had room at its arrival, so that it did not wait.
+    /// Whether the level had free seats when the request arrived, so that it did not wait.
     pub(super) had_room: bool,
 }
 
-/// A request in its level.
+/// A request that is queued or executing in a priority level.
 #[derive(Debug, Clone, Copy)]
 struct Entered {
     level: usize,
@@ -45,17 +46,18 @@ enum Event {
 
 struct Replay {
     seating: Seating,
-    /// Each request in a level carries its index in the log.
+    /// The priority levels. The data that they store with each request is its index in the log.
     levels: Vec<Level<usize>>,
     places: indexmap::IndexMap<usize, Entered, foldhash::fast::RandomState>,
-    /// The requests that execute after a wait, as (level, seats, dispatch time, index).
+    /// The executing requests that had to wait first, and so may be swapped with a queued request.
+    /// Each is (level, seats, dispatch time, index in the log).
     tradable: BTreeSet<(usize, u64, u64, usize)>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     adjustment: u64,
     credits: Vec<Credit>,
 }
 
-/// A credit for each request of one server.
+/// Replays one server's log, and returns the estimated execution time of each request.
 pub(super) fn credits(plan: &Plan<'_>, logged: &[Logged], arrivals: &[Arrival]) -> Vec<Credit> {
     let seating = plan.configuration.seating.clone();
     let levels = seating.levels().values().map(|it| Level::new(moment(0), without_rejections(it)));
@@ -81,7 +83,8 @@ pub(super) fn credits(plan: &Plan<'_>, logged: &[Logged], arrivals: &[Arrival]) 
     replay.credits
 }
 
-/// A level that never rejects, because only requests that were served are replayed.
+/// Returns the level's configuration, changed so that it never rejects, because only served
+/// requests are replayed.
 fn without_rejections(level: &Allotment) -> Configuration {
     let configuration = level.configuration();
     let intake = match configuration.intake {
@@ -141,8 +144,9 @@ impl Replay {
         self.settle(now, place.level, &effects);
     }
 
-    /// If a request ends while the replay still queues it, the replay dispatched a wrong one. Moves
-    /// that other request back into the queue, and returns its former entry and its index.
+    /// If `own` reaches its logged end while it is still queued, the replay has dispatched another
+    /// request in its place. Moves that other request back into the queue, and returns its former
+    /// entry and its index.
     fn trade(&mut self, own: Entered) -> Option<(Entered, usize)> {
         let Entered { level, seats, dispatched: None, .. } = own else { return None };
         let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);

@@ -1,5 +1,6 @@
-//! A logged duration is a wait and a service time. Only the latter carries over to another
-//! configuration, so it is taken from the best source that each request has.
+//! Determines each logged request's service time: its duration without the wait in a queue. The
+//! wait depends on the configuration, so only the service time can be replayed. It is taken from
+//! the most accurate source that is available for the request.
 
 mod credit;
 mod work;
@@ -13,25 +14,30 @@ use super::slowdown::Slowdown;
 use super::{Error, ServiceTimes};
 use crate::trace::{Basis, Logged, Outcome, SECOND, Trace};
 
-/// The rounds in which time that exceeds a request's duration is redistributed to other requests.
+/// A request's estimated service time is capped at its duration. The excess is redistributed to
+/// other requests in this many iterations.
 const RESCALINGS: usize = 8;
-/// A class with at least this many served requests is grouped only with classes of its namespace.
+/// A request class with at least this many served requests has enough data, so its service times
+/// are not pooled with other namespaces.
 const OWN_GROUP_MIN: usize = 20;
 
-/// A time and a request.
+/// A request's arrival time in microseconds, and the request.
 pub(super) type Arrival = (u64, Job);
 
-/// Requests of one level, verb, resource and scope are taken to be alike.
+/// Requests with the same level, verb, resource and scope, which are assumed to have similar
+/// service times.
 #[derive(Debug, Clone, Default)]
 struct Group {
-    /// The sum of the credits of the requests that may have waited, and how many have one.
+    /// `credit` sums the estimated execution times of the requests in `unknown`. `credited` counts
+    /// the requests that have such an estimate.
     credit: f64,
     credited: f64,
-    /// The number and duration of each request that may have waited.
+    /// The requests whose service time is unknown because they may have been queued, as (index,
+    /// duration).
     unknown: Vec<(usize, u32)>,
 }
 
-/// What a log says about service times.
+/// The service times that were inferred from a log, and how they depend on concurrency.
 #[derive(Default)]
 pub(super) struct Inferred {
     /// The requests of each server.
@@ -100,7 +106,8 @@ fn has_service_time(request: &Logged) -> bool {
         && (request.duration.is_some() || request.basis != Basis::Unknown)
 }
 
-/// The group of each class, and the number of groups.
+/// Groups the request classes that should have similar service times. Returns each class's group
+/// index, and the number of groups.
 fn groups(trace: &Trace, plan: &Plan<'_>) -> (Vec<usize>, usize) {
     let (mut numbers, mut served) = (BTreeMap::new(), vec![0; plan.classes.len()]);
     for request in trace.servers.iter().flat_map(|server| &server.requests) {
@@ -108,7 +115,8 @@ fn groups(trace: &Trace, plan: &Plan<'_>) -> (Vec<usize>, usize) {
     }
     let classes =
         plan.classes.iter().zip(&plan.routes).zip(served).map(|((class, route), served)| {
-            // One namespace may have a thousand times the objects of another.
+            // Keep namespaces apart if there is enough data, because one may have a thousand times
+            // as many objects as another.
             let own = (served >= OWN_GROUP_MIN).then_some(&class.shape.namespace);
             let (shape, level) = (&*class.shape, route.placed.level_index);
             let resource = (&shape.api_group, &shape.resource, &shape.subresource, &shape.path);
@@ -120,7 +128,8 @@ fn groups(trace: &Trace, plan: &Plan<'_>) -> (Vec<usize>, usize) {
 }
 
 impl Group {
-    /// Returns the request's service time if that is known.
+    /// Returns the request's service time if it is known. A served request that may have been
+    /// queued is added to `unknown` instead.
     fn add(
         &mut self,
         number: usize,
@@ -147,7 +156,8 @@ impl Group {
         known
     }
 
-    /// Gives each unknown request the mean credit, but no more than its duration.
+    /// Sets the service time of each request in `unknown` to the group's mean estimate, capped at
+    /// the request's duration.
     fn share_out(&self, arrivals: &mut [Arrival]) {
         // If the replay dispatched none of these requests, their whole durations count as service.
         let mut each =

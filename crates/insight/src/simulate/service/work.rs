@@ -7,10 +7,11 @@ use super::Arrival;
 use crate::simulate::slowdown::{CURVES, Concurrency, Curve, Estimate, Sample, Slowdown};
 use crate::trace::Trace;
 
-/// A group with fewer served requests gets no curve of its own.
+/// A group of similar requests needs this many served requests to get its own slowdown curve.
 const CURVE_SAMPLES_MIN: usize = 20;
 
-/// For each request of a server, how long it executed before its logged end; 0 if it did not.
+/// The execution time of each request of one server, in microseconds; 0 for a request that did not
+/// execute.
 pub(super) type Executed = Vec<u32>;
 
 struct Execution {
@@ -31,7 +32,8 @@ fn executions<'a>(
     })
 }
 
-/// Fits the curves, and replaces the service times that they apply to.
+/// Fits curves of service time against concurrency. Then removes the fitted slowdown from the
+/// service times in `servers`, so that the simulation can apply its own.
 pub(super) fn fit(
     trace: &Trace,
     executed: &[Executed],
@@ -71,7 +73,8 @@ pub(super) fn fit(
     slowdown
 }
 
-/// Gives each class its curve and weight. The groups that executed longest have their own curves.
+/// Assigns a slowdown curve and a weight to each request class. The groups with the most total
+/// execution time get their own curves, and the rest share the first.
 fn choose_curves(executions: impl Iterator<Item = Execution>, group_of: &[usize]) -> Slowdown {
     let mut times = vec![Vec::new(); group_of.len()];
     for Execution { class, time, .. } in executions {

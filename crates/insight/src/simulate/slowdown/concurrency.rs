@@ -1,4 +1,4 @@
-//! How many requests a logged server executed at each moment.
+//! How many requests a server was executing at each moment of its log.
 
 use std::ops::Range;
 

@@ -16,19 +16,22 @@ const ERRORS: f64 = 2.0;
 const PERIODS: usize = 4;
 /// The server's speed is assumed to vary by at least this fraction.
 const DRIFT_MIN: f64 = 0.1;
-/// How far a curve is extrapolated beyond its ends, as factors of concurrency.
+/// A curve is trusted somewhat beyond the observed concurrencies. These are the bounds of that
+/// margin, as factors.
 const REACH_MIN: f64 = 1.1;
 const REACH_MAX: f64 = 1.4;
-/// A flat curve is believed only if it spans this much concurrency, because an idle core can hide
-/// the cost of one more request.
+/// A flat curve is extrapolated as flat only if the observed concurrencies differ by at least this
+/// much, because an idle core can hide the cost of one more request.
 const FLAT_SPAN_MIN: f64 = 1.5;
-/// How many times the fit alternates between the curve and the groups' mean work.
+/// The fit alternately estimates the curve and each group's base service time. This is the number
+/// of iterations.
 const ROUNDS: usize = 4;
 
-/// A served request.
+/// One data point for the fit: a served request's execution time and the concurrency that it ran
+/// at.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::simulate) struct Sample {
-    /// Requests of one group are alike.
+    /// The index of the request's group. Requests in a group are assumed to need similar work.
     pub(in crate::simulate) group: u32,
     pub(in crate::simulate) micros: f32,
     /// The harmonic mean of the concurrency while the request executed, counting the request
@@ -41,10 +44,11 @@ pub(in crate::simulate) struct Sample {
 /// The slowdown at each concurrency. The default curve has no data and no slowdown.
 #[derive(Debug, Default)]
 pub(in crate::simulate) struct Curve {
-    /// Sorted by concurrency. The first knot has the factor 1.
+    /// The points between which the curve interpolates, sorted by concurrency. The first has a
+    /// slowdown factor of 1.
     knots: Vec<Knot>,
     drift: f64,
-    /// The mean service time at the first knot.
+    /// The mean service time at the lowest observed concurrency.
     pub(in crate::simulate) micros: f64,
 }
 
@@ -81,7 +85,7 @@ impl Curve {
         curve
     }
 
-    /// The mean work of each group.
+    /// Returns each group's mean service time, with the curve's slowdown divided out.
     fn sizes(&self, bins: &[&[Sample]]) -> BTreeMap<u32, f64> {
         let mut sums = BTreeMap::<u32, (f64, f64)>::new();
         for (number, bin) in bins.iter().enumerate() {
@@ -94,7 +98,8 @@ impl Curve {
         sums.into_iter().map(|(group, (micros, factors))| (group, micros / factors)).collect()
     }
 
-    /// The standard deviation of the periods' service times from the curve.
+    /// Measures how much the server's speed varies over time: the relative standard deviation of
+    /// logged from fitted service times, across `PERIODS` parts of the log.
     fn drift(&self, samples: &[Sample], sizes: &BTreeMap<u32, f64>) -> f64 {
         let mut periods = [(0.0, 0.0); PERIODS];
         for Sample { group, micros, concurrency, time } in samples {
@@ -107,7 +112,7 @@ impl Curve {
         (squares / used().map(|(_, fitted)| fitted).sum::<f64>()).sqrt()
     }
 
-    /// The least and the greatest concurrency that the log shows often enough.
+    /// The lowest and the highest concurrency for which the log has enough samples.
     pub(in crate::simulate) fn seen(&self) -> Option<(f64, f64)> {
         Some((self.knots.first()?.concurrency, self.knots.last()?.concurrency))
     }
@@ -128,7 +133,7 @@ impl Curve {
         self.knots.last().is_none_or(|last| last.factor == 1.0)
     }
 
-    /// The time that a unit of work takes.
+    /// The factor by which a request's service time is multiplied at this concurrency.
     pub(in crate::simulate) fn factor(&self, concurrency: f64, estimate: Estimate) -> f64 {
         let (least, most) = self.seen().unwrap_or((concurrency, concurrency));
         let edge = concurrency.clamp(least, most);
@@ -139,12 +144,12 @@ impl Curve {
             false => (factor / self.interpolated(inner).0).log(edge / inner).clamp(0.0, 1.0),
         };
         let followed = |to: f64| factor * (to / edge).powf(trend);
-        // Beyond the trusted range, the truth lies between constant service time and constant
-        // throughput.
+        // Outside the trusted range there are two extremes: the service time stays constant, or the
+        // throughput does, so that the service time is proportional to the concurrency.
         let known = self.known().map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
-        // Far beyond that range, assume the geometric mean of these two extremes, unless the log
-        // shows that more concurrency costs nothing.
+        // Far above the trusted range, assume the geometric mean of constant service time and
+        // constant throughput, unless the log shows that concurrency causes no slowdown.
         let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * REACH_MAX));
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
         let crowding = if only_waits { 1.0 } else { middle.max(1.0) };
@@ -160,7 +165,8 @@ impl Curve {
         }
     }
 
-    /// The factor and its error at a concurrency that was seen.
+    /// Returns the slowdown factor and its relative error at a concurrency within the observed
+    /// range.
     fn interpolated(&self, concurrency: f64) -> (f64, f64) {
         let next = self.knots.partition_point(|knot| knot.concurrency < concurrency);
         match self.knots.get(..=next).unwrap_or_default() {
@@ -175,7 +181,8 @@ impl Curve {
     }
 }
 
-/// Splits samples, which are sorted by concurrency, into bins. A bin with too few joins the next.
+/// Splits samples, which are sorted by concurrency, into bins. A bin with too few samples is merged
+/// with its neighbour.
 fn bins(samples: &[Sample]) -> Vec<&[Sample]> {
     let bin = |sample: &Sample| (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round();
     let (mut bins, mut rest) = (Vec::new(), samples);
@@ -213,7 +220,8 @@ impl Knot {
     }
 }
 
-/// Merges neighbouring knots until the factors rise. Merges all knots if the rise may be chance.
+/// Makes the slowdown factors non-decreasing by averaging neighbouring points (isotonic
+/// regression). Flattens the whole curve if its rise may be noise.
 fn make_rising(knots: &mut [Knot]) {
     let mut pools: Vec<Knot> = Vec::new();
     for mut knot in knots.iter().copied() {

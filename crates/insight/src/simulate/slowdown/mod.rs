@@ -17,20 +17,23 @@ pub(super) use processor::{Processor, Usage};
 /// The number of curves is small, because every simulated event visits each curve.
 pub(super) const CURVES: usize = 8;
 
-/// The curves of a log. The default has no slowdown, and is used for workloads.
+/// The slowdown curves that were fitted to a log. The default has no slowdown, and is used for
+/// workload files.
 #[derive(Debug, Default)]
 pub(super) struct Slowdown {
     /// The first curve is shared by all classes that have none of their own.
     pub(super) curves: [Curve; CURVES],
     /// For each class, the index of its curve.
     pub(super) curve_of: Vec<u8>,
-    /// By class, the service time of its quicker requests.
+    /// How heavy each request class is: the 10th percentile of the service times of similar
+    /// requests.
     pub(super) weights: Vec<u32>,
-    /// For each curve, the weight that a request needs to count towards that curve's concurrency.
+    /// For each curve, the minimum value in `weights` at which a request counts towards the curve's
+    /// concurrency.
     pub(super) least_weights: [u32; CURVES],
 }
 
-/// Which service times a run takes.
+/// Selects which estimate of the service times a simulation run uses.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Estimate {
     /// The likeliest times, multiplied by this factor.

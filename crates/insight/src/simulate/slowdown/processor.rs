@@ -1,7 +1,8 @@
 //! The requests that a simulated server executes, and when each ends.
 //!
-//! All requests of a curve advance at the same speed, so each curve has a clock that counts work. A
-//! change of concurrency changes only the clock's speed, and never reorders the heap.
+//! All requests that share a slowdown curve progress at the same speed, so each curve has a virtual
+//! clock that counts the work done. A change of concurrency changes only that clock's speed, so the
+//! heap of end times never needs reordering.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -9,24 +10,26 @@ use std::collections::BinaryHeap;
 use super::{CURVES, Estimate, Slowdown};
 use crate::simulate::plan::Job;
 
-/// The time that requests executed in a run, in microseconds.
+/// The total execution time of a simulation run's requests, in microseconds.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::simulate) struct Usage {
     pub(in crate::simulate) all: f64,
     /// The time spent at a concurrency that the log does not cover.
     pub(in crate::simulate) unseen: f64,
-    /// `unseen`, weighted by the concurrency.
+    /// The sum of time multiplied by concurrency over the time in `unseen`. Dividing it by `unseen`
+    /// gives the mean concurrency.
     pub(in crate::simulate) unseen_concurrency: f64,
 }
 
 pub(in crate::simulate) struct Processor<'a, T> {
     slowdown: &'a Slowdown,
     estimate: Estimate,
-    /// Indexed by concurrency minus one, then by curve: the slowdown, and whether the log covers
-    /// it.
+    /// A cache: `factors[concurrency - 1][curve]` is the slowdown factor, and whether the log
+    /// covers that concurrency.
     factors: Vec<[(f64, bool); CURVES]>,
     clocks: [f64; CURVES],
-    /// For each curve, its requests as (clock value at the end, request, class).
+    /// For each curve, the executing requests as (value of the curve's clock at which the request
+    /// ends, request, class).
     ends: [BinaryHeap<Reverse<(u64, T, u32)>>; CURVES],
     concurrency: [usize; CURVES],
     now: u64,
@@ -66,7 +69,8 @@ impl<'a, T: Ord + Copy> Processor<'a, T> {
         }
     }
 
-    /// When the next request ends, unless another starts before.
+    /// When the next executing request will end, provided that the concurrency does not change
+    /// until then.
     pub(in crate::simulate) fn next_end(&self) -> Option<u64> {
         self.next().map(|(at, ..)| at)
     }

@@ -1,4 +1,4 @@
-//! The clients of a workload as traffic.
+//! Turns the clients in a workload file into simulated clients.
 
 use std::iter::repeat_with;
 

@@ -1,4 +1,4 @@
-//! Traffic that is described instead of logged.
+//! Parses a workload file, which describes synthetic traffic as an alternative to an audit log.
 
 mod clients;
 
@@ -11,20 +11,20 @@ use serde_json::Value;
 use crate::trace::{Class, SECOND, SPAN_DAYS_MAX, Shape};
 use crate::{Metrics, Request};
 
-/// Clients, and the objects that they ask for.
+/// Synthetic traffic: its clients, and the number and size of the objects that they request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Workload {
-    /// In microseconds, as all times here.
+    /// How long the traffic lasts. All times in this module are microseconds.
     pub(super) duration: u64,
     objects: Vec<Stored>,
-    /// One for each client.
+    /// The user and request of each entry in `clients`.
     pub(super) classes: Vec<Class>,
     clients: Vec<Client>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 struct Stored {
-    /// `pods` or `deployments.apps`
+    /// The resource with its API group, such as `pods` or `deployments.apps`.
     resource: String,
     count: u64,
     bytes: u64,
@@ -52,7 +52,7 @@ enum Pace {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}{problem}", if field.is_empty() { String::new() } else { format!("{field}: ") })]
 pub struct WorkloadError {
-    /// Its path, such as `clients[0].rate`.
+    /// The path of the invalid field, such as `clients[0].rate`.
     pub field: String,
     problem: String,
 }
