@@ -147,7 +147,7 @@ fn contended(criterion: &mut Criterion) {
     });
 }
 
-/// Measures a request that is queued and cancelled while 10,000 requests of 1000 users wait.
+/// Measures queuing and then cancelling one request, while 10,000 requests from 1000 users wait.
 fn with_ten_thousand_waiting(criterion: &mut Criterion) {
     const WAITING: usize = 10_000;
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -193,7 +193,8 @@ fn with_ten_thousand_waiting(criterion: &mut Criterion) {
     drop((executing, waiting));
 }
 
-/// Measures one finish, dispatch and arrival on a bare queue set with 10,000 waiting requests.
+/// Measures a queue set with 10,000 waiting requests, without the controller around it. In each
+/// iteration, one request finishes, one is dispatched and one arrives.
 fn queue_set_with_ten_thousand_waiting(criterion: &mut Criterion) {
     const WAITING: u64 = 10_000;
     let start = Moment::now();

@@ -22,7 +22,7 @@ use axum::{Extension, Router};
 use futures_util::FutureExt;
 use tower::ServiceExt;
 
-/// What your authentication layer adds to each request.
+/// The authenticated user. Your authentication layer adds it to each request as an extension.
 #[derive(Clone)]
 struct User {
     name: String,

@@ -1,25 +1,27 @@
-//! Divides a sum by targets, within bounds. Upstream: `computeConcurrencyAllocation`.
+//! Divides a total (the server's seats) among items (priority levels) in proportion to their
+//! targets, and keeps each part within its item's bounds. Upstream: `computeConcurrencyAllocation`.
 
-/// Smaller targets are raised to this value.
+/// Smaller targets are raised to this value, so that dividing by a target is safe.
 const MIN_TARGET: f64 = 0.001;
 /// The tolerance for comparing sums.
 const EPSILON: f64 = 1e-7;
 
-/// The target and bounds of one recipient.
+/// One recipient of a part of the total. For borrowing, this is a priority level.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Item {
-    /// The weight of this item's part; at least `lower`.
+    /// The amount that this item asks for; at least `lower`. Parts are proportional to their
+    /// targets.
     pub target: f64,
-    /// The lower bound of the part.
+    /// The smallest amount that this item may be given.
     pub lower: f64,
-    /// The upper bound of the part.
+    /// The largest amount that this item may be given.
     pub upper: f64,
 }
 
-/// The divided sum. Each part is `fair_prop` times its target, clamped to its bounds.
+/// The result of `allocate`. Each item gets `fair_prop` times its target, clamped to its bounds.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Allocation {
-    /// The parts, in the order of the items.
+    /// The amount given to each item, in the order of the items.
     pub parts: Vec<f64>,
     /// The factor applied to every target.
     pub fair_prop: f64,
@@ -108,12 +110,12 @@ impl Item {
         self.target.max(MIN_TARGET)
     }
 
-    /// The factor up to which the part is the lower bound.
+    /// The scale factor at which the scaled target equals the lower bound.
     fn relative_lower(&self) -> f64 {
         self.lower / self.effective_target()
     }
 
-    /// The factor from which the part is the upper bound.
+    /// The scale factor at which the scaled target equals the upper bound.
     fn relative_upper(&self) -> f64 {
         self.upper / self.effective_target()
     }
@@ -131,8 +133,10 @@ fn greatest(items: &[Item], part: fn(&Item) -> f64) -> f64 {
     items.iter().map(part).fold(f64::NEG_INFINITY, f64::max)
 }
 
-/// Finds the factor by raising it from bound to bound until the parts add up to `required_sum`.
-/// Bisection would differ in the last bit, which changes how halves are rounded.
+/// Finds the factor by which to scale all targets so that the clamped parts add up to
+/// `required_sum`. That sum is piecewise linear in the factor, and bends wherever an item reaches a
+/// bound, so this visits the bends in order. Bisection would give a result that differs in the last
+/// bit, which changes how a part such as 2.5 is rounded.
 fn sweep(required_sum: f64, lower_sum: f64, items: &[Item]) -> f64 {
     let mut bends: Vec<(f64, f64)> = items
         .iter()

@@ -28,7 +28,8 @@ const API_VERSION: &str = "flowcontrol.apiserver.k8s.io/v1";
 /// A mandatory or suggested FlowSchema or PriorityLevelConfiguration.
 #[derive(Debug, Clone, Copy)]
 pub struct BootstrapObject<Spec: 'static> {
-    /// Whether the spec is fixed. Administrators may change the spec of a suggested object.
+    /// Whether the server always resets the spec to this value. If not, the object is only
+    /// suggested, and administrators may change its spec.
     pub mandatory: bool,
     /// The object's name.
     pub name: &'static str,
@@ -41,18 +42,19 @@ pub struct BootstrapObject<Spec: 'static> {
 pub enum Decision<Spec> {
     /// Leave the object unchanged.
     Keep,
-    /// Update it, conditional on `resourceVersion`. Keep labels, other annotations and status.
+    /// Update the object, with its `resourceVersion` as a precondition. Its labels, other
+    /// annotations and status are kept.
     Update {
         /// The new spec, if it changes.
         spec: Option<Spec>,
-        /// The annotation [`AUTOUPDATE_ANNOTATION`] to set, `true` or `false`, if it changes.
+        /// The new value of the annotation [`AUTOUPDATE_ANNOTATION`]; `None` leaves it unchanged.
         autoupdate: Option<bool>,
     },
 }
 
 /// The spec type of a bootstrap object.
 pub trait BootstrapSpec: Clone + PartialEq + Sized + 'static {
-    /// Whether `stored` needs no update to match this spec of the bootstrap object `name`.
+    /// Whether the `stored` spec is up to date. `self` is the spec of the bootstrap object `name`.
     fn is_current(&self, name: &str, stored: &Self) -> bool;
 }
 
@@ -63,7 +65,8 @@ impl BootstrapSpec for FlowSchemaSpec {
 }
 
 impl BootstrapSpec for PriorityLevelConfigurationSpec {
-    /// The exempt level's `spec.exempt` may have other values, but must not be removed.
+    /// The specs must be equal, except that administrators may change the values in the exempt
+    /// level's `spec.exempt`. They may not remove that field.
     fn is_current(&self, name: &str, stored: &Self) -> bool {
         if name != EXEMPT {
             return self == stored;
@@ -150,14 +153,16 @@ impl<Spec: BootstrapSpec> BootstrapObject<Spec> {
     }
 }
 
-/// Whether a stored FlowSchema was a bootstrap object of another version and has to be deleted.
+/// Whether a stored FlowSchema must be deleted: it is annotated for automatic updates, but is not a
+/// bootstrap object of the emulated Kubernetes version.
 #[must_use]
 pub fn is_obsolete_flow_schema_in(release: Release, metadata: &ObjectMeta) -> bool {
     autoupdate(metadata) == Some(true)
         && flow_schemas_in(release).all(|object| object.name != metadata.name)
 }
 
-/// Whether a stored priority level is another version's bootstrap object and must be deleted.
+/// Whether a stored priority level must be deleted: it is annotated for automatic updates, but is
+/// not one of the bootstrap objects.
 #[must_use]
 pub fn is_obsolete_priority_level(metadata: &ObjectMeta) -> bool {
     autoupdate(metadata) == Some(true)

@@ -10,11 +10,12 @@ use crate::allocation::{Item, allocate};
 use crate::config::Limits;
 use crate::integrator::SeatDemandStatistics;
 
-/// Whether seats that the exempt level uses are also given to the limited levels when seats are not
-/// scarce. kube-apiserver does this, although its design does not.
+/// Whether the limited levels divide all of the server's seats, without subtracting the seats that
+/// the exempt level uses. It applies only when every level's minimum demand can be met.
+/// kube-apiserver behaves this way, although its design says otherwise.
 const EXEMPT_SEATS_ARE_SHARED_OUT_TOO: bool = true;
 
-/// One priority level's input to borrowing.
+/// The limits and seat demand of one priority level, from which its new limit is computed.
 #[derive(Debug, Clone, Copy)]
 pub struct Borrower {
     /// Whether the level is exempt.
@@ -23,16 +24,16 @@ pub struct Borrower {
     pub limits: Limits,
     /// The level's seat demand.
     pub demand: SeatDemandStatistics,
-    /// CurrentCL: the concurrency limit before this adjustment.
+    /// The concurrency limit before this adjustment (upstream: CurrentCL).
     pub current: u64,
 }
 
-/// One priority level's result of borrowing.
+/// The new target and concurrency limit of one priority level after a borrowing adjustment.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct AdjustedLevel {
-    /// The seats that the level's demand calls for.
+    /// The number of seats that the level should get, based on its recent demand.
     pub target: f64,
-    /// CurrentCL: the new concurrency limit.
+    /// The new concurrency limit (upstream: CurrentCL).
     pub current: u64,
 }
 
@@ -41,13 +42,14 @@ pub struct AdjustedLevel {
 pub struct Adjustment {
     /// The result for each level, in input order.
     pub levels: Vec<AdjustedLevel>,
-    /// The fraction of its target that a level gets unless it hits a bound; 0 if seats are scarce.
+    /// Each limited level gets its target multiplied by this factor, within its bounds. It is 0 if
+    /// no seats are left after the levels' minimum demands.
     pub seat_fair_frac: f64,
 }
 
 impl Borrower {
-    /// MinCurrentCL: the level's peak demand, capped at its nominal limit unless it is exempt, and
-    /// at least its lower limit.
+    /// The level's minimum demand (upstream: MinCurrentCL). This is its peak demand, raised to its
+    /// lower limit if needed. Unless the level is exempt, it is also capped at the nominal limit.
     fn min_current(&self) -> u64 {
         let demand = self.demand.high_watermark;
         let needed = if self.exempt { demand } else { demand.min(self.limits.nominal) };
@@ -92,8 +94,8 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
     Adjustment { levels: adjusted.collect(), seat_fair_frac }
 }
 
-/// A level's limit when the seats do not cover every MinCurrentCL: its lower limit, plus a
-/// proportional share of the rest.
+/// Computes a level's limit when there are too few seats for every level's minimum demand. The
+/// level gets its lower limit, plus a proportional share of the remaining seats.
 fn limit_when_scarce(level: &Borrower, remaining: f64, min_sum: f64, min_current_sum: f64) -> u64 {
     let min = level.limits.min;
     if remaining <= min_sum {

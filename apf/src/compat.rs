@@ -1,4 +1,4 @@
-//! Deprecated items, which are kept for programs that were written against a release.
+//! Deprecated items, kept so that programs written for earlier versions of this crate compile.
 
 use api::flowcontrol::v1::FlowSchemaSpec;
 use api::meta::ObjectMeta;
@@ -10,7 +10,7 @@ use crate::digest::Target;
 use crate::estimate::{Estimated, Estimator};
 use crate::metrics::{Kind, Metric};
 
-/// [`flow_schemas_in`] for the default release.
+/// Calls [`flow_schemas_in`] with the default Kubernetes version.
 #[deprecated(
     since = "0.1.5",
     note = "assumes Kubernetes 1.37; use `apf::bootstrap::flow_schemas_in`"
@@ -19,7 +19,8 @@ pub fn flow_schemas() -> impl Iterator<Item = BootstrapObject<FlowSchemaSpec>> {
     flow_schemas_in(Release::default())
 }
 
-/// Whether a stored FlowSchema is a bootstrap object that the default release deletes.
+/// Whether a stored FlowSchema is a former bootstrap object that must be deleted, assuming the
+/// default Kubernetes version.
 #[must_use]
 #[deprecated(
     since = "0.1.5",
@@ -30,7 +31,7 @@ pub fn is_obsolete_flow_schema(metadata: &ObjectMeta) -> bool {
 }
 
 impl Estimator<'_> {
-    /// [`Self::estimate_in`] for the default release.
+    /// Calls [`Self::estimate_in`] with the default Kubernetes version.
     #[must_use]
     #[deprecated(
         since = "0.1.5",

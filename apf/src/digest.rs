@@ -28,7 +28,7 @@ pub enum Target<'a> {
 /// The attributes of a resource request. Any of the strings may be empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ResourceTarget<'a> {
-    /// `get`, `list`, `watch`, `create`, …
+    /// The API verb, such as `get`, `list`, `watch` or `create`.
     pub verb: &'a str,
     /// The API group; empty for the core group.
     pub api_group: &'a str,
@@ -38,7 +38,7 @@ pub struct ResourceTarget<'a> {
     pub subresource: &'a str,
     /// The namespace; empty for cluster-scoped requests.
     pub namespace: &'a str,
-    /// The object's name, also when it comes from a field selector.
+    /// The object's name, taken from the path or from a field selector on `metadata.name`.
     pub name: &'a str,
 }
 
@@ -79,7 +79,7 @@ impl RequestKind {
 }
 
 impl<'a> RequestDigest<'a> {
-    /// The verb.
+    /// The request's API verb, or its lowercase HTTP method if it is not for a resource.
     #[must_use]
     pub fn verb(&self) -> &'a str {
         self.target.verb()
@@ -87,7 +87,7 @@ impl<'a> RequestDigest<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// The verb.
+    /// The request's API verb, or its lowercase HTTP method if it is not for a resource.
     #[must_use]
     pub fn verb(&self) -> &'a str {
         match self {

@@ -7,8 +7,8 @@ use smallvec::SmallVec;
 
 use crate::moment::Moment;
 
-/// The number of distinct values that triggers a flush. Few are enough, because the variable moves
-/// among the same values.
+/// The buffer is flushed when it holds this many distinct values. A small buffer is enough, because
+/// the variable keeps returning to the same few values.
 const VALUES_MAX: usize = 16;
 
 /// A variable that records how long it held each value.
@@ -16,7 +16,7 @@ const VALUES_MAX: usize = 16;
 pub(crate) struct ValueDurations<T> {
     value: T,
     since: Moment,
-    /// Earlier values, each with its unflushed nanoseconds.
+    /// Each value held since the last flush, and for how many nanoseconds.
     buffer: SmallVec<[(T, u64); 4]>,
 }
 
@@ -41,7 +41,8 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
         }
     }
 
-    /// Flushes the buffer: passes each value and its nanoseconds (possibly 0) to `count`.
+    /// Flushes the buffer: calls `count` with each value and the nanoseconds (possibly 0) for which
+    /// it was held.
     pub(crate) fn settle(&mut self, now: Moment, count: impl FnMut(T, u64)) {
         self.record(now);
         self.count(count);

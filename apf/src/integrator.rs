@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-/// Integrates a variable over time. It reads no clock: callers pass durations, in any order.
+/// Computes the time-weighted mean, deviation and range of a variable. It reads no clock: callers
+/// report how long each value was held, in any order.
 #[derive(Debug, Clone)]
 pub(crate) struct Integrator {
     elapsed: Duration,
@@ -42,7 +43,8 @@ pub struct SeatDemandStatistics {
 
 /// The fraction of the smoothed demand that carries over to the next period.
 const SMOOTHING: f64 = 0.977;
-/// A literal, because `1.0 - SMOOTHING` rounds to a different float.
+/// The weight of the latest period in the smoothed demand. It is written as a literal, because
+/// `1.0 - SMOOTHING` rounds to a slightly different float.
 const SMOOTHING_COMPLEMENT: f64 = 0.023;
 
 impl Integrator {
@@ -63,7 +65,7 @@ impl Integrator {
         self.max = self.max.max(value);
     }
 
-    /// Ends the period and starts the next one.
+    /// Returns the statistics collected so far, and starts over for the next period.
     pub(crate) fn reset(&mut self) -> Statistics {
         std::mem::replace(self, Self::new()).statistics()
     }
@@ -75,7 +77,7 @@ impl Integrator {
         }
         let average = self.integral / elapsed.as_secs_f64();
         let mean_square = self.integral_of_square / elapsed.as_secs_f64();
-        // The square root of a negative variance is NaN.
+        // Rounding can make the variance negative. The deviation is then NaN.
         let deviation = (mean_square - average * average).sqrt();
         Statistics { elapsed, average, deviation, min, max }
     }

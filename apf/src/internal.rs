@@ -7,7 +7,8 @@ use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use crate::config;
 use crate::controller::FlowController;
 
-/// Like [`FlowController::digest`], without the work of finding the conditions to write.
+/// Applies the configuration like [`FlowController::digest`], but does not compute the FlowSchemas'
+/// status conditions.
 pub fn activate(
     controller: &FlowController,
     flow_schemas: Vec<Arc<FlowSchema>>,

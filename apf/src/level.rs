@@ -1,8 +1,8 @@
 //! The runtime state of a priority level: its queue set, seat demand and `Retry-After`.
 //! Upstream: `priorityLevelState`.
 //!
-//! Pure: callers pass in the time. The server keeps each level behind the lock of a
-//! [`crate::gate`]; the simulator drives it from an event heap.
+//! This module reads no clock: callers pass in the time. The server keeps each level behind the
+//! lock of a [`crate::gate`]; the simulator calls it from its own event loop.
 
 use crate::integrator::SeatDemandStatistics;
 use crate::moment::Moment;
@@ -30,7 +30,8 @@ impl<T> Level<T> {
         Self::with_ratios(now, configuration, LevelRatios::new(now))
     }
 
-    /// Creates a level that continues the histograms of a removed level of the same name.
+    /// Creates a level with the given utilization histograms, which may come from a removed level
+    /// of the same name.
     pub(crate) fn with_ratios(
         now: Moment,
         configuration: Configuration,
@@ -56,7 +57,7 @@ impl<T> Level<T> {
         self.queue_set.data_mut(id)
     }
 
-    /// See [`QueueSet::arrive`].
+    /// Dispatches, queues or rejects a new request. See [`QueueSet::arrive`].
     pub fn arrive(
         &mut self,
         now: Moment,
@@ -66,22 +67,23 @@ impl<T> Level<T> {
         self.change(now, |queue_set| queue_set.arrive(now, arrival, effects))
     }
 
-    /// See [`QueueSet::cancel`].
+    /// Removes a waiting request from its queue. See [`QueueSet::cancel`].
     pub fn cancel(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Option<T> {
         self.change(now, |queue_set| queue_set.cancel(now, id, effects))
     }
 
-    /// See [`QueueSet::finish`].
+    /// Ends a request's execution. See [`QueueSet::finish`].
     pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
         self.change(now, |queue_set| queue_set.finish(now, id, effects))
     }
 
-    /// See [`QueueSet::advance`].
+    /// Frees the seats of finished requests whose additional latency has passed. See
+    /// [`QueueSet::advance`].
     pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
         self.change(now, |queue_set| queue_set.advance(now, effects));
     }
 
-    /// See [`QueueSet::reconfigure`].
+    /// Applies new limits and queue settings. See [`QueueSet::reconfigure`].
     pub fn reconfigure(
         &mut self,
         now: Moment,
@@ -98,7 +100,8 @@ impl<T> Level<T> {
         self.retry_after.seconds().unsigned_abs()
     }
 
-    /// Ends the current borrowing period and returns the updated seat demand.
+    /// Updates and returns the statistics of seat demand, and starts a new measurement period.
+    /// Called at each borrowing adjustment.
     pub fn end_period(&mut self, now: Moment) -> SeatDemandStatistics {
         self.demand.update(&self.ratios.end_period(now));
         self.demand

@@ -13,10 +13,11 @@ const PRIVILEGED_GROUP: &str = "system:masters";
 /// The `Retry-After` of rejected requests.
 pub const RETRY_AFTER_SECONDS: u64 = 1;
 
-/// Limits concurrent requests by kind. Long-running requests, including watches, bypass it.
+/// Limits the numbers of concurrent read-only and mutating requests. Long-running requests,
+/// including watches, bypass it.
 #[derive(Debug)]
 pub struct MaxInFlight {
-    /// Indexed by [`RequestKind`]; `None` if unlimited.
+    /// One semaphore per [`RequestKind`]; `None` if that kind is unlimited.
     limits: [Option<Arc<Semaphore>>; 2],
     in_flight: Arc<InFlight>,
 }

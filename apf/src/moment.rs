@@ -15,7 +15,7 @@ static ORIGIN: LazyLock<Instant> = LazyLock::new(|| tokio::time::Instant::now().
 pub struct Moment(i64);
 
 impl Moment {
-    /// The origin, for simulations that must not read a clock.
+    /// A constant start time, for simulations that must not read a clock.
     pub const ZERO: Self = Self(0);
 
     /// The current time on tokio's clock, which tests can pause.

@@ -26,19 +26,23 @@ pub trait Observer: Send + Sync + 'static {
         Arc::new(Unobserved)
     }
 
-    /// Borrowing adjusted the limits (`seat_fair_frac`).
+    /// Called after each borrowing adjustment, with the factor by which the levels' targets were
+    /// scaled (metric `seat_fair_frac`).
     fn seat_fair_frac(&self, _fraction: f64) {}
 }
 
 /// Receives the events of one priority level.
 pub trait LevelObserver: Send + Sync + 'static {
-    /// The limits were configured (`nominal_limit_seats`, `{lower,upper}_limit_seats`).
+    /// Called when the level's limits are configured (metrics `nominal_limit_seats` and
+    /// `{lower,upper}_limit_seats`).
     fn limited(&self, _limits: &Limits) {}
 
-    /// Borrowing adjusted the limit (`current_limit_seats`, `target_seats`, `demand_seats_*`).
+    /// Called after each borrowing adjustment (metrics `current_limit_seats`, `target_seats` and
+    /// `demand_seats_*`).
     fn adjusted(&self, _level: &AdjustedLevel, _demand: &SeatDemandStatistics) {}
 
-    /// Reports the virtual time before a scrape (`current_r`).
+    /// Called before metrics are scraped, with the level's fair queuing virtual time (metric
+    /// `current_r`).
     fn progressed(&self, _progress: SeatSeconds) {}
 
     /// Reports the virtual times of the last dispatch before a scrape (`dispatch_r`, `latest_s`,
@@ -98,7 +102,7 @@ pub enum ExecutionType {
 }
 
 impl ExecutionType {
-    /// Both types.
+    /// All execution types.
     pub const ALL: [Self; 2] = [Self::Regular, Self::Watch];
 
     /// The execution type of a request with this verb.

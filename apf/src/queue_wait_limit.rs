@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 const MAX_WAIT: Duration = Duration::from_mins(1);
-/// A request may wait for its timeout divided by this.
+/// A request may spend at most a quarter of its timeout in a queue.
 const TIMEOUT_DIVISOR: u32 = 4;
 
-/// The inputs of a request's queue deadline, which is computed only if the request has to wait.
+/// Determines how long a request may wait in a queue. The deadline itself is computed only if the
+/// request has to wait.
 #[derive(Debug, Clone, Copy)]
 pub struct QueueWaitLimit {
     /// The time the server received the request, if known.
@@ -18,13 +19,14 @@ pub struct QueueWaitLimit {
 }
 
 impl QueueWaitLimit {
-    /// A limit of `default_wait` from the start of the wait, capped at one minute.
+    /// Creates the limit for a request without a deadline. It may wait for `default_wait`, but at
+    /// most one minute.
     #[must_use]
     pub const fn without_deadline(default_wait: Duration) -> Self {
         Self { received: None, request_deadline: None, default_wait }
     }
 
-    /// The longest wait of a request whose timeout is `allotted`.
+    /// How long a request with the timeout `allotted` may wait in a queue.
     #[must_use]
     pub fn longest_wait(allotted: Duration) -> Duration {
         (allotted / TIMEOUT_DIVISOR).min(MAX_WAIT)

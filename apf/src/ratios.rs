@@ -1,4 +1,5 @@
-//! The utilization ratios exposed as timing histograms, and the watermarks of in-flight requests.
+//! Utilization metrics: time-weighted histograms of usage relative to capacity, and the peak
+//! numbers of in-flight requests.
 
 use parking_lot::Mutex;
 
@@ -9,17 +10,17 @@ use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::timing_histogram::{HistogramSnapshot, TimingHistogram};
 
-/// Bounds of `demand_seats`.
+/// The histogram buckets of `demand_seats`.
 #[doc(hidden)]
 pub const DEMAND_BOUNDS: &[f64] = &[0.2, 0.4, 0.6, 0.8, 1.0, 1.2, 1.4, 1.7, 2.0, 2.8, 4.0, 6.0];
-/// Bounds of `priority_level_request_utilization`.
+/// The histogram buckets of `priority_level_request_utilization`.
 #[doc(hidden)]
 pub const REQUEST_BOUNDS: &[f64] = &[0.0, 0.001, 0.003, 0.01, 0.03, 0.1, 0.25, 0.5, 0.75, 1.0];
-/// Bounds of `priority_level_seat_utilization`.
+/// The histogram buckets of `priority_level_seat_utilization`.
 #[doc(hidden)]
 pub const SEAT_BOUNDS: &[f64] =
     &[0.0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
-/// Bounds of `read_vs_write_current_requests`.
+/// The histogram buckets of `read_vs_write_current_requests`.
 #[doc(hidden)]
 pub const KIND_BOUNDS: &[f64] =
     &[0.0, 0.001, 0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
@@ -31,7 +32,8 @@ pub(crate) struct LevelRatios {
     histograms: Box<LevelHistograms>,
 }
 
-/// The numerators of a level's ratios. They are `u32` so that several sets fit in a cache line.
+/// A level's current counts, which are divided by its capacity to give utilization ratios. They are
+/// `u32` so that several of these structs fit in a cache line.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 struct RatioNumerators {
     waiting: u32,
@@ -64,13 +66,15 @@ impl LevelHistograms {
 pub struct LevelRatiosSnapshot {
     /// The level's name.
     pub priority_level: String,
-    /// `demand_seats`.
+    /// Seats in use or waited for, relative to the level's limit (metric `demand_seats`).
     pub demand_seats: HistogramSnapshot,
-    /// `priority_level_request_utilization` of phase `waiting`.
+    /// Waiting requests, relative to the queues' capacity (metric
+    /// `priority_level_request_utilization`, phase `waiting`).
     pub waiting_requests: HistogramSnapshot,
-    /// `priority_level_request_utilization` of phase `executing`.
+    /// Executing requests, relative to the level's limit (metric
+    /// `priority_level_request_utilization`, phase `executing`).
     pub executing_requests: HistogramSnapshot,
-    /// `priority_level_seat_utilization`.
+    /// Seats in use, relative to the level's limit (metric `priority_level_seat_utilization`).
     pub seats: HistogramSnapshot,
 }
 
@@ -164,7 +168,7 @@ impl Phase {
     }
 }
 
-/// The requests of the whole server, by phase and kind.
+/// Counts the whole server's waiting and executing requests, split into read-only and mutating.
 #[derive(Debug)]
 pub struct InFlight {
     kinds: [Mutex<InFlightCounts>; 2],
@@ -204,7 +208,8 @@ impl InFlight {
         self.change(now, kind, |counts| counts[phase.index()] -= 1);
     }
 
-    /// Counts a request dispatched without waiting, which still raises the waiting watermark.
+    /// Counts a request that was enqueued and dispatched at once. It also counts towards the peak
+    /// number of waiting requests, because it was briefly in a queue.
     pub(crate) fn enter_through_queue(&self, now: Moment, kind: RequestKind) {
         let mut counts = self.kinds[kind.index()].lock();
         let waiting = Phase::Waiting.index();
@@ -240,7 +245,8 @@ impl InFlight {
         self.kinds[kind.index()].lock().settled(now)[phase.index()].snapshot()
     }
 
-    /// Sets a ratio's denominator: shared by both kinds with APF, each kind's own limit without.
+    /// Sets the capacity that utilization is measured against. With APF, read-only and mutating
+    /// requests get the same value. Without APF, each kind gets its own in-flight limit.
     pub(crate) fn set_denominator(
         &self,
         now: Moment,

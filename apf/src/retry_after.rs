@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 
 const MAX_SECONDS: i64 = 32;
-/// The rate of rejections, averaged over the current `Retry-After`, at which that value doubles.
+/// `Retry-After` doubles when rejections reach this average rate over the last `Retry-After`
+/// seconds.
 const DROPS_PER_SECOND: i64 = 3;
 
 /// Counts a level's rejections per second and raises `Retry-After` while they are frequent. The
-/// value changes only on a rejection, even downwards.
+/// value is recomputed only when a request is rejected, so it does not fall while none is.
 #[derive(Debug, Clone)]
 pub struct RetryAfter {
     history: VecDeque<DropsInSecond>,

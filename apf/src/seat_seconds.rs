@@ -1,4 +1,4 @@
-//! Seat-seconds in fixed point. Upstream: `SeatSeconds`.
+//! Seat-seconds, APF's unit of work, as a fixed-point number. Upstream: `SeatSeconds`.
 
 use std::fmt;
 use std::time::Duration;
@@ -45,7 +45,7 @@ impl SeatSeconds {
 
     /// The work of `seats` seats for `nanos` nanoseconds. A negative result wraps.
     pub(crate) fn from_nanos(seats: f64, nanos: f64) -> Self {
-        // Equivalent to `round`, which on most targets is a call into the C library.
+        // Round by hand, because `f64::round` is a slower call into the C library on most targets.
         let units = seats * nanos / NANOS_PER_UNIT;
         let whole = units as i64;
         Self(whole.saturating_add(((units - whole as f64) * 2.0) as i64).cast_unsigned())
@@ -63,19 +63,19 @@ impl SeatSeconds {
         self.0 as f64 / UNITS as f64
     }
 
-    /// How long each of `seats` seats is occupied by this work.
+    /// How long this work takes when it is spread over `seats` seats.
     #[must_use]
     pub fn duration_per_seat(self, seats: f64) -> Duration {
         Duration::from_nanos((self.0 as f64 / seats * NANOS_PER_UNIT) as u64)
     }
 
-    /// The sum, which wraps.
+    /// Adds `other`, wrapping on overflow.
     #[must_use]
     pub const fn plus(self, other: Self) -> Self {
         Self(self.0.wrapping_add(other.0))
     }
 
-    /// The difference, which wraps.
+    /// Subtracts `other`, wrapping on underflow.
     #[must_use]
     pub const fn minus(self, other: Self) -> Self {
         Self(self.0.wrapping_sub(other.0))

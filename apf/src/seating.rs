@@ -1,7 +1,8 @@
 //! Divides the server's seats among the priority levels: first by shares, then by demand.
 //! Upstream: `finishQueueSetReconfigsLocked`, `updateBorrowingLocked`.
 //!
-//! Pure. The caller reports each level's demand and applies [`Allotment::configuration`].
+//! This module only computes limits. The caller reports each level's demand, and applies the
+//! resulting [`Allotment::configuration`] to the level.
 
 use std::collections::BTreeMap;
 
@@ -10,27 +11,29 @@ use crate::config::{LevelInUse, LevelKind, LevelSpec, Limits, share_sum};
 use crate::integrator::SeatDemandStatistics;
 use crate::queueset::{Configuration, Intake};
 
-/// The seats of all levels.
+/// The current division of the server's seats among all priority levels.
 #[derive(Debug, Clone)]
 pub struct Seating {
     server_limit: u64,
     levels: BTreeMap<String, Allotment>,
 }
 
-/// The seats of one level.
+/// One priority level's seat limits, and the demand that they were computed from.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Allotment {
     /// The level's parsed spec.
     pub spec: LevelSpec,
     /// The limits before borrowing.
     pub limits: Limits,
-    /// CurrentCL: the concurrency limit after borrowing.
+    /// The concurrency limit after borrowing (upstream: CurrentCL).
     pub current: u64,
-    /// The target seats of the last adjustment.
+    /// The seats that the level should get based on its demand, as of the last borrowing
+    /// adjustment.
     pub target: f64,
     /// The seat demand at the last adjustment.
     pub demand: SeatDemandStatistics,
-    /// The cap on one request's seats. As in kube-apiserver, it stays if the level stops queuing.
+    /// The most seats that one request may get. As in kube-apiserver, the last value is kept if the
+    /// level switches from `Queue` to `Reject`.
     pub max_seats: Option<u64>,
 }
 
@@ -73,8 +76,8 @@ impl Seating {
         self.levels = levels.collect();
     }
 
-    /// Lends and borrows seats, and returns `seat_fair_frac`. Calls `demand` once per level, in name
-    /// order.
+    /// Recomputes each level's limit from its demand, and returns the value of the `seat_fair_frac`
+    /// metric. Calls `demand` once per level, in name order.
     pub fn adjust(&mut self, mut demand: impl FnMut(&str) -> SeatDemandStatistics) -> f64 {
         let borrowers = self.levels.iter().map(|(name, level)| Borrower {
             exempt: level.spec.is_exempt(),

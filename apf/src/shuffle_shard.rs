@@ -1,11 +1,13 @@
-//! Shuffle sharding: each flow is dealt a hand of queues. Upstream: `shufflesharding.Dealer`.
+//! Shuffle sharding: a flow's hash selects the few queues that the flow may join. As upstream, a
+//! queue index is a *card*, all queues are the *deck*, and a flow's queues are its *hand*.
+//! Upstream: `shufflesharding.Dealer`.
 
 use sha2::{Digest, Sha256};
 
-/// The most hash bits that dealing a hand may consume.
+/// The most bits of a flow's hash that may be used to select its queues.
 const MAX_HASH_BITS: u32 = 60;
 const MAX_DECK_SIZE: i32 = 1 << 26;
-/// The largest hand that [`MAX_HASH_BITS`] allows: 15 cards, from a deck of 15 or 16.
+/// The largest `handSize` that [`MAX_HASH_BITS`] allows: 15 queues out of 15 or 16.
 const MAX_HAND_SIZE: usize = 15;
 
 /// The reason that a deck size and hand size are invalid. The messages are kube-apiserver's.
@@ -16,21 +18,21 @@ pub enum DealerError {
     NotPositive {
         /// The number of queues.
         deck_size: i32,
-        /// The number of queues dealt.
+        /// The number of queues per flow.
         hand_size: i32,
     },
-    /// The hand is larger than the deck.
+    /// `handSize` is larger than the number of queues.
     #[error("handSize {hand_size} is greater than deckSize {deck_size}")]
     HandGreaterThanDeck {
         /// The number of queues.
         deck_size: i32,
-        /// The number of queues dealt.
+        /// The number of queues per flow.
         hand_size: i32,
     },
-    /// The deck is too large.
+    /// There are too many queues.
     #[error("deckSize {0} is impractically large")]
     DeckTooLarge(i32),
-    /// Dealing such a hand needs more bits than the hash provides.
+    /// Selecting this many queues needs more bits than the hash provides.
     #[error(
         "required entropy bits of deckSize {deck_size} and handSize {hand_size} is greater than \
          {MAX_HASH_BITS}"
@@ -38,26 +40,28 @@ pub enum DealerError {
     TooMuchEntropy {
         /// The number of queues.
         deck_size: i32,
-        /// The number of queues dealt.
+        /// The number of queues per flow.
         hand_size: i32,
     },
 }
 
-/// Deals hands of distinct queues, like Kubernetes' `shufflesharding.Dealer`. Its sizes are valid.
+/// Selects distinct queues for each flow, like Kubernetes' `shufflesharding.Dealer`. Its
+/// constructor validates the sizes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Dealer {
     deck_size: u32,
     hand_size: u32,
 }
 
-/// A dealt hand: distinct indexes of queues, in the order they were dealt.
+/// The indexes of the distinct queues that one flow may join, in the order they were selected.
 #[derive(Debug, Clone, Copy)]
 pub struct Hand {
     cards: [u32; MAX_HAND_SIZE],
     size: usize,
 }
 
-/// The hash bits needed to deal `hand_size` of `deck_size` (Kubernetes' `RequiredEntropyBits`).
+/// The number of hash bits needed to select `hand_size` out of `deck_size` queues (Kubernetes'
+/// `RequiredEntropyBits`).
 #[must_use]
 #[doc(hidden)]
 pub fn required_entropy_bits(deck_size: i32, hand_size: i32) -> u32 {
@@ -65,7 +69,7 @@ pub fn required_entropy_bits(deck_size: i32, hand_size: i32) -> u32 {
 }
 
 impl Dealer {
-    /// Creates a dealer of `hand_size` out of `deck_size` queues.
+    /// Creates a dealer that gives each flow `hand_size` out of `deck_size` queues.
     ///
     /// # Errors
     ///
@@ -95,13 +99,13 @@ impl Dealer {
         self.deck_size
     }
 
-    /// The number of queues in a hand.
+    /// The number of queues that each flow may join.
     #[must_use]
     pub const fn hand_size(&self) -> u32 {
         self.hand_size
     }
 
-    /// The hand of the flow with this hash.
+    /// Selects the queues that the flow with this hash may join.
     #[must_use]
     pub fn deal(&self, hash: u64) -> Hand {
         let size = self.hand_size as usize;
@@ -113,12 +117,14 @@ impl Dealer {
         Hand { cards, size }
     }
 
-    /// The card at `position` in the hand for `hash`. `position` must be less than the hand size.
+    /// Returns the queue index at `position` of `deal(hash)`, without computing the others.
+    /// `position` must be less than the hand size.
     pub(crate) fn card(self, hash: u64, position: usize) -> u32 {
         last_card(&self.remainders(hash, position + 1)[..=position])
     }
 
-    /// For each of the first `count` cards, its index among the cards still left in the deck.
+    /// Derives the first `count` picks from `hash`. Each pick is an index among the queues that
+    /// have not been picked yet.
     fn remainders(self, hash: u64, count: usize) -> [u32; MAX_HAND_SIZE] {
         let mut remainders = [0; MAX_HAND_SIZE];
         let mut rest = hash;
@@ -132,7 +138,7 @@ impl Dealer {
     }
 }
 
-/// Converts the last remainder to an index in the full deck, by skipping the cards dealt before it.
+/// Converts the last pick to an index among all queues, by skipping the queues picked before it.
 fn last_card(remainders: &[u32]) -> u32 {
     let backwards = remainders.iter().copied().rev();
     backwards.reduce(|card, earlier| card + u32::from(card >= earlier)).unwrap_or_default()

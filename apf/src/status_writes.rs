@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use crate::config::ConditionUpdate;
 
-/// The field manager of these writes.
+/// The field manager under which FlowSchema statuses are written.
 pub const FIELD_MANAGER: &str = "api-priority-and-fairness-config-consumer-v1";
 const PERIOD: Duration = Duration::from_mins(1);
 const WRITES_PER_PERIOD: usize = 6;
 const MIN_DELAY: Duration = Duration::from_secs(30);
-/// The exclusive upper bound of the jitter, in seconds.
+/// The random delay that is added before a retry is less than this many seconds.
 pub const JITTER_SECONDS: u64 = 45;
 
 /// Remembers which FlowSchemas had their status written in the last minute.
@@ -28,7 +28,7 @@ pub struct StatusWriteLimiter {
 pub struct StatusWrites {
     /// The updates to write now.
     pub now: Vec<ConditionUpdate>,
-    /// The delay before digesting the configuration again, if updates were withheld.
+    /// If the rate limit held back some updates: how long to wait before computing them again.
     pub again_after: Option<Duration>,
 }
 

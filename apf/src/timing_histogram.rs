@@ -9,7 +9,7 @@ pub(crate) struct TimingHistogram {
     sum: f64,
     numerator: f64,
     denominator: f64,
-    /// The current ratio; `bucket` is its bucket.
+    /// The current ratio, `numerator / denominator`. It falls in the histogram bucket `bucket`.
     value: f64,
     bucket: usize,
 }

@@ -4,9 +4,9 @@
 /// The unit named in a length error. The length is measured in bytes either way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
-    /// "characters", used by handwritten name checks.
+    /// The message says "characters", as in handwritten name checks.
     Characters,
-    /// "bytes", used by label checks and the `format` tag.
+    /// The message says "bytes", as in label checks and the `format` tag.
     Bytes,
 }
 
@@ -185,7 +185,8 @@ pub fn label_value(text: &str) -> Vec<String> {
     messages
 }
 
-/// Checks that a name can be a URL path segment, as all must (Kubernetes' `IsPathSegmentName`).
+/// Checks that a name can be used as a URL path segment. Every object name must pass this check
+/// (Kubernetes' `IsPathSegmentName`).
 #[must_use]
 pub fn path_segment(text: &str) -> Vec<String> {
     match text {
@@ -208,7 +209,7 @@ pub fn path_segment_prefix(text: &str) -> Vec<String> {
 
 fn is_subdomain(text: &str) -> bool {
     let bytes = text.as_bytes();
-    // Most names have no dots.
+    // Try a single label first, as a fast path: most names have no dots.
     is_label(bytes) || bytes.split(|byte| *byte == b'.').all(is_label)
 }
 
@@ -220,7 +221,8 @@ fn is_qualified(text: &str) -> bool {
     is_framed(text.as_bytes(), LOWER | UPPER, LOWER | UPPER | DASH | INNER)
 }
 
-/// Whether `text` is non-empty, with end bytes in the classes `end` and the rest in `middle`.
+/// Whether `text` is non-empty, its first and last bytes are in the character classes `end`, and
+/// all other bytes are in the classes `middle`. Both are bit masks.
 fn is_framed(text: &[u8], end: u8, middle: u8) -> bool {
     match text {
         [] => false,
@@ -235,11 +237,11 @@ fn is(byte: u8, classes: u8) -> bool {
     CLASSES[usize::from(byte)] & classes != 0
 }
 
-/// Lower case letters and digits.
+/// The character class bit for lowercase letters and digits.
 const LOWER: u8 = 1;
 const UPPER: u8 = 2;
 const DASH: u8 = 4;
-/// Dot and underscore.
+/// The character class bit for `.` and `_`, which are allowed only in the middle of a name.
 const INNER: u8 = 8;
 
 /// The character class of each byte. A table, because every write checks names byte by byte.
@@ -259,7 +261,7 @@ static CLASSES: [u8; 256] = {
     classes
 };
 
-/// Checks the reason of a condition, but not its length.
+/// Checks the characters of a status condition's `reason`. Its length is not checked.
 pub(crate) fn condition_reason(text: &str) -> Vec<String> {
     const RULE: &str = "a condition reason must start with alphabetic character, optionally \
         followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric \

@@ -14,14 +14,15 @@ pub mod rules;
 pub mod text;
 mod view;
 
-/// For the other crates of this workspace. It may change in any commit.
+/// Items for the other crates of this workspace. They may change in any commit.
 #[doc(hidden)]
 pub mod internal {
     pub use validation_tags::{Format, info};
 
     pub use crate::flowcontrol::kind::FlowControlKind;
 
-    /// What is wrong with the reason of a condition, apart from its length.
+    /// Checks the characters of a status condition's `reason`, and returns the error messages. Its
+    /// length is not checked.
     #[must_use]
     pub fn condition_reason(text: &str) -> Vec<String> {
         crate::format::condition_reason(text)
@@ -36,7 +37,7 @@ pub mod internal {
         crate::label_selector::requirements(selector)
     }
 
-    /// An error's bad value as its message shows it.
+    /// Returns the rejected value as it appears in the error message.
     #[must_use]
     pub fn shown_text(value: &crate::field::Shown) -> &str {
         value.text()

@@ -11,7 +11,7 @@ use super::target_index::{TargetIndex, is_wide};
 use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, is_all, target_matches};
 use crate::digest::{RequestDigest, Target};
 
-/// An index of FlowSchemas, which are in matching order.
+/// Finds the first FlowSchema that matches a request, using an index of the rules by subject.
 #[derive(Debug, Default)]
 pub struct Classifier {
     schemas: Vec<Arc<FlowSchema>>,
@@ -23,12 +23,13 @@ pub struct Classifier {
 pub struct Claim {
     /// The FlowSchema's index in matching order.
     pub position: usize,
-    /// Whether every resource request of this user matches the same FlowSchema, because no rule
-    /// that was evaluated depends on the verb, resource or namespace.
+    /// Whether all resource requests from this user are known to match this FlowSchema. That is the
+    /// case if none of the evaluated rules depends on the verb, resource or namespace.
     pub of_all_resources: bool,
 }
 
-/// The number of rules per subject that are scanned linearly. Later ones use a [`TargetIndex`].
+/// This many of a subject's rules are scanned linearly. If none of them matches, the rest are
+/// searched through a [`TargetIndex`].
 const FEW_RULES: Tunable = Tunable::new(16).at_least(0);
 
 #[derive(Debug, Default)]
@@ -43,21 +44,22 @@ struct IndexedRule {
     /// The index of the FlowSchema; `number` is the index of the rule within it.
     schema: usize,
     number: usize,
-    /// The cached result, if the rule matches all resource requests or none. Most rules do, and
-    /// evaluating one takes about ten dependent memory reads.
+    /// `Some(true)` if the rule matches every resource request, `Some(false)` if it matches none,
+    /// and `None` if that depends on the request. This spares most rules an evaluation, which takes
+    /// about ten dependent memory reads.
     of_resources: Option<bool>,
     is_wide: bool,
 }
 
-/// Caches whether each large rule matches one request, by `schema` and `number`. Several of a
-/// user's groups may lead to the same rule.
+/// Caches whether each large rule matches the current request, keyed by FlowSchema index and rule
+/// index. Without it, a rule that names several of the user's groups would be evaluated repeatedly.
 type RuleMatchCache = BTreeMap<(usize, usize), bool>;
 
 #[derive(Debug, Default)]
 struct SubjectIndex {
     everybody: SubjectRules,
     users: RulesByName,
-    /// Keyed by `system:serviceaccount:NAMESPACE:`.
+    /// Rules for all service accounts of a namespace, keyed by `system:serviceaccount:NAMESPACE:`.
     user_name_prefixes: RulesByName,
     groups: RulesByName,
 }

@@ -26,7 +26,7 @@ pub enum DistinguisherMethod {
     None,
     /// One flow for each user name.
     ByUser,
-    /// One flow for each namespace; requests without one are a flow of their own.
+    /// One flow for each namespace. Requests without a namespace share one more flow.
     ByNamespace,
 }
 
@@ -129,13 +129,13 @@ pub fn resource_rule_matches(rule: &ResourcePolicyRule, target: &ResourceTarget<
 /// A field of a resource rule. The rule matches if all four fields do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceField {
-    /// `namespaces` and `clusterScope`.
+    /// The rule's `namespaces` list and `clusterScope` flag.
     Scope,
-    /// `verbs`
+    /// The rule's `verbs` list.
     Verbs,
-    /// `apiGroups`
+    /// The rule's `apiGroups` list.
     ApiGroups,
-    /// `resources`
+    /// The rule's `resources` list.
     Resources,
 }
 
@@ -189,7 +189,7 @@ pub fn path_matches(pattern: &str, path: &str) -> bool {
         .is_some_and(|rest| directory.ends_with('/') || rest.starts_with('/'))
 }
 
-/// Whether a rule's list is the wildcard. `*` is one only when it is the sole item.
+/// Whether a rule's list matches everything. `*` is a wildcard only if it is the list's sole item.
 #[must_use]
 pub fn is_all(list: &[String]) -> bool {
     matches!(list, [only] if only == ALL)

@@ -27,9 +27,10 @@ pub struct Route {
     pub position: usize,
     /// The distinguisher method; `None` if the priority level has fewer than two queues.
     pub distinguished: DistinguisherMethod,
-    /// The flow's hash, from which shuffle sharding deals its hand of queues.
+    /// The flow's hash. Shuffle sharding uses it to select the queues that the flow may join.
     pub flow_hash: u64,
-    /// Whether every resource request of this user has the same route.
+    /// Whether all resource requests from this user get this FlowSchema and flow, so that the route
+    /// can be cached.
     pub holds_for_all_resources: bool,
 }
 

@@ -10,7 +10,8 @@ use crate::digest::Target;
 const FEW_SUBJECTS: usize = 8;
 const FEW_VALUE_BYTES: usize = 256;
 
-/// Whether a rule is too large to be indexed or evaluated once for each of its subjects.
+/// Whether a rule has both many subjects and long value lists. Indexing or evaluating such a rule
+/// once per subject would cost too much.
 pub(super) fn is_wide(rule: &PolicyRulesWithSubjects) -> bool {
     let of_resources = rule
         .resource_rules
@@ -25,16 +26,18 @@ pub(super) fn is_wide(rule: &PolicyRulesWithSubjects) -> bool {
     rule.subjects.len() > FEW_SUBJECTS && bytes.nth(FEW_VALUE_BYTES).is_some()
 }
 
-/// Ascending rule indexes, keyed by a value that a request must have to match the rule.
+/// Maps a request's verb, API group, resource, namespace or path to the rules that may match it.
+/// Each list holds rule indexes in ascending order.
 #[derive(Debug, Default)]
 pub(super) struct TargetIndex {
-    /// One map per field of [`ResourceField::ALL`]. Each resource rule is in only one of them.
+    /// One map per field of [`ResourceField::ALL`]. Each resource rule is indexed only under its
+    /// most selective field.
     by_field: [BTreeMap<String, Vec<usize>>; 4],
     /// Rules with `*` in every field.
     of_any_resource: Vec<usize>,
     /// Non-resource rules, keyed by URL pattern without its trailing `/*`.
     by_path: BTreeMap<String, Vec<usize>>,
-    /// Rules that are not indexed: see [`is_wide`].
+    /// Rules that are too large to index (see [`is_wide`]). They are candidates for every request.
     wide: Vec<usize>,
 }
 
@@ -74,14 +77,16 @@ impl TargetIndex {
                 index.by_path.entry(key).or_default().push(number);
             }
         }
-        // A rule is evaluated as a whole, so it must be listed once, however often it has a value.
+        // A rule that repeats a value was added to the same list several times. Remove the
+        // duplicates, because one evaluation covers the whole rule.
         let keyed =
             index.by_field.iter_mut().chain([&mut index.by_path]).flat_map(BTreeMap::values_mut);
         keyed.chain([&mut index.of_any_resource]).for_each(Vec::dedup);
         index
     }
 
-    /// Lists of rule indexes that together contain every rule that matches `target`.
+    /// Returns lists of the indexes of rules that may match `target`. Every rule that does match is
+    /// in at least one list.
     pub(super) fn candidates(&self, target: &Target<'_>) -> Vec<&Vec<usize>> {
         match target {
             Target::Resource(target) => {

@@ -48,7 +48,7 @@ pub enum LimitResponse {
 /// The queuing configuration of a priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Queuing {
-    /// Deals each flow its hand of queues.
+    /// Selects the queues that each flow may join (shuffle sharding).
     pub dealer: Dealer,
     /// How many requests may wait in a queue while all seats are taken.
     pub queue_length_limit: u32,
@@ -133,7 +133,8 @@ fn read_queuing(queuing: &QueuingConfiguration) -> Result<Queuing, DealerError> 
     })
 }
 
-/// Converts a number that defaulting has set and validation has checked to be non-negative.
+/// Converts to `u32`, with 0 for a missing or negative number. Defaulting and validation should
+/// already have ruled out both cases.
 fn natural(number: Option<i32>) -> u32 {
     number.and_then(|number| u32::try_from(number).ok()).unwrap_or_default()
 }

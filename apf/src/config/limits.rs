@@ -8,11 +8,11 @@ const MAX_SEATS_FRACTION: f64 = 0.15;
 /// A level's limits, in seats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Limits {
-    /// NominalCL: the level's share of the server's seats.
+    /// The level's share of the server's seats (upstream: NominalCL).
     pub nominal: u64,
-    /// MinCL: the limit when the level has lent all its lendable seats.
+    /// The limit when the level has lent all its lendable seats (upstream: MinCL).
     pub min: u64,
-    /// MaxCL: the limit when the level has borrowed as much as it may.
+    /// The limit when the level has borrowed as much as it may (upstream: MaxCL).
     pub max: u64,
 }
 

@@ -1,5 +1,5 @@
-//! Digests FlowSchemas and PriorityLevelConfigurations into the active configuration. Pure.
-//! Upstream: `lockAndDigestConfigObjects`.
+//! Computes the active configuration from the stored FlowSchemas and PriorityLevelConfigurations,
+//! without I/O. Upstream: `lockAndDigestConfigObjects`.
 //!
 //! Two quirks of kube-apiserver are kept. An exempt level without `spec.exempt` is treated as
 //! absent, although API validation accepts it. A mandatory level whose object was deleted keeps
@@ -24,7 +24,8 @@ pub use limits::{Limits, share_sum};
 /// A priority level of the active configuration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LevelInUse {
-    /// The source object: a stored one, or a built-in fallback without a UID.
+    /// The stored object that defines the level. If a mandatory object is missing, this is a
+    /// built-in fallback without a UID.
     pub object: Arc<PriorityLevelConfiguration>,
     /// The parsed spec.
     pub spec: LevelSpec,
@@ -37,9 +38,9 @@ pub struct LevelInUse {
 pub struct ConditionUpdate {
     /// The FlowSchema's name.
     pub flow_schema_name: String,
-    /// `True` or `False`.
+    /// The condition's status: `True` if the priority level is missing, otherwise `False`.
     pub status: &'static str,
-    /// `NotFound` or `Found`.
+    /// The condition's reason: `NotFound` if the priority level is missing, otherwise `Found`.
     pub reason: &'static str,
     /// The human-readable message.
     pub message: String,
@@ -48,19 +49,20 @@ pub struct ConditionUpdate {
 /// The active configuration, as computed by [`digest`].
 #[derive(Debug, Default)]
 pub struct Digested {
-    /// The FlowSchemas of `levels`, in matching order. Always includes `exempt` and `catch-all`.
+    /// The FlowSchemas whose priority level exists, in matching order. Always includes `exempt` and
+    /// `catch-all`.
     pub flow_schemas: Vec<Arc<FlowSchema>>,
     /// The priority levels by name. Always includes `exempt` and `catch-all`.
     pub levels: BTreeMap<String, LevelInUse>,
     /// The names of previously active levels that were removed and have no requests left.
     pub removed: Vec<String>,
-    /// The conditions to write.
+    /// The `Dangling` conditions that changed and must be written to their FlowSchemas.
     pub condition_updates: Vec<ConditionUpdate>,
 }
 
 /// Built-in replacements for missing mandatory FlowSchemas. They have no UID.
 static FALLBACK_SCHEMAS: LazyLock<BTreeMap<&str, Arc<FlowSchema>>> = LazyLock::new(|| {
-    // Every release has the same mandatory ones.
+    // The mandatory FlowSchemas are the same in every supported Kubernetes version.
     let objects = bootstrap::flow_schemas_in(Release::LATEST).filter(|object| object.mandatory);
     objects.map(|object| (object.name, Arc::new(object.build()))).collect()
 });
@@ -92,7 +94,8 @@ pub fn digest(
     Digested { condition_updates, ..activate(flow_schemas, levels, previous, is_idle) }
 }
 
-/// [`digest`] without the status conditions, which requests need not wait for.
+/// Like [`digest`], but does not compute the status conditions. Requests wait for a new
+/// configuration to take effect, and do not need the conditions.
 pub(crate) fn activate(
     flow_schemas: Vec<Arc<FlowSchema>>,
     levels: BTreeMap<String, LevelInUse>,
@@ -127,8 +130,8 @@ pub(crate) fn usable_levels(
 }
 
 impl Digested {
-    /// Activates the FlowSchemas whose priority level exists. Quiescing levels are added later, so
-    /// FlowSchemas that refer to them are dangling.
+    /// Activates the FlowSchemas whose priority level exists. Deleted levels that are still
+    /// draining are not in `self.levels` yet, so FlowSchemas that refer to them are left out.
     fn activate_flow_schemas(&mut self, flow_schemas: Vec<Arc<FlowSchema>>) {
         self.flow_schemas = flow_schemas;
         self.flow_schemas.retain(|schema| has_level(schema, &self.levels));
@@ -190,7 +193,7 @@ fn condition_update(schema: &FlowSchema, found: bool) -> Option<ConditionUpdate>
     } else {
         ("True", "NotFound", "but there is no such object")
     };
-    // Priority level names never need escaping.
+    // The name is quoted without escaping: valid level names have no special characters.
     let start = "This FlowSchema references the PriorityLevelConfiguration object named \"";
     let message = [start, name, "\" ", end].concat();
     let current =

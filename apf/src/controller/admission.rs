@@ -15,7 +15,7 @@ use crate::observe::ExecutionType;
 use crate::queue_wait_limit::QueueWaitLimit;
 use crate::queueset::RejectReason;
 
-/// A request to admit.
+/// A request that asks flow control for seats.
 pub struct Request<'a> {
     /// The user and target of the request.
     pub digest: RequestDigest<'a>,
@@ -28,7 +28,7 @@ pub struct Request<'a> {
     pub arrived: Instant,
     /// The limit on the time the request may spend in a queue.
     pub wait_limit: QueueWaitLimit,
-    /// Details for the debug dumps.
+    /// Describes the request in the `dump_requests` debug endpoint.
     pub details: Arc<dyn RequestDetails>,
 }
 
@@ -42,7 +42,7 @@ pub struct Admitted {
     pub work: WorkEstimate,
     /// The time spent in a queue.
     pub waited: Duration,
-    /// The request's seats. Hold them while serving it.
+    /// The request's seats. Keep this guard while serving the request; dropping it frees them.
     pub seats: Seats,
 }
 
@@ -97,7 +97,8 @@ impl FlowController {
         Err(Rejected { classification, work, waited, reason, retry_after_seconds })
     }
 
-    /// Submits a request to its priority level, reclassifying it if that level was just retired.
+    /// Classifies a request and submits it to its priority level. If a configuration change has
+    /// just removed that level, the request is classified again.
     fn enter(&self, now: Moment, request: &Request<'_>) -> SubmittedRequest {
         loop {
             let in_use = self.in_use.load();
@@ -107,7 +108,7 @@ impl FlowController {
                 return submitted;
             }
             drop(in_use);
-            // The level was retired by a change of the configuration. That change holds this lock until it
+            // A configuration change has removed the level. That change holds this lock until it
             // has published the new configuration, so taking the lock waits for it.
             drop(self.levels.lock());
         }

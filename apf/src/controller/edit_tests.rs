@@ -1,4 +1,5 @@
-//! Each field of a priority level and of a FlowSchema is changed and changed back while requests wait.
+//! Tests that configuration edits take effect under load. Each test changes a field of a priority
+//! level or FlowSchema while requests wait, and then changes it back.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -72,7 +73,8 @@ impl SaturatedServer {
         Poll::Ready(Ok(()))
     }
 
-    /// Sends requests until one is rejected. Returns how many of all requests execute and wait.
+    /// Sends requests until one is rejected. Returns the total numbers of executing and waiting
+    /// requests, and the reason for the rejection.
     fn fill(&mut self, user: &str) -> (usize, usize, RejectReason) {
         for admission in std::mem::take(&mut self.waiting) {
             assert!(!matches!(self.poll(admission), Poll::Ready(Err(_))), "a request was lost");
@@ -89,7 +91,8 @@ impl SaturatedServer {
         panic!("no request is rejected");
     }
 
-    /// Ends the executing requests, so that a lower limit shows, and fills the level again.
+    /// Finishes the executing requests and fills the level again. A lowered limit can be observed
+    /// only after the earlier requests have finished.
     fn refill(&mut self) -> (usize, usize, RejectReason) {
         self.executing.clear();
         self.fill("a")

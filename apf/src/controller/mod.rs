@@ -2,10 +2,10 @@
 //! Upstream: `configController`.
 //!
 //! Requests share no global lock: the configuration is swapped atomically, and each level has its
-//! own lock. A request that reaches a retired level is classified again.
+//! own lock.
 //!
-//! A level that is removed from the configuration is retired once it has served its remaining
-//! requests.
+//! A level that is removed from the configuration first serves its remaining requests. It is then
+//! *retired*: it accepts nothing more, and a request that still reaches it is classified again.
 
 mod admission;
 #[cfg(test)]
@@ -47,13 +47,14 @@ pub const ADJUSTMENT_PERIOD: std::time::Duration = std::time::Duration::from_sec
 
 /// The settings and dependencies of a [`FlowController`].
 pub struct Options {
-    /// ServerCL: the server's total seats, the sum of the read-only and mutating in-flight limits.
+    /// The server's total seats: the sum of the read-only and mutating in-flight limits (upstream:
+    /// ServerCL).
     pub server_concurrency_limit: u32,
     /// The settings of the work estimator.
     pub estimator: EstimatorConfig,
     /// Receives events for metrics.
     pub observer: Arc<dyn Observer>,
-    /// The source of object counts and sizes, for estimating lists.
+    /// Provides object counts and sizes, for estimating the cost of list requests.
     pub objects: Arc<dyn ObjectStatisticsSource>,
 }
 
@@ -70,12 +71,12 @@ pub struct FlowController {
     anchor: (Moment, SystemTime),
 }
 
-/// The state that configuration changes and borrowing update.
+/// The state of all priority levels. Configuration changes and borrowing adjustments update it.
 struct PriorityLevels {
     in_use: BTreeMap<String, LevelInUse>,
     seating: Seating,
     states: BTreeMap<String, LevelState>,
-    /// The histograms of removed levels, which continue if a level of the same name is created.
+    /// The histograms of removed levels. A new level with the same name takes them over.
     ratios: BTreeMap<String, LevelRatios>,
 }
 
@@ -121,7 +122,7 @@ impl FlowController {
         controller
     }
 
-    /// Makes the controller estimate work as this Kubernetes release does.
+    /// Sets the emulated Kubernetes version, which affects work estimates.
     #[must_use]
     pub fn in_release(mut self, release: Release) -> Self {
         self.release = release;
@@ -134,14 +135,16 @@ impl FlowController {
         self.in_use.load().classify(digest, None).map(|(_, classification)| classification)
     }
 
-    /// Waits until a quiescing level becomes idle. Call [`Self::digest`] then to remove it.
+    /// Waits until a deleted priority level has finished its remaining requests. The caller should
+    /// then call [`Self::digest`], which removes the level.
     pub async fn unwanted_level_idle(&self) {
         self.idle.notified().await;
     }
 
-    /// Registers a watch, from its dispatch until the result is dropped, so that it counts in the
-    /// work estimates of writes it would see. `required_node_name` is the `spec.nodeName` that its
-    /// field selector requires. Returns `None` for watches that are not counted.
+    /// Registers a watch until the returned guard is dropped. Call it when the watch is dispatched.
+    /// The work estimate of a write grows with the number of registered watches that it notifies.
+    /// `required_node_name` is the `spec.nodeName` that the watch's field selector requires.
+    /// Returns `None` for a watch of one node's pods, which is not counted.
     #[must_use]
     pub fn register_watch(
         &self,
@@ -151,7 +154,7 @@ impl FlowController {
         self.watches.register(target, required_node_name)
     }
 
-    /// The server's requests by phase and kind.
+    /// The server-wide counts of waiting and executing requests, split into read-only and mutating.
     #[must_use]
     pub fn in_flight(&self) -> &Arc<InFlight> {
         &self.in_flight
@@ -167,7 +170,8 @@ impl FlowController {
         all.into_iter().map(|(name, ratios)| ratios.snapshot(now, &name)).collect()
     }
 
-    /// Reports each level's virtual time and last dispatch to its observer. Call before a scrape.
+    /// Updates each level's fair queuing gauges: its virtual time, now and at the last dispatch.
+    /// Call this before the metrics are scraped.
     pub fn tell_progress(&self) {
         for (_, gate) in self.gates() {
             gate.tell_progress();

@@ -1,4 +1,4 @@
-//! A synthetic request that occupies a whole priority level, for rehearsing overload.
+//! Fault injection: a synthetic request takes all seats of a priority level to simulate overload.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::observe::ExecutionType;
 /// How long the synthetic request may wait in a queue.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(3600);
 
-/// The reason that a priority level could not be occupied.
+/// The reason that the synthetic request could not take all seats of a priority level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotOccupied {
     /// There is no level of that name.
@@ -25,14 +25,15 @@ pub enum NotOccupied {
     /// The level is exempt and has no concurrency limit.
     #[error("the priority level is exempt, and has no seats to take")]
     Exempt,
-    /// Requests are executing.
+    /// The level is still serving other requests, so the synthetic one was rejected or timed out.
     #[error("the priority level is still serving requests")]
     Busy,
 }
 
 impl FlowController {
-    /// Waits until `level` is idle, then occupies as many of its seats as the whole server has, so
-    /// that borrowing cannot free any. Dumps and metrics show `flow` as the FlowSchema.
+    /// Blocks `level` with a synthetic request, once the level is idle. The request takes as many
+    /// seats as the whole server has, so the level stays full even if it borrows seats. Dumps and
+    /// metrics show `flow` as the request's FlowSchema.
     ///
     /// # Errors
     ///

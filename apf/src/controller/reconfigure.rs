@@ -18,15 +18,16 @@ use crate::queueset::Totals;
 use crate::ratios::{LevelRatios, Phase};
 use crate::seating::Allotment;
 
-/// A level with no seats uses the server's seats divided by this as its utilization denominator.
+/// Utilization metrics divide by a level's limit. If that limit is 0, they use the server's total
+/// seats divided by this constant instead.
 const DENOMINATOR_WITHOUT_SEATS: f64 = 10.0;
 
 /// The limits of a level, in seats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LevelLimits {
-    /// The limits that follow from the configuration.
+    /// The nominal, lower and upper limits, which depend only on the configuration.
     pub before_borrowing: Limits,
-    /// CurrentCL: the concurrency limit after borrowing.
+    /// The concurrency limit after borrowing (upstream: CurrentCL).
     pub current: u64,
 }
 
@@ -55,7 +56,8 @@ impl FlowController {
         let is_idle = |name: &str| states.get(name).is_none_or(|state| state.gate.retire_if_idle());
         let digested = config::activate(flow_schemas, usable, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
-            // Reset the totals, because lingering seats are dropped with the level.
+            // Keep the level's histograms, but record zero usage from now on. Seats that finished
+            // requests still hold are dropped with the level.
             ratios
                 .entry(name)
                 .or_insert(state.gate.ratios())

@@ -12,20 +12,19 @@ use crate::digest::{RequestDigest, Target};
 use crate::gate::{LevelGate, NameAndUid, SchemaAndLevel};
 use crate::observe::Observer;
 
-/// The active FlowSchemas, in matching order.
+/// An immutable snapshot of the active FlowSchemas and priority levels.
 #[derive(Default)]
 pub(super) struct ActiveConfig {
     router: Router,
-    /// One entry for each of the router's FlowSchemas. Entries are built on first use, because
-    /// requests wait while a snapshot is built, and most FlowSchemas match no request during its
-    /// life.
+    /// One entry for each of the router's FlowSchemas, built on first use. Building them all up
+    /// front would delay the requests that wait for a new snapshot, and most would never be used.
     schemas: Vec<OnceLock<ActiveSchema>>,
     levels: BTreeMap<String, ActiveLevel>,
     /// Incremented by each configuration change.
     generation: u64,
 }
 
-/// What the FlowSchemas of a priority level share.
+/// The data of a priority level that is shared by all FlowSchemas that refer to it.
 pub(super) struct ActiveLevel {
     pub(super) identity: NameAndUid,
     pub(super) gate: Arc<LevelGate>,
@@ -59,8 +58,8 @@ pub struct Classification {
     precedent: Precedent,
 }
 
-/// A cached classification. For most users all resource requests have the same route, so later ones
-/// skip matching and hashing until the configuration changes.
+/// A cached classification. For most users, all resource requests get the same FlowSchema and flow.
+/// Their later requests can skip matching and hashing until the configuration changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Precedent {
     generation: u64,
@@ -85,7 +84,8 @@ impl ActiveConfig {
         Self { router, schemas, levels, generation: self.generation + 1 }
     }
 
-    /// Classifies a request, reusing `earlier` if it still applies. It must be from the same user.
+    /// Classifies a request, reusing the cached result `earlier` if it is still valid. `earlier`
+    /// must come from a request by the same user.
     pub(super) fn classify(
         &self,
         digest: &RequestDigest<'_>,

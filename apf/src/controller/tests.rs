@@ -396,7 +396,7 @@ async fn live_edits_lose_no_request() {
 
 #[tokio::test(start_paused = true)]
 async fn utilization_is_relative_to_the_seats_and_to_the_room_in_the_queues() {
-    // The catch-all level has as many shares, and no queues.
+    // `two` and `catch-all` have equal shares, so each gets 2 seats. Only `two` has queues.
     let harness = ControllerHarness::new(4);
     let input = TestRequest::by("a");
     let controller = &harness.controller;

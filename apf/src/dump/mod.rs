@@ -63,7 +63,7 @@ const NO_TIME: &str = "0001-01-01T00:00:00Z";
 pub enum Detail {
     /// Omit the details.
     Omitted,
-    /// Include the details, as a non-empty `includeRequestDetails` query parameter requests.
+    /// Include the details. Clients select this with a non-empty `includeRequestDetails` parameter.
     Included,
 }
 

@@ -5,7 +5,8 @@ use jiff::Timestamp;
 
 use super::NO_TIME;
 
-/// Without request details, the only column with client-controlled values, and so with commas.
+/// The flow distinguisher column, misspelled as in kube-apiserver. Clients control its values, so
+/// they may contain commas. No other column can, unless the dump has request details.
 const DISTINGUISHER: &str = "FlowDistingsher";
 
 const REQUEST: [&str; 7] = [
@@ -71,13 +72,14 @@ pub struct RequestRow {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SenderRow {
-    /// The columns that the dump always has.
+    /// The columns that are present with or without request details.
     pub request: RequestRow,
     /// The user's name.
     pub user: String,
-    /// The verb, as in a rule.
+    /// The request's verb, spelled as in a FlowSchema rule.
     pub verb: String,
-    /// The resource as in a rule, such as `pods/status`, or else the path.
+    /// The resource and any subresource, such as `pods/status`, or the path of a non-resource
+    /// request.
     pub target: String,
 }
 
@@ -168,7 +170,8 @@ impl SenderRow {
     }
 }
 
-/// Parses a count. Anything else is 0, because old servers write `<none>` for the exempt level.
+/// Parses a count. A cell that is not a number counts as 0, because old servers write `<none>` for
+/// the exempt level.
 fn count(cell: &str) -> u64 {
     cell.parse().map_or(0, |count: u64| count.min(COUNT_MAX))
 }
@@ -208,8 +211,9 @@ fn rows<const N: usize, T>(
     Ok(lines.filter_map(read).collect())
 }
 
-/// Splits a row where the header's columns begin, since several cells may contain commas. `widths`
-/// are in characters, and lack the last column.
+/// Splits a row at the header's column positions. Splitting at commas would be ambiguous, because
+/// several cells may contain them. `widths` has the width in characters of every column but the
+/// last. Returns `None` if the row is not aligned with the header.
 fn aligned<'l>(mut line: &'l str, widths: &[usize]) -> Option<Vec<&'l str>> {
     let mut cells = Vec::new();
     for width in widths {

@@ -8,7 +8,7 @@ use crate::digest::ResourceTarget;
 const MAX_SEATS_BY_SIZE: u64 = 100;
 const MAX_SEATS_BY_COUNT: u64 = 10;
 const BYTES_PER_SEAT: u64 = 100_000;
-/// The most bytes that a list served from the watch cache is assumed to hold in memory at once.
+/// A list served from the watch cache is assumed to hold at most this many bytes in memory at once.
 const CACHE_LIST_BYTES: u64 = 1_000_000;
 const OBJECTS_PER_SEAT: u64 = 100;
 /// The object count assumed when the statistics are stale.
@@ -16,7 +16,7 @@ const INFINITE_COUNT: u64 = 1_000_000_000;
 /// The object size assumed when it is unknown.
 const ASSUMED_BYTES: u64 = 1_500_000;
 
-/// The inputs that determine the seats of a list.
+/// The inputs for estimating how many seats a list request needs.
 struct ListCost {
     count: u64,
     average_bytes: u64,

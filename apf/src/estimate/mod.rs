@@ -35,7 +35,8 @@ pub struct WorkEstimate {
 pub struct EstimatorConfig {
     /// `SizeBasedListCostEstimate`: lists are charged by bytes instead of by object count.
     pub size_based_list_cost_estimate: bool,
-    /// `WatchList`: watches are charged like lists while they send initial events.
+    /// The `WatchList` feature gate: a watch that sends initial events needs seats like a list
+    /// does.
     pub watch_list: bool,
     /// Whether consistent reads can be served from the watch cache.
     pub consistent_read_from_cache: bool,
@@ -63,7 +64,7 @@ pub trait ObjectStatisticsSource: Send + Sync + 'static {
     fn object_statistics(&self, api_group: &str, resource: &str) -> ObjectStatistics;
 }
 
-/// A source without statistics, for a server that does not poll its storage.
+/// Reports every resource's statistics as unknown, for a server that does not collect them.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoObjectStatistics;
 
@@ -73,7 +74,7 @@ impl ObjectStatisticsSource for NoObjectStatistics {
     }
 }
 
-/// The work estimator, with the inputs it needs besides the request.
+/// Estimates the seats that a request needs, from the configuration and the server's state.
 pub struct Estimator<'a> {
     /// The feature gates and storage capabilities.
     pub config: EstimatorConfig,
@@ -118,13 +119,14 @@ impl WorkEstimate {
         Self { initial_seats, final_seats: 0, additional_latency: Duration::ZERO }
     }
 
-    /// The larger of the initial and final seats, which the request occupies throughout.
+    /// The larger of the initial and final seats. The request holds this many for its whole
+    /// duration.
     #[must_use]
     pub fn max_seats(&self) -> u64 {
         self.initial_seats.max(self.final_seats)
     }
 
-    /// The work after the response.
+    /// The work done after the response is sent: the final seats times the additional latency.
     #[must_use]
     pub fn final_work(&self) -> SeatSeconds {
         if self.additional_latency.is_zero() {
@@ -156,7 +158,8 @@ impl Estimator<'_> {
         Estimated { work, watch_count }
     }
 
-    /// The cap on a request's seats: the lower of the priority level's and the verb's, `of_verb`.
+    /// The most seats that a request may get: the lower of the priority level's cap and `of_verb`,
+    /// the cap for the request's verb.
     fn cap(&self, of_verb: u64) -> u64 {
         self.level_max_seats.filter(|seats| (1..=of_verb).contains(seats)).unwrap_or(of_verb)
     }

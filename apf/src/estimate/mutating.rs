@@ -1,4 +1,5 @@
-//! Work estimates for writes, by watches notified. Upstream: `mutatingWorkEstimator`.
+//! Estimates the work of a write from the number of watches that it notifies.
+//! Upstream: `mutatingWorkEstimator`.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ const WATCHES_PER_SEAT: u64 = 10;
 const EVENT_DURATION: Duration = Duration::from_millis(5);
 
 impl Estimator<'_> {
-    /// Returns the work and the watch count. A token request stores nothing and has no count.
+    /// Estimates the work of a write, and returns it with the number of watches to notify. That
+    /// number is `None` for a service account token request, which stores nothing.
     pub(super) fn mutating(&self, target: &ResourceTarget<'_>) -> (WorkEstimate, Option<u64>) {
         if target.resource == "serviceaccounts" && target.subresource == "token" {
             return (WorkEstimate::ONE_SEAT, None);

@@ -5,17 +5,17 @@ use api::query::{is_true, pairs};
 /// The options of a list or watch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ListQuery {
-    /// `limit`; unlimited if 0 or less.
+    /// The `limit` parameter: the page size, or unlimited if 0 or less.
     pub limit: i64,
-    /// `resourceVersion`; may be empty.
+    /// The `resourceVersion` parameter; empty if absent.
     pub resource_version: String,
-    /// `resourceVersionMatch`; may be empty.
+    /// The `resourceVersionMatch` parameter; empty if absent.
     pub resource_version_match: String,
     /// Whether there is a `continue` token.
     pub continues: bool,
     /// Whether there is a field or label selector.
     pub selects: bool,
-    /// `sendInitialEvents`.
+    /// Whether the `sendInitialEvents` parameter is true.
     pub send_initial_events: bool,
 }
 

@@ -5,7 +5,8 @@ use crate::test_support::{Json, vectors};
 
 struct RecordedCase<'a>(&'a Json);
 
-/// Owns its statistics, because an `ObjectStatisticsSource` must be `'static`.
+/// Returns the same statistics for every resource. It cannot borrow them from the test case,
+/// because an `ObjectStatisticsSource` must be `'static`.
 struct FixedStatistics(ObjectStatistics);
 
 impl ObjectStatisticsSource for FixedStatistics {

@@ -1,4 +1,4 @@
-//! The attributes that a gate keeps for each request and for each FlowSchema.
+//! The data about each request and FlowSchema that a `LevelGate` keeps for metrics and debug dumps.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -25,7 +25,8 @@ impl SchemaAndLevel {
         Self { flow_schema, priority_level, observers, observer: OnceLock::new() }
     }
 
-    /// The observer, created on first use: it takes kilobytes, and many FlowSchemas never match.
+    /// Returns this FlowSchema's metrics observer. It is created on first use, because it takes
+    /// kilobytes of memory and many FlowSchemas never match a request.
     pub(crate) fn observer(&self) -> &dyn FlowObserver {
         let new = || self.observers.flow(&self.priority_level.name, &self.flow_schema.name);
         &**self.observer.get_or_init(new)
@@ -56,7 +57,7 @@ impl fmt::Debug for SchemaAndLevel {
 
 /// Provides the details of a request on demand, for `dump_requests`.
 pub trait RequestDetails: Send + Sync + 'static {
-    /// Returns the details.
+    /// Returns the request's user, verb and target.
     fn describe(&self) -> RequestDescription;
 }
 
@@ -65,9 +66,9 @@ pub trait RequestDetails: Send + Sync + 'static {
 pub struct RequestDescription {
     /// The user's name.
     pub user_name: String,
-    /// The verb.
+    /// The request's verb, such as `list`.
     pub verb: String,
-    /// The path.
+    /// The request's URL path.
     pub api_path: String,
     /// The namespace.
     pub namespace: String,

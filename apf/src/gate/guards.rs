@@ -10,7 +10,7 @@ use super::LevelGate;
 use crate::moment::Moment;
 use crate::queueset::RequestId;
 
-/// Identifies a request in a gate.
+/// Identifies a waiting or executing request: its priority level's gate, and its ID there.
 pub(crate) struct RequestHandle {
     pub(crate) gate: Arc<LevelGate>,
     pub(crate) id: RequestId,
@@ -20,7 +20,7 @@ pub(crate) struct RequestHandle {
 /// immediately, or after the additional latency of its work estimate.
 #[must_use = "dropping them frees the seats"]
 pub struct Seats {
-    /// `None` after release.
+    /// The request that holds the seats; `None` once they have been freed.
     held: Option<RequestHandle>,
 }
 
@@ -28,7 +28,7 @@ pub struct Seats {
 /// meantime, frees its seats.
 #[must_use = "dropping it leaves the queue"]
 pub(crate) struct QueueTicket {
-    /// `None` once [`Self::wait`] has taken it.
+    /// The queued request; `None` once [`Self::wait`] has taken over responsibility for it.
     held: Option<RequestHandle>,
     dispatched: oneshot::Receiver<()>,
 }
@@ -77,7 +77,8 @@ impl QueueTicket {
     pub(crate) async fn wait(mut self, deadline: Instant) -> Result<Seats, u64> {
         let in_time = tokio::time::timeout_at(deadline.into(), &mut self.dispatched).await;
         let dispatched = matches!(in_time, Ok(Ok(())));
-        // Never `None`: only this method and `drop` take it, and both consume the ticket.
+        // `held` is always set here: only this method and `drop` take it, and both consume the
+        // ticket.
         let Some(handle) = self.held.take() else { return Err(0) };
         // The request may be dispatched just after its deadline. `cancel` then finds it in no queue,
         // and it executes after all.

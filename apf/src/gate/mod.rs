@@ -1,4 +1,5 @@
-//! The gate of a priority level: the lock and async wakeups around its pure [`Level`].
+//! A *gate* makes a priority level usable from async tasks. It puts a lock around the [`Level`]
+//! state machine, and wakes queued requests when they are dispatched.
 //!
 //! Each level has one lock, held for microseconds and never across an await. A queued request waits
 //! on a oneshot channel that fires on dispatch. Drop guards ensure that a request leaves its queue
@@ -36,7 +37,8 @@ pub use self::flow::{RequestDescription, RequestDetails};
 pub use self::guards::Seats;
 pub(crate) use self::guards::{QueueTicket, RequestHandle};
 
-/// The entrance of one priority level. Requests [`enter`](Self::enter) it, and leave through their guards.
+/// The thread-safe wrapper of one priority level. A request calls [`enter`](Self::enter) to get
+/// seats or a place in a queue, and gives them up by dropping the returned guard.
 #[repr(C)] // Puts the lock next to the `Arc`'s reference count: every request writes both.
 pub(crate) struct LevelGate {
     state: Mutex<GateState>,
@@ -44,11 +46,11 @@ pub(crate) struct LevelGate {
     name: String,
 }
 
-/// The receivers of a gate's events.
+/// The metrics and the controller notification that a gate updates as requests come and go.
 pub(crate) struct GateListeners {
     pub(crate) observer: Arc<dyn LevelObserver>,
     pub(crate) in_flight: Arc<InFlight>,
-    /// Notified when the level is quiescing and idle.
+    /// Notified when the level has been deleted and has no requests left.
     pub(crate) idle: Arc<Notify>,
 }
 
@@ -65,7 +67,8 @@ enum RemovalStage {
     Active,
     /// Removed from the configuration, and draining its requests.
     Quiescing,
-    /// Drained and dropped. A request that still arrives must be classified again.
+    /// The level has drained, and the controller has dropped it. A request that still reaches it
+    /// must be classified again.
     Retired,
 }
 
@@ -85,7 +88,7 @@ pub(crate) enum EntryOutcome {
     Rejected(RejectReason, u64),
 }
 
-/// The level is retired, so the request must be classified again.
+/// The priority level has been removed, so the request must be classified again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LevelRetired;
 
@@ -153,7 +156,8 @@ impl LevelGate {
         let mut state = self.state.lock();
         let level = &mut state.level;
         let effects = &mut Effects::new();
-        // The queue set does not say how many seats the request waited for, but its total does.
+        // `cancel` does not return the request's seats, so derive them from the change in the
+        // total.
         let seats_before = level.totals().seats_waiting;
         let cancelled = level.cancel(now, id, effects);
         if let Some(request) = &cancelled {
@@ -244,7 +248,8 @@ impl LevelGate {
     ) {
         match *effect {
             Effect::Enqueued { id, queue_length } => {
-                // The same call may have dispatched the request already. It then never counts as waiting.
+                // If the request was enqueued and dispatched in one operation, it is not counted as
+                // waiting.
                 let waits = queue_set.is_waiting(id);
                 let Some((request, seats)) = queue_set.data_and_seats(id) else { return };
                 let observer = request.attributes.flow.observer();
@@ -304,7 +309,8 @@ impl LevelGate {
         observer.dispatched(seats);
     }
 
-    /// Ends the current borrowing period and returns its seat demand.
+    /// Returns the statistics of seat demand since the last borrowing adjustment, and starts a new
+    /// measurement period.
     pub(crate) fn end_period(&self) -> SeatDemandStatistics {
         let now = Moment::now();
         self.state.lock().level.end_period(now)
@@ -344,12 +350,12 @@ impl LevelGate {
         idle
     }
 
-    /// Reports the virtual time and the last dispatch to the level's observer.
+    /// Updates the level's fair queuing gauges: its virtual time, now and at the last dispatch.
     pub(crate) fn tell_progress(&self) {
         self.report_progress(&self.state.lock());
     }
 
-    /// [`Self::tell_progress`] for a caller that holds the lock.
+    /// Like [`Self::tell_progress`], for a caller that already holds the lock.
     fn report_progress(&self, state: &GateState) {
         self.listeners.observer.progressed(state.level.queue_set.progress());
         if let Some(order) = state.level.queue_set.order() {

@@ -15,7 +15,7 @@ pub(super) enum NoSeatsCause {
     NoShares,
 }
 
-/// Decides when the warning of one level is due.
+/// Decides when to warn that requests wait in a level without seats: at most once a minute.
 #[derive(Debug, Default)]
 pub(super) struct NoSeatsWarning {
     cause: Option<NoSeatsCause>,
@@ -31,7 +31,7 @@ impl NoSeatsWarning {
         };
     }
 
-    /// The cause to log now, if any.
+    /// Returns the cause if a warning should be logged now, and remembers the time of that warning.
     pub(super) fn take_due(&mut self, now: Moment, waiting: u64) -> Option<NoSeatsCause> {
         if waiting == 0 {
             return None;

@@ -56,13 +56,13 @@ pub enum Kind {
 /// The stability level of a metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stability {
-    /// It may change at any time.
+    /// The metric may change at any time.
     Alpha,
-    /// It may change with notice.
+    /// The metric may change after a deprecation notice.
     Beta,
-    /// It does not change.
+    /// The metric does not change.
     Stable,
-    /// It is meant for the server's developers.
+    /// The metric is meant only for the server's developers.
     Internal,
 }
 

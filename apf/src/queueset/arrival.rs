@@ -136,8 +136,9 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// Picks the queue with the least waiting work in the flow's hand (kube-apiserver's
-    /// `shuffleShardLocked`). The starting position rotates, so that ties spread evenly.
+    /// Of the queues that shuffle sharding assigns to the flow, picks the queue with the least
+    /// waiting work (kube-apiserver's `shuffleShardLocked`). The search starts at a different queue
+    /// each time, so that ties spread evenly.
     fn choose_queue(&mut self, dealer: Dealer, hash: u64) -> usize {
         let offset = (self.enqueues % u64::from(dealer.hand_size())) as usize;
         self.enqueues += 1;

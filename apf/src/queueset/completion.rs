@@ -1,4 +1,5 @@
-//! Completion of requests. Seats are freed immediately, or linger for the additional latency.
+//! Completion of requests. A finished request's seats are freed immediately, or after the
+//! additional latency of its work estimate.
 
 use super::request::RequestPhase;
 use super::{Effect, Effects, Intake, QueueRef, QueueSet, RequestId};
@@ -21,8 +22,9 @@ pub enum Finished {
 }
 
 impl<T> QueueSet<T> {
-    /// Ends a request's execution, corrects its queue's virtual start time by the actual duration,
-    /// and dispatches waiting requests (kube-apiserver's `finishRequestLocked`).
+    /// Ends a request's execution and dispatches waiting requests (kube-apiserver's
+    /// `finishRequestLocked`). The request's queue was charged for an estimated duration, so this
+    /// also corrects the queue's virtual start time to reflect the actual one.
     pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
         self.sync(now, effects);
         let Some(request) = self.requests.get_mut(id) else { return Finished::NotExecuting };
@@ -55,7 +57,7 @@ impl<T> QueueSet<T> {
         finished
     }
 
-    /// Frees the lingering seats that are due at `now`.
+    /// Frees the seats of finished requests whose additional latency has passed by `now`.
     pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
         while let Some(entry) = self.lingering.first_entry().filter(|entry| entry.key().0 <= now) {
             let id = entry.remove();
@@ -89,7 +91,7 @@ impl<T> QueueSet<T> {
     }
 
     /// Removes a queue that has no waiting or executing requests, and shifts later indexes down.
-    /// Some of its requests may still have lingering seats.
+    /// Finished requests from this queue may still hold seats.
     fn remove_queue(&mut self, removed: usize) {
         let queue = self.queues.remove(removed);
         self.queues_seats_in_use -= queue.seats_in_use;

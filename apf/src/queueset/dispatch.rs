@@ -13,8 +13,8 @@ struct DispatchChoice {
 }
 
 impl<T> QueueSet<T> {
-    /// Dispatches waiting requests until the next one does not fit; narrower requests never
-    /// overtake it (kube-apiserver's `dispatchAsMuchAsPossibleLocked`).
+    /// Dispatches waiting requests until the next one needs more seats than are free. Requests that
+    /// need fewer seats never overtake it (kube-apiserver's `dispatchAsMuchAsPossibleLocked`).
     pub(super) fn dispatch(&mut self, now: Moment, effects: &mut Effects<T>) {
         while self.totals.waiting > 0
             && self.totals.seats_in_use < self.configuration.concurrency_limit

@@ -8,7 +8,8 @@ use crate::seat_seconds::SeatSeconds;
 /// The events of one operation, in order. There are rarely more than two.
 pub type Effects<T> = SmallVec<[Effect<T>; 2]>;
 
-/// An event of a request or of the queue set.
+/// Something that happened during a queue set operation. The caller uses it to update metrics and
+/// wake tasks.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect<T> {
     /// A request joined a queue.
@@ -22,7 +23,8 @@ pub enum Effect<T> {
     Dispatched {
         /// The request.
         id: RequestId,
-        /// The seats it was counted with while queued; `None` if it bypassed the queues.
+        /// The seats that the request added to the waiting total while it was queued; `None` if the
+        /// level has no queues.
         seats_waited_for: Option<u64>,
         /// The seats it occupies.
         seats: u64,
@@ -46,7 +48,7 @@ pub enum Effect<T> {
     },
 }
 
-/// The virtual times that decided a dispatch.
+/// The virtual times that fair queuing compared when it chose a request. They are kept for metrics.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct DispatchOrder {
     /// The queue set's virtual time.
@@ -55,7 +57,8 @@ pub struct DispatchOrder {
     pub chosen: SeatSeconds,
     /// The range of virtual start times over all non-empty queues.
     pub starts: Bounds,
-    /// Like `starts`, minus the estimated work of each queue's seats in use; may wrap.
+    /// The same range after subtracting, for each queue, the estimated work of its seats in use.
+    /// The subtraction wraps on underflow.
     pub discounted_starts: Bounds,
 }
 

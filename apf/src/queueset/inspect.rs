@@ -9,13 +9,13 @@ use crate::seat_seconds::SeatSeconds;
 /// A snapshot of a queue set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The counters.
+    /// The counts of requests and seats.
     pub totals: Totals,
-    /// The virtual time.
+    /// The fair queuing virtual time (upstream: R).
     pub progress: SeatSeconds,
     /// How many queues have waiting requests.
     pub queues_with_waiting: u64,
-    /// The queue that was dispatched from last.
+    /// The index of the queue that the last dispatched request came from.
     pub robin_index: isize,
     /// The number of requests for which a queue has been chosen so far.
     pub enqueues: u64,
@@ -34,7 +34,7 @@ pub struct QueueView {
     pub seats_in_use: u64,
     /// The virtual start time of the oldest waiting request; stale if the queue is idle.
     pub next_dispatch: SeatSeconds,
-    /// Sums over the waiting requests.
+    /// The total seats and work of the waiting requests.
     pub sums: WaitingSums,
 }
 

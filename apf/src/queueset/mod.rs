@@ -4,7 +4,8 @@
 //! queue would have received if the seats were shared perfectly evenly. A request's seats *linger*
 //! when they stay occupied after its response, for the additional latency of its work estimate.
 //!
-//! Pure: callers pass in the time and get back [`Effects`], on which they wake waiting tasks.
+//! This module reads no clock and wakes no task. Callers pass in the time, and get back [`Effects`]
+//! that tell them which tasks to wake.
 //!
 //! kube-apiserver has three quirks here. It leaks waiting seats when it caps a request's final
 //! seats on dispatch; we subtract what was added. After it removes a queue, a lingering request can
@@ -51,7 +52,8 @@ pub enum Intake {
     Reject,
     /// Requests are queued when no seats are free.
     Queue {
-        /// Deals each flow its hand of queues. The deck size is the desired number of queues.
+        /// Selects the queues that each flow may join. Its deck size is the configured number of
+        /// queues.
         dealer: Dealer,
         /// How many requests may wait in a queue while all seats are taken.
         queue_length_limit: u64,
@@ -63,7 +65,7 @@ pub enum Intake {
 pub struct Configuration {
     /// How arriving requests are handled.
     pub intake: Intake,
-    /// CurrentCL: the number of seats. An exempt level ignores it.
+    /// The number of seats (upstream: CurrentCL). An exempt level ignores it.
     pub concurrency_limit: u64,
 }
 
@@ -74,7 +76,7 @@ pub struct Totals {
     pub waiting: u64,
     /// Executing requests.
     pub executing: u64,
-    /// Occupied seats, including lingering ones.
+    /// Seats in use, including seats that finished requests hold for their additional latency.
     pub seats_in_use: u64,
     /// Seats that the waiting requests will occupy.
     pub seats_waiting: u64,
@@ -98,17 +100,19 @@ pub struct QueueSet<T> {
     queues_seats_in_use: u64,
     progress: SeatSeconds,
     synced: Moment,
-    /// The queue dispatched from last, for round-robin; -1 if that was queue 0 and is now removed.
+    /// The index of the queue that the last dispatched request came from, for breaking ties
+    /// round-robin. Removing queue 0 can make it -1.
     robin_index: isize,
     enqueues: u64,
     requests: Slab<RequestEntry<T>>,
-    /// The virtual times that decided the last dispatch.
+    /// The virtual times that fair queuing compared at the last dispatch, kept for metrics.
     order: Option<DispatchOrder>,
     /// The indexes of the queues that have waiting requests.
     non_empty: NonEmptyQueues,
     lingering: BTreeMap<(Moment, u64), RequestId>,
     lingering_counter: u64,
-    /// The last configured limit, which is kept when the level stops queuing.
+    /// The most recently configured queue length limit. It is kept when the level switches to
+    /// `Reject`, for the utilization metrics.
     queue_length_limit: u64,
     configuration: Configuration,
     queues: Vec<FairQueue>,
@@ -139,13 +143,13 @@ impl<T> QueueSet<T> {
         set
     }
 
-    /// Whether nothing waits or executes. Lingering seats do not count.
+    /// Whether no request is waiting or executing. Finished requests may still hold seats.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.totals.waiting == 0 && self.totals.executing == 0
     }
 
-    /// The counters.
+    /// The counts of requests and seats.
     #[must_use]
     pub const fn totals(&self) -> &Totals {
         &self.totals
@@ -157,7 +161,7 @@ impl<T> QueueSet<T> {
         self.progress
     }
 
-    /// The virtual times that decided the last dispatch.
+    /// The virtual times that fair queuing compared at the last dispatch, for metrics.
     #[must_use]
     pub const fn order(&self) -> Option<&DispatchOrder> {
         self.order.as_ref()
@@ -188,7 +192,8 @@ impl<T> QueueSet<T> {
         self.configuration.intake == Intake::Exempt
     }
 
-    /// The time at which lingering seats are next due, when [`Self::advance`] must be called.
+    /// The next time at which a finished request's seats are due to be freed. The caller must call
+    /// [`Self::advance`] then.
     #[must_use]
     pub fn next_event(&self) -> Option<Moment> {
         self.lingering.keys().next().map(|(at, _)| *at)
@@ -253,8 +258,9 @@ impl<T> QueueSet<T> {
         Some(result)
     }
 
-    /// Raises a queue's virtual start time to the arrival of its oldest request, so that a flow
-    /// cannot bank credit for seats it did not use (kube-apiserver's `boundNextDispatchLocked`).
+    /// Ensures that a queue's virtual start time is not before the arrival of its oldest request.
+    /// Otherwise a flow could save up credit for seats that it did not use (kube-apiserver's
+    /// `boundNextDispatchLocked`).
     fn bound_next_dispatch(&mut self, index: usize) {
         let Some(queue) = self.queues.get_mut(index) else { return };
         let oldest = queue.waiting.front().and_then(|id| self.requests.get(*id));
@@ -263,8 +269,9 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// Whether a request of `seats` seats can execute now (kube-apiserver's
-    /// `canAccommodateSeatsLocked`). One wider than the limit needs an otherwise idle level.
+    /// Whether a request that needs `seats` seats can execute now (kube-apiserver's
+    /// `canAccommodateSeatsLocked`). If it needs more than the level's limit, it can start only
+    /// when no other request is executing.
     fn fits(&self, seats: u64) -> bool {
         let limit = self.configuration.concurrency_limit;
         if self.configuration.intake == Intake::Exempt {

@@ -15,7 +15,8 @@ pub(super) struct FairQueue {
     pub(super) next_dispatch: SeatSeconds,
     /// The number of executing requests dispatched from this queue.
     pub(super) executing: u64,
-    /// The seats that its requests occupy, including lingering ones.
+    /// The seats held by requests from this queue, including finished requests during their
+    /// additional latency.
     pub(super) seats_in_use: u64,
 }
 
@@ -36,7 +37,8 @@ impl FairQueue {
         !self.waiting.is_empty() || self.executing > 0
     }
 
-    /// The virtual start time minus the estimated work of the seats in use; may wrap.
+    /// The virtual start time minus the estimated work of the seats in use. It is used only in
+    /// metrics, and wraps on underflow.
     pub(super) fn discounted_start(&self) -> SeatSeconds {
         self.next_dispatch.minus(SeatSeconds::estimated(self.seats_in_use))
     }

@@ -28,7 +28,8 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// The total capacity of the queues, at least 1: the denominator of the waiting utilization.
+    /// How many requests the queues can hold in total, at least 1. The utilization metric divides
+    /// the number of waiting requests by this.
     #[must_use]
     pub fn waiting_capacity(&self) -> u64 {
         self.queue_length_limit.max(1) * (self.desired_queues() as u64).max(1)

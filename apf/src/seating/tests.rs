@@ -1,4 +1,5 @@
-//! Compares limits and borrowing with recordings. Demand is set directly, without requests.
+//! Compares limits and borrowing with results recorded from kube-apiserver. The tests set each
+//! level's demand directly, and send no requests.
 
 use std::time::Duration;
 

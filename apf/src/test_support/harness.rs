@@ -83,7 +83,7 @@ impl ControllerHarness {
         self.controller.admit(&request).await
     }
 
-    /// Asserts that nothing waits, executes or lingers.
+    /// Asserts that no request is waiting or executing, and that all seats are free.
     pub(crate) fn assert_no_leaks(&self) {
         use crate::digest::RequestKind;
         use crate::ratios::Phase;
@@ -116,7 +116,7 @@ fn level(name: &str, shares: i32, response: &serde_json::Value) -> Arc<PriorityL
     Arc::new(object)
 }
 
-/// A level with (queues, hand size, queue length limit).
+/// Builds a limited priority level that queues requests when no seat is free.
 pub(crate) fn queue_level(
     name: &str,
     shares: i32,

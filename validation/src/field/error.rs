@@ -89,12 +89,14 @@ impl ErrorType {
     }
 }
 
-/// The bad value of an error, formatted as kube-apiserver formats the value's Go type.
+/// The rejected value as it appears in an error message. The format depends on the Go type that the
+/// value has in kube-apiserver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown(String);
 
 impl Shown {
-    /// Formats the value as JSON, as for Go's named string types, structs, lists, maps and nil.
+    /// Formats the value as JSON. kube-apiserver does this for named string types, structs, lists,
+    /// maps and nil.
     #[must_use]
     pub fn json(value: &impl Serialize) -> Self {
         Self(json(value))
@@ -106,13 +108,13 @@ impl Shown {
         Self("null".to_owned())
     }
 
-    /// Uses `text` verbatim and unquoted, for numbers with a format of their own.
+    /// Uses `text` verbatim and unquoted, for numbers that the caller has already formatted.
     #[must_use]
     pub fn plain(text: String) -> Self {
         Self(text)
     }
 
-    /// Leaves the value out of the message, for large values that add nothing to the detail.
+    /// Leaves the value out of the message. Use it for large values that would not help the reader.
     #[must_use]
     pub fn omitted() -> Self {
         Self(String::new())
@@ -177,7 +179,7 @@ pub struct Error {
     pub detail: String,
     /// The name of the rule that produced the error; may be empty.
     pub origin: Origin,
-    /// Whether a validation tag reports the same error as this handwritten one.
+    /// Set on a handwritten error if a declarative validation tag reports the same error.
     pub covered: bool,
     /// The stability level of the validation tag that produced the error.
     pub level: Level,

@@ -7,8 +7,8 @@ use api::status::Cause;
 
 use super::{Error, Path, Shown};
 
-/// The memory limit of a list. Each three-byte item of a request can cause kilobytes of errors, and
-/// a Status holds two more copies of them.
+/// The most memory that the errors of one list may use. Without a limit, each three-byte list item
+/// in a request could cause kilobytes of errors, which the Status response copies twice more.
 const BYTES_MAX: usize = 1 << 20;
 
 /// A list of validation errors. Past 1 MiB it ends with "too many errors" and drops the rest.
@@ -26,8 +26,8 @@ impl ErrorList {
             self.bytes += error.size_bytes();
             self.errors.push(error);
         } else if !std::mem::replace(&mut self.is_truncated, true) {
-            // The truncation is an error too, so that a caller who filters the list never finds it
-            // empty.
+            // Record the truncation as an error. The object is then still rejected if a caller
+            // filters out all the errors that were kept.
             let detail = "too many errors; the rest are omitted";
             self.errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
         }

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
-/// Longer than any name or key that Kubernetes has a use for.
+/// The length at which a name or key in a field path is truncated. Kubernetes needs none this long.
 const NAME_BYTES_MAX: usize = 1024;
 
-/// Truncates a client's name or key to 1024 bytes, since every path below it repeats it.
+/// Truncates a client-supplied field name or map key to 1024 bytes. This bounds memory use, because
+/// the path of every nested field repeats the name.
 #[must_use]
 pub fn clipped(name: &str) -> &str {
     &name[..name.floor_char_boundary(NAME_BYTES_MAX)]

@@ -12,7 +12,7 @@ pub struct PathRef<'a> {
 
 #[derive(Debug, Clone, Copy)]
 enum PathStep<'a> {
-    /// The object itself.
+    /// The root of the object being validated.
     Root,
     Field(&'a str),
     Index(usize),

@@ -1,7 +1,8 @@
 //! Handwritten validation of FlowSchemas. Upstream: `ValidateFlowSchema`.
 //!
-//! None of these rules is a tag: kube-apiserver declares none, and clients see its messages and
-//! their order. Tags would also ratchet, whereas a stored violation must block every update.
+//! These rules are not declarative validation tags, for two reasons. kube-apiserver writes them by
+//! hand too, and clients see its messages and their order. Tags also skip unchanged values in an
+//! update (ratcheting), whereas an invalid stored value must block every update.
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::FlowSchemaSpec;
@@ -20,7 +21,8 @@ use crate::view::{StringList, get_field};
 
 const PRECEDENCE_MAX: i32 = 10_000;
 
-/// Declares the verbs as a list for messages, and as a match, which is faster than a search.
+/// Defines `VERBS` for error messages, and `is_verb`, whose `match` is faster than searching that
+/// list.
 macro_rules! verbs {
     ($($verb:literal),+) => {
         const VERBS: &[&str] = &[$($verb),+];
@@ -101,7 +103,7 @@ fn validate_distinguisher(errors: &mut ErrorList, method_type: &str, path: &Path
     }
 }
 
-/// Validates `spec.rules` of any kind that matches requests the way a FlowSchema does.
+/// Validates a `spec.rules` list, for other kinds that reuse FlowSchema's rule format.
 #[must_use]
 pub fn validate_rules(rules: &[Value]) -> ErrorList {
     let mut errors = ErrorList::default();
@@ -223,7 +225,8 @@ fn validate_resource_rule(errors: &mut ErrorList, rule: &ResourceRuleView<'_>, p
     validate_namespaces(errors, rule, &path.child("namespaces"));
 }
 
-/// Checks that a list is not empty and has `*` only on its own. Returns whether it has `*`.
+/// Checks that a list is not empty, and that `*` is not combined with other items. Returns whether
+/// the list contains `*`.
 fn validate_wildcard(
     errors: &mut ErrorList,
     list: StringList<'_>,

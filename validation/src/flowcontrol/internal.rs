@@ -1,5 +1,5 @@
-//! Formats a spec as the bad value of an error about a mandatory object. kube-apiserver prints its
-//! internal Go type there, with Go field names and no field omitted.
+//! Formats a spec for the error that rejects a change to a mandatory object. kube-apiserver prints
+//! its internal Go type there, with Go field names and no field omitted.
 
 use api::schema::{Described, Field, Presence, Shape, TypeDef};
 use serde_json::{Map, Value};

@@ -11,22 +11,23 @@ use crate::lifecycle::{Identifier, Lifecycle};
 use crate::object_meta::{self, Metadata, NameRule};
 use crate::rules::{CustomRules, Request, Validator, describe};
 
-/// The validation of FlowSchema or of PriorityLevelConfiguration.
+/// Validates objects of one flow control kind: FlowSchema or PriorityLevelConfiguration.
 #[derive(Debug)]
 pub struct FlowControlKind {
     name: String,
     validator: Validator,
-    /// The fields that have no validation tags in this release. Handwritten errors in them do not
-    /// count as covered.
+    /// The top-level fields that have no validation tags in the emulated Kubernetes version. A
+    /// handwritten error in such a field has no declarative counterpart, so its `covered` flag is
+    /// cleared.
     untagged: Vec<String>,
 }
 
 impl FlowControlKind {
-    /// Compiles the tags of the kind's type in `v1`.
+    /// Compiles the validation tags of `type_def`, which is the kind's `v1` type.
     ///
     /// # Panics
     ///
-    /// If a tag is misplaced.
+    /// If a validation tag is on a field or type that it cannot apply to.
     #[must_use]
     #[expect(clippy::expect_used, reason = "a test compiles the tags of every release")]
     pub fn new(type_def: &TypeDef) -> Self {
@@ -46,7 +47,8 @@ impl FlowControlKind {
         let metadata = Metadata::of(object);
         let mut handwritten = self.handwritten(&metadata, object);
         if handwritten.is_empty() {
-            // The generic metadata checks just passed, except for the path segment rule for names.
+            // Of the metadata checks common to all kinds, only one has not run yet: the name must
+            // be a valid URL path segment.
             handwritten = object_meta::validate_names(&metadata, NameRule::PathSegment);
         }
         self.combine(handwritten, (object, None), "", context)
@@ -102,8 +104,8 @@ impl FlowControlKind {
             identifier: Identifier { kind: &self.name, subresource, is_update: old.is_some() },
             observer: context.observer,
         };
-        // A status update runs the object's tags, even in a release that does not declare the
-        // subresource.
+        // Pass no subresource, so that a status update also runs the object's tags in Kubernetes
+        // versions whose type does not declare `/status` as supported.
         let request = Request { object, old, subresource: "", options: &BTreeMap::new() };
         lifecycle.combine(handwritten, || self.validator.validate(request))
     }

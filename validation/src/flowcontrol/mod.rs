@@ -33,7 +33,8 @@ impl Default for Gates {
     }
 }
 
-/// A kind with the tags of its Rust type, which are those of Kubernetes 1.37.
+/// Returns the validator for the kind `name`. It uses the validation tags on the Rust type, which
+/// match Kubernetes 1.37.
 fn kind_named(name: &str) -> &'static FlowControlKind {
     static FLOW_SCHEMA: LazyLock<FlowControlKind> = LazyLock::new(kind_of::<FlowSchema>);
     static PRIORITY_LEVEL: LazyLock<FlowControlKind> =

@@ -1,12 +1,14 @@
 //! Handwritten validation of PriorityLevelConfigurations.
 //! Upstream: `ValidatePriorityLevelConfiguration`.
 //!
-//! Errors that a validation tag also reports are marked as covered. Their checks must stay while
-//! the tags are beta, because they apply when the gate is off or ratcheting skips the tag.
+//! An error is marked as `covered` if a declarative validation tag also reports it. The handwritten
+//! check must stay while the tag is beta: it still applies when `DeclarativeValidationBeta` is off,
+//! or when an update skips the tag because the value is unchanged (ratcheting).
 //!
-//! The other rules are handwritten in kube-apiserver too, and clients see their messages, order and
-//! lack of ratcheting: names that imply a type, bounds with custom messages, bounds that depend on
-//! other fields, and the fixed specs of the mandatory objects.
+//! The other rules are handwritten in kube-apiserver too. Tags would change what clients see: the
+//! messages, their order, and that unchanged values are checked. These rules cover names that imply
+//! a type, bounds with custom messages, bounds that depend on other fields, and the immutable specs
+//! of the mandatory objects.
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::{
@@ -203,7 +205,8 @@ fn validate_queuing(errors: &mut ErrorList, queuing: &QueuingConfiguration, path
     );
 }
 
-/// The hash bits needed to deal `hand_size` of `queues`. Both must be positive.
+/// The number of hash bits that shuffle sharding needs to select `hand_size` out of `queues`
+/// queues. Both must be positive.
 #[expect(clippy::cast_possible_truncation, reason = "at most 24 bits for each of a few cards")]
 fn entropy_bits(queues: i32, hand_size: i32) -> i32 {
     (f64::from(queues).log2() * f64::from(hand_size)).ceil() as i32

@@ -31,7 +31,7 @@ impl<'a> From<&'a Value> for FlowSchemaSpecView<'a> {
     }
 }
 
-/// A `PolicyRulesWithSubjects`: subjects, and the requests of theirs that match.
+/// A borrowed `PolicyRulesWithSubjects`: who the rule applies to, and which requests it matches.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PolicyRulesView<'a> {
     pub(super) subjects: &'a [Value],

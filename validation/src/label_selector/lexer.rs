@@ -19,7 +19,7 @@ pub(super) enum SelectorToken<'a> {
 }
 
 impl<'a> SelectorToken<'a> {
-    /// The text it was read from.
+    /// The token as it is written in a selector.
     pub(super) fn text(self) -> &'a str {
         match self {
             Self::Identifier(text) => text,
@@ -38,7 +38,8 @@ impl<'a> SelectorToken<'a> {
         }
     }
 
-    /// Where a key or a value is expected, `in` and `notin` are names like any other.
+    /// Turns the keywords `in` and `notin` into identifiers, for positions where a key or value is
+    /// expected.
     pub(super) fn as_name(self) -> Self {
         match self {
             Self::In | Self::NotIn => Self::Identifier(self.text()),

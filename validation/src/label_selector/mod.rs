@@ -45,7 +45,8 @@ impl LabelSelector {
         self.0.matches(labels)
     }
 
-    /// The labels that must have one value, with that value.
+    /// The key and value of each label for which the selector allows exactly one value, as in
+    /// `a=b`.
     pub fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.required_values()
     }
@@ -214,7 +215,8 @@ fn found(token: SelectorToken<'_>, expected: &str) -> String {
     format!("found '{}', {expected}", token.text())
 }
 
-/// The key has no path of its own; kube-apiserver prints its missing path as `<nil>`.
+/// Validates a label key. The error's field path is `<nil>`, because kube-apiserver passes no path
+/// here.
 fn check_key(key: &str) -> Result<(), String> {
     let details = format::qualified_name(key);
     if details.is_empty() {

@@ -19,14 +19,15 @@ pub struct Normalization {
 /// `Ord` so that matching many errors does not take quadratic time.
 type MatchKey<'e> = (ErrorType, Origin, Cow<'e, str>);
 
-/// The key of an error, or `None` for an `Invalid` error without an origin, which matches nothing.
+/// Returns the key for matching an error. An `Invalid` error that does not name its rule (`origin`)
+/// has no key, and matches no other error.
 fn match_key<'e>(error: &'e Error, normalizations: &[Normalization]) -> Option<MatchKey<'e>> {
     let unnamed = error.error_type == ErrorType::Invalid && error.origin.is_empty();
     let field = normalized(&error.field, normalizations);
     (!unnamed).then_some((error.error_type, error.origin, field))
 }
 
-/// The path after the first normalization that changes it.
+/// Rewrites a field path with the first normalization that applies to it, if any.
 fn normalized<'e>(field: &'e str, normalizations: &[Normalization]) -> Cow<'e, str> {
     let changes = |rule: &&Normalization| field.contains(&rule.from);
     match normalizations.iter().find(changes) {
@@ -91,7 +92,8 @@ impl ErrorComparison<'_> {
         messages
     }
 
-    /// The fields with a short-circuiting declarative error; empty unless `ancestors_match` is set.
+    /// The fields where a declarative error caused the remaining rules to be skipped. Empty unless
+    /// `ancestors_match` is set.
     fn stopped_fields<'e>(&self, compared: &[&'e Error]) -> BTreeSet<Cow<'e, str>> {
         let stops = |error: &&&Error| self.ancestors_match && error.short_circuit;
         let fields = compared.iter().filter(stops);

@@ -21,13 +21,15 @@ use compare::{ErrorComparison, MatchSet};
 /// The settings for combining the errors of one request.
 #[derive(Clone, Copy)]
 pub struct Lifecycle<'a> {
-    /// `DeclarativeValidation`: whether the errors are compared. Both validations run either way.
+    /// Whether to report mismatches between handwritten and declarative errors (feature gate
+    /// `DeclarativeValidation`). Both validations run either way.
     pub compare: bool,
     /// `DeclarativeValidationBeta`: whether beta validation tags are enforced.
     pub enforce_beta: bool,
-    /// Substitutions for field paths that declarative errors spell differently.
+    /// Rewrites the field paths of declarative errors to the spelling of handwritten errors.
     pub normalizations: &'a [Normalization],
-    /// Whether a short-circuiting declarative error matches handwritten errors nested in its field.
+    /// Whether a declarative error that stops the validation of a field also accounts for
+    /// handwritten errors below that field, so that they are not reported as mismatches.
     pub ancestors_match: bool,
     /// Identifies the request in metrics.
     pub identifier: Identifier<'a>,
@@ -46,7 +48,8 @@ impl Lifecycle<'_> {
         self.merge(handwritten, self.run(declarative), |_| true)
     }
 
-    /// `is_compared` selects the handwritten errors in which to look for mismatches.
+    /// Merges both lists into the errors that the client sees, and reports mismatches between them.
+    /// Only handwritten errors for which `is_compared` is true take part in that comparison.
     fn merge(
         &self,
         handwritten: ErrorList,
@@ -56,7 +59,7 @@ impl Lifecycle<'_> {
         if handwritten.is_empty() && declarative.is_empty() {
             return handwritten;
         }
-        // Truncated lists differ without any rule being wrong.
+        // Do not compare truncated lists: they can differ even if all rules agree.
         if self.compare && !handwritten.is_truncated() && !declarative.is_truncated() {
             let comparison = ErrorComparison {
                 normalizations: self.normalizations,
@@ -80,9 +83,9 @@ impl Lifecycle<'_> {
         errors
     }
 
-    /// Like [`Self::combine`], for handwritten rules that do not mark their errors as covered. An
-    /// alpha or beta error matches the handwritten error of the same type and field path; if there
-    /// are several, the one with the same detail.
+    /// Like [`Self::combine`], for handwritten rules that do not set `covered` on their errors.
+    /// Each alpha or beta declarative error is paired with the handwritten error of the same type
+    /// and field path. If there are several, the error with the same detail is preferred.
     #[must_use]
     pub fn combine_by_field(
         &self,
@@ -105,8 +108,8 @@ impl Lifecycle<'_> {
             matched.covered = true;
             matched.origin = declared.origin;
         }
-        // Compare only the covered errors. Otherwise a matched error could be dropped as a
-        // duplicate of an earlier one with the same type and field.
+        // Compare only the errors that were paired above. Otherwise a paired error could be dropped
+        // as a duplicate of an earlier error with the same type and field.
         self.merge(handwritten.into_iter().collect(), declarative, |error| error.covered)
     }
 

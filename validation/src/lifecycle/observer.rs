@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Counts and logs faults in the validation rules themselves.
+/// Counts and logs bugs in the validation rules: mismatches, panics and duplicate errors.
 pub trait Observer: Send + Sync {
     /// Called once for each mismatch between handwritten and declarative errors. Counted in
     /// `apiserver_validation_declarative_validation_mismatch_total` and, by identifier, in

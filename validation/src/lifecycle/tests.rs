@@ -11,7 +11,7 @@ use crate::field::Shown;
 const CASES: &str = include_str!("../../tests/data/lifecycle-cases.json");
 const PREFIX: &str = "apiserver_validation_declarative_validation";
 
-/// The channel capacity, which exceeds the reports of any case.
+/// The capacity of the observer's channel. No test case sends this many reports.
 const REPORTS_MAX: usize = 16;
 
 /// The metrics that an event increments, and its log message.

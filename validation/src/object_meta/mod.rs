@@ -29,7 +29,7 @@ pub enum NameRule {
     DnsSubdomain,
     /// A DNS-1123 label.
     DnsLabel,
-    /// A URL path segment, which is the minimum for every kind.
+    /// A valid URL path segment. This is the weakest rule, and names of every kind must satisfy it.
     PathSegment,
 }
 
@@ -82,7 +82,8 @@ pub fn validate(metadata: &Metadata<'_>, name_rule: NameRule) -> ErrorList {
     errors
 }
 
-/// Checks that each finalizer is domain-qualified or standard, an extra rule of many kinds.
+/// Checks that each finalizer has a domain prefix or is a standard name. Many kinds require this in
+/// addition to the common metadata rules.
 #[must_use]
 pub fn validate_finalizer_names(metadata: &Metadata<'_>) -> ErrorList {
     let path = PathRef::new("metadata");

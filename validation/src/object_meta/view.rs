@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::view::{StringList, StringMap, fields, get_field, items, string};
 
-/// The borrowed metadata of an object in canonical form. Timestamps and periods stay JSON values,
-/// and are compared and printed as such.
+/// A borrowed view of a decoded object's metadata. The timestamps and the deletion grace period are
+/// not parsed: they are compared and printed as JSON values.
 #[derive(Debug, Clone, Copy)]
 pub struct Metadata<'a> {
     pub(crate) name: &'a str,

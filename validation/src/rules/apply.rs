@@ -1,4 +1,4 @@
-//! The check behind each validation tag.
+//! Implements the check that each validation tag performs.
 
 use serde_json::{Number, Value};
 use validation_tags::model::{Constant, Definition, Kind, Type};
@@ -58,7 +58,8 @@ impl RuleEngine<'_> {
         match self.options.get(option) {
             Some(enabled) if *enabled == wanted => self.apply(payload, node),
             Some(_) => RuleOutcome::default(),
-            // `optional` never reports an error, not even for an undefined option.
+            // A condition on an undefined option is normally an error. `optional` never reports
+            // errors, so it only skips the remaining rules.
             None if *payload.unconditional() == Rule::Optional => RuleOutcome::stop(),
             None => undefined(option, node.path).into(),
         }
@@ -170,7 +171,8 @@ impl RuleEngine<'_> {
         Some(Error::invalid(node.path, Shown::json(&new), detail).with_origin("monotonic"))
     }
 
-    /// Applies a rule that checks the value itself. Pointers are dereferenced, and nil passes.
+    /// Applies a rule that checks only the new value, such as `minimum` or `format`. Pointers are
+    /// dereferenced, and a nil pointer is valid.
     fn apply_to_target(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         // A nil list or map counts as empty, so only a pointer can be nil here.
         let Some(non_nil) = node.new else { return RuleOutcome::default() };
@@ -249,7 +251,8 @@ impl RuleEngine<'_> {
         Some(Error::not_supported(node.path, shown, &supported))
     }
 
-    /// Whether an enum constant is excluded. Fails with the name of an undefined option.
+    /// Whether an enum constant's `rules` exclude it from the allowed values. If they depend on an
+    /// undefined option, its name is returned as the error.
     fn is_excluded<'r>(&self, rules: &'r [Rule]) -> Result<bool, &'r str> {
         let mut excluded = false;
         for rule in rules {

@@ -1,4 +1,5 @@
-//! The `k8s:` tags that are written as a [`CustomTag`]. Every validator has them.
+//! The `k8s:` tags that are implemented through the [`CustomTag`] trait. They are available to
+//! every validator without being registered.
 
 use serde_json::Value;
 use validation_tags::{Literal, Payload, Tag};
@@ -7,7 +8,7 @@ use super::CustomTag;
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format;
 
-/// Each tag has the name of its row in [`validation_tags::TAGS`].
+/// The built-in implementations. Each `name()` must match an entry of [`validation_tags::TAGS`].
 const BUILT_IN: &[&dyn CustomTag] = &[&EqualTag, &LaterFormatTag];
 
 pub(super) fn find(name: &str) -> Option<&'static dyn CustomTag> {
@@ -41,7 +42,7 @@ impl CustomTag for EqualTag {
     }
 }
 
-/// The `format` tag, for the formats that [`validation_tags::Format`] has no variant for.
+/// Implements the `format` tag for formats that are not variants of [`validation_tags::Format`].
 struct LaterFormatTag;
 
 impl CustomTag for LaterFormatTag {

@@ -16,8 +16,8 @@ pub type CustomRule = fn(&PathRef<'_>, &Value, Option<&Value>) -> ErrorList;
 
 /// A user-defined validation tag.
 ///
-/// It can be used wherever built-in tags can, including inside `alpha`, `beta` and `eachVal`. It is
-/// ratcheted: an update does not call it for unchanged values.
+/// A custom tag can be used wherever built-in tags can, including inside `alpha`, `beta` and
+/// `eachVal`. An update does not call it for unchanged values (ratcheting).
 pub trait CustomTag: Send + Sync + 'static {
     /// The prefixed name, such as `example:even`. In attributes it is written `example::even`.
     fn name(&self) -> &'static str;
@@ -100,7 +100,7 @@ mod tests {
         rows: Vec<i32>,
     }
 
-    /// `test::multipleOf(offset: M) = N`
+    /// The test tag `test::multipleOf(offset: M) = N`: the value minus M must be a multiple of N.
     struct MultipleOf;
 
     fn number(literal: &Literal) -> i64 {

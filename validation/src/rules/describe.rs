@@ -23,8 +23,8 @@ impl DescribedRule {
     }
 }
 
-/// Lists the tags of a type and its nested types, in field order. A recursive type is expanded once
-/// on each path that reaches it.
+/// Lists the tags of a type and its nested types, in field order. A recursive type is not expanded
+/// again inside itself.
 #[must_use]
 pub fn describe(type_def: &TypeDef) -> Vec<DescribedRule> {
     let mut rules = Vec::new();
@@ -33,7 +33,7 @@ pub fn describe(type_def: &TypeDef) -> Vec<DescribedRule> {
     rules
 }
 
-/// Whether a tag keeps the tags of the field's type, or of its items, from running.
+/// Whether a tag uses `opaqueType` to disable the tags declared on the field's type or item type.
 fn hides_type(tag: &Tag) -> bool {
     let has = |name| tag.chain().any(|tag| tag.name == name);
     has("opaqueType") && !has("eachKey") && !has("subfield")

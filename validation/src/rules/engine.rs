@@ -1,4 +1,4 @@
-//! Walks an object and runs the checks of its plan.
+//! Walks an object and runs the checks that were compiled from its type's validation tags.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -128,7 +128,8 @@ impl<'a> RuleEngine<'a> {
         }
     }
 
-    /// Whether ratcheting skips a value: in an update, its parent existed and the value is equal.
+    /// Whether a value is unchanged by an update, so that its validation is skipped (ratcheting).
+    /// This requires that its parent also existed in the old object.
     pub(super) fn is_unchanged(
         &self,
         value_type: &Type,
@@ -161,7 +162,8 @@ impl<'a> RuleEngine<'a> {
         errors
     }
 
-    /// Rejects nil items in a list of pointers, unless there is nothing else to check.
+    /// Reports each `null` item in a list of pointers. They are accepted if the item type has no
+    /// checks and the list has none in `checks.then`.
     fn check_nil_items(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let (Kind::List(item), Some(list)) = (self.plan.model.kind(node.value_type), node.new)
         else {
@@ -324,7 +326,8 @@ impl<'a> RuleEngine<'a> {
         }
     }
 
-    /// The identity of a list item as a string, or `None` if the list is neither a set nor a map.
+    /// The key that identifies a list item: the whole item in a set, or its key fields in a map
+    /// list. `None` for other lists.
     pub(super) fn key(
         &self,
         identity: &ItemIdentity,
@@ -375,7 +378,7 @@ impl<'a> RuleEngine<'a> {
     }
 }
 
-/// The items of a list, indexed by their identity.
+/// The items of a list, indexed by their key fields or, in a set, by their whole value.
 pub(super) struct ItemIndex<'a>(BTreeMap<String, NonNil<'a>>);
 
 impl<'a> ItemIndex<'a> {

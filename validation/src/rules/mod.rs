@@ -42,7 +42,7 @@ pub struct Request<'a> {
     pub old: Option<&'a Value>,
     /// The subresource, such as `status`; empty for the object itself.
     pub subresource: &'a str,
-    /// The options that `ifEnabled` and `ifDisabled` test.
+    /// Named switches, such as feature gates, that the `ifEnabled` and `ifDisabled` tags refer to.
     pub options: &'a BTreeMap<String, bool>,
 }
 
@@ -70,7 +70,7 @@ impl Validator {
     ///
     /// # Errors
     ///
-    /// As [`Self::new`].
+    /// Returns the first misplaced tag, as [`Self::new`] does.
     pub fn of_model(
         model: &Model<Tag>,
         root: TypeId,
@@ -82,13 +82,15 @@ impl Validator {
         Ok(Self { plan: ValidationPlan::new(model), root, custom, subresources })
     }
 
-    /// The subresources through which the type is validated, as paths; `/` is the object itself.
+    /// The subresources that this validator supports, as paths such as `/status`. `/` is the object
+    /// itself.
     #[must_use]
     pub fn subresources(&self) -> &[String] {
         &self.subresources
     }
 
-    /// Validates an object. All errors are returned, whatever their level.
+    /// Validates an object. The result includes the errors of alpha and beta tags; the caller
+    /// decides whether to enforce them.
     #[must_use]
     pub fn validate(&self, request: Request<'_>) -> ErrorList {
         let Some((named, plan)) = self.plan.get(self.root) else { return ErrorList::default() };

@@ -1,4 +1,4 @@
-//! Compiles tags from source order into checks in execution order.
+//! Compiles a type's validation tags into lists of checks, in the order in which they must run.
 
 use validation_tags::model::{Default, Definition, Field, Kind, Model, NamedType, Type, TypeId};
 use validation_tags::{ListKind, Rule};
@@ -35,7 +35,8 @@ pub(super) struct ValueChecks {
     /// The short-circuiting checks. All of them run; if any fails, the other checks are skipped.
     pub(super) first: Vec<ValueCheck>,
     pub(super) then: Vec<ValueCheck>,
-    /// The checks of `item` and `subfield` tags. A short circuit affects only its own group.
+    /// The checks of `item` and `subfield` tags, grouped by the item or subfield that they select.
+    /// A short-circuiting check skips only the rest of its own group.
     pub(super) groups: Vec<CheckGroup>,
     pub(super) identity: ItemIdentity,
     /// Whether the rules of the item or map value type are skipped (`eachVal = opaqueType`).
@@ -54,9 +55,10 @@ pub(super) enum ValueCheck {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct CheckGroup {
-    /// The `item` or `subfield` rule with its payload blanked, which is the key of the group.
+    /// Identifies the group: the `item` or `subfield` rule, with a placeholder as its nested rule.
     selector: Rule,
-    /// The subfield's own short-circuiting rules. If one fails, the group is silently skipped.
+    /// The short-circuiting rules declared on the subfield itself. If one of them stops validation,
+    /// the rules in `then` are skipped. Their errors are not reported here.
     pub(super) inherited: Vec<Rule>,
     pub(super) first: Vec<Rule>,
     pub(super) then: Vec<Rule>,
@@ -161,7 +163,9 @@ fn has_validated(known: &impl Fn(TypeId) -> bool, value_type: &Type) -> bool {
     }
 }
 
-/// The field's rules, adjusted for its default: after defaulting, an optional field must be set.
+/// Returns the field's rules, adjusted for its default. Defaulting always sets such a field, so
+/// `optional` becomes `required`. If the default is a zero value that cannot be told from unset,
+/// `optional` is dropped instead.
 fn with_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
     let Some(default) = field.default else { return field.rules.clone() };
     let nilable =
@@ -175,7 +179,8 @@ fn with_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
     rules.collect()
 }
 
-/// Whether a rule checks a value by itself. The others describe the type or relate several fields.
+/// Whether a rule checks a single value. Other rules only describe the type, or relate several
+/// fields to each other.
 fn is_check(rule: &Rule) -> bool {
     match rule.unconditional() {
         Rule::CustomUnique
@@ -219,7 +224,8 @@ impl ValueChecks {
         for rule in in_order(rules) {
             match rule.unconditional() {
                 Rule::Item { rule: payload, .. } if structs::is_member(payload) => {
-                    // The whole union is checked at the position of its first member.
+                    // Add all union checks when the first member is seen. For later members,
+                    // `item_unions` is already empty.
                     checks.then.extend(item_unions.drain(..).map(ValueCheck::ItemUnion));
                 }
                 Rule::Item { .. } | Rule::Subfield(..) => {
@@ -282,7 +288,7 @@ fn has(rules: &[Rule], wanted: &Rule) -> bool {
 fn identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> ItemIdentity {
     let own = own_identity(rules);
     match (own, value_type) {
-        // A named list type declares the identity of its items on the type.
+        // The field has no tags that identify its items, so use the tags on its named list type.
         (ItemIdentity::None, Type::Named(id)) => {
             model.get(*id).map_or(ItemIdentity::None, |named| own_identity(&named.rules))
         }
@@ -319,8 +325,8 @@ fn in_order(rules: &[Rule]) -> Vec<&Rule> {
     rules
 }
 
-/// The round in which a rule is resolved. A rule that depends on others comes one round after them,
-/// and each such rule wrapped around it adds another round.
+/// A rule's rank in the execution order; lower ranks come first. Each tag that depends on other
+/// tags, such as `eachVal` or `listType`, adds 1, also when it is nested in another tag.
 fn round(rule: &Rule) -> usize {
     let own = match rule {
         Rule::EachVal(_)

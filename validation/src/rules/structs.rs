@@ -13,7 +13,7 @@ pub(super) enum StructCheck {
     Union { kind: UnionKind, members: Vec<UnionMember>, level: Level },
     /// A union with a discriminator.
     Discriminated { discriminator: FieldRef, members: Vec<UnionMember>, level: Level },
-    /// The fields whose rules depend on a mode.
+    /// Fields whose `ifMode` rules depend on the value of the `discriminator` field.
     Modes { discriminator: FieldRef, is_bool: bool, members: Vec<ModeMember> },
     /// A field that is required or forbidden when `trigger` is set.
     Dependent { trigger: FieldRef, other: FieldRef, required: bool, level: Level },
@@ -39,16 +39,18 @@ pub(super) struct UnionMember {
     pub(super) value: String,
 }
 
-/// A field with rules for some modes.
+/// A field with `ifMode` rules, each of which applies for one value (mode) of a discriminator
+/// field.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct ModeMember {
     pub(super) field: FieldRef,
     pub(super) rules: Vec<(String, Rule)>,
-    /// The stability level of the `Forbidden` error if the field is set in any other mode.
+    /// The stability level of the `Forbidden` error that is reported if the field is set in a mode
+    /// for which it has no rules.
     pub(super) level: Level,
 }
 
-/// A union of the items of a list, each named by its keys.
+/// A union whose members are list items. Each member is selected by the values of its key fields.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct ItemUnion {
     pub(super) kind: UnionKind,
@@ -122,7 +124,8 @@ struct UnionDeclaration {
     levels: Vec<Level>,
 }
 
-/// Plans a struct's unions. All run at the first field of any union, in order of name.
+/// Builds the checks for a struct's unions, sorted by union kind and name. All get the same
+/// position in the execution order: the index of the first field that belongs to any union.
 fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
     let mut unions: BTreeMap<(UnionKind, &str), UnionDeclaration> = BTreeMap::new();
     for (index, field) in fields.iter().enumerate() {

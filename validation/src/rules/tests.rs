@@ -95,7 +95,8 @@ fn custom_rules() -> CustomRules {
     CustomRules::default().with("Custom_Even", must_be_even).with("Custom", must_not_exceed)
 }
 
-/// The parts of an error that a case records.
+/// The parts of an error that are compared with the recording: reason, field, message, origin,
+/// stability level and short-circuit flag.
 type ErrorSummary = (String, String, String, String, String, bool);
 
 fn found(error: &Error) -> ErrorSummary {
@@ -138,7 +139,7 @@ static VALIDATORS: LazyLock<BTreeMap<String, Validator>> = LazyLock::new(|| {
 fn an_update_that_changes_nothing_is_never_rejected() {
     for case in document(CASES)["cases"].as_array().unwrap() {
         let name = case["type"].as_str().unwrap();
-        // A `customValidation` function on the root type is not ratcheted.
+        // A `customValidation` function on the root type runs even if nothing changed.
         if name == "Custom" {
             continue;
         }

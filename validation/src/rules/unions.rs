@@ -38,7 +38,7 @@ impl RuleEngine<'_> {
         }
     }
 
-    /// The old struct, in an update.
+    /// The previous value of the struct or list being checked; `None` unless this is an update.
     fn old_parent<'v>(&self, node: &ValueNode<'v>) -> Option<super::value::NonNil<'v>> {
         if self.is_update { node.old } else { None }
     }
@@ -169,7 +169,8 @@ impl RuleEngine<'_> {
     }
 }
 
-/// Checks how many members of a union are set. Ratchets if the same members were set before.
+/// Checks how many members of a union are set. An update passes if exactly the same members were
+/// set before (ratcheting).
 fn check_union(
     kind: UnionKind,
     names: &[&str],

@@ -52,7 +52,7 @@ impl RuleEngine<'_> {
         }
     }
 
-    /// The indexes of the items of `these` whose identity is not found in `others`.
+    /// The indexes of the items in `these` for which `others` has no item with the same key.
     fn missing<'v>(
         &'v self,
         node: &'v ValueNode<'_>,

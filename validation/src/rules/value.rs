@@ -8,11 +8,12 @@ use validation_tags::{Literal, Rule};
 use crate::field::Shown;
 use crate::view::get_field;
 
-/// A non-nil value. It holds `None` if the JSON omits it, and then reads as the zero value.
+/// A value that would not be a nil pointer in Go. It holds `None` if the JSON omits it, and its
+/// accessors then return the zero value.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct NonNil<'a>(Option<&'a Value>);
 
-/// A value that may be nil.
+/// A value, or `None` where Go would have a nil pointer.
 pub(super) type MaybeNil<'a> = Option<NonNil<'a>>;
 
 impl<'a> NonNil<'a> {
@@ -70,7 +71,8 @@ impl<'a> NonNil<'a> {
 pub(super) struct TypedValues<'a>(pub(super) &'a Model<Rule>);
 
 impl<'a> TypedValues<'a> {
-    /// Wraps a field, list item or map value. An absent one is nil only if its type is a pointer.
+    /// Wraps a field, list item or map value. If it is absent, the result is nil for a pointer
+    /// type, and the zero value for any other type.
     pub(super) fn element<'v>(self, element_type: &Type, value: Option<&'v Value>) -> MaybeNil<'v> {
         let non_nil = NonNil(value.filter(|value| !value.is_null()));
         match (self.0.kind(element_type), non_nil.0) {
@@ -179,7 +181,8 @@ impl<'a> TypedValues<'a> {
         }
     }
 
-    /// Formats a bad value: a plain string is quoted; all else, even a named string type, is JSON.
+    /// Formats a rejected value for an error message. A plain string is quoted as in Go. Everything
+    /// else, including a named string type, is printed as JSON.
     pub(super) fn shown(self, value_type: &Type, slot: MaybeNil<'_>) -> Shown {
         let target = match value_type {
             Type::Pointer(target) => target,
@@ -212,7 +215,7 @@ impl<'a> TypedValues<'a> {
         value.int() < bound
     }
 
-    /// The type itself or the one it points to.
+    /// Dereferences a pointer type, and returns any other type unchanged.
     pub(super) fn target(self, value_type: &'a Type) -> &'a Type {
         match self.0.kind(value_type) {
             Kind::Pointer(target) => target,

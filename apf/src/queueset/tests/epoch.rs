@@ -29,7 +29,8 @@ fn all_virtual_times_are_rewound_together() {
     assert_eq!(offsets(&set), (300_000, 0));
     effects.clear();
 
-    // One seat shared by two queues for two seconds takes virtual time past the end of the epoch.
+    // Two queues share one seat for two seconds. That advances virtual time to `EPOCH_END`, where
+    // it is rewound.
     set.sync(start + Duration::from_secs(2), &mut effects);
     assert_eq!(effects[..], [Effect::EpochAdvanced { success: true }]);
     let expected = before.plus(SeatSeconds::from_units(100_000_000)).minus(SeatSeconds::EPOCH_STEP);

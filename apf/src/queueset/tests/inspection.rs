@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::super::*;
 use crate::estimate::WorkEstimate;
 
-/// Two queues and two seats, after a request has arrived at each of `queues`. A request's data is
-/// its number.
+/// Builds a queue set with two queues and two seats, and sends one request to each queue index in
+/// `queues`. Each request's data is its position in that slice.
 fn after_arrivals(work: WorkEstimate, queues: &[u64]) -> QueueSet<usize> {
     let now = Moment::now();
     let intake = Intake::Queue { dealer: Dealer::new(2, 1).unwrap(), queue_length_limit: 5 };
@@ -37,7 +37,8 @@ fn the_last_dispatch_starts_in_virtual_time_after_the_earlier_work_of_its_queue(
 
 #[test]
 fn final_seats_that_just_fit_keep_their_exact_latency() {
-    // Seat-seconds are too coarse for this latency, so capping would round it.
+    // Capping the final seats would recompute this latency from seat-seconds and lose the last
+    // nanosecond. An unchanged latency shows that they were not capped.
     let additional_latency = Duration::from_nanos(5_000_001);
     let work = WorkEstimate { initial_seats: 3, final_seats: 2, additional_latency };
     let set = after_arrivals(work, &[0]);

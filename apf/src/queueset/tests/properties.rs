@@ -170,12 +170,14 @@ impl QueueSetModel {
             match effect {
                 Effect::Enqueued { id, .. } => {
                     let (payload, seats) = self.set.data_and_seats(id).unwrap();
-                    // After an immediate dispatch, the final seats are already capped.
+                    // If the request was dispatched in the same operation, `seats` may already be
+                    // capped at the concurrency limit.
                     self.waiting.insert(id, (*payload, seats));
                 }
                 Effect::Dispatched { id, seats_waited_for, seats } => {
                     let limit = self.set.configuration.concurrency_limit;
-                    // The seats before dispatch capped them.
+                    // The seats that the request asked for, before dispatch capped them at the
+                    // limit.
                     let width = seats_waited_for.unwrap_or(seats);
                     let fits = self.seats_in_use + width <= limit;
                     let too_wide_for_any = width > limit && self.executing.is_empty();
@@ -241,8 +243,8 @@ impl QueueSetModel {
     }
 }
 
-/// The finish step of each request under ideal bit-by-bit round robin, where all flows with
-/// requests share one seat equally.
+/// Computes the time step at which each request would finish under ideal bit-by-bit round robin,
+/// where all flows with requests share one seat equally.
 fn bit_by_bit(arrivals: &[(u64, u64)], steps_of_service: u64) -> Vec<u64> {
     let mut left: Vec<f64> = arrivals.iter().map(|_| steps_of_service as f64).collect();
     let mut done = vec![0; arrivals.len()];
@@ -266,7 +268,8 @@ fn bit_by_bit(arrivals: &[(u64, u64)], steps_of_service: u64) -> Vec<u64> {
     done
 }
 
-/// The finish step of each request in a queue set with one seat and a queue per flow.
+/// Computes the time step at which each request finishes in a real queue set with one seat and one
+/// queue per flow.
 fn by_queue_set(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
     let mut model = QueueSetModel::new(queues(8, 1, 1_000, 1));
     let start = model.now;
@@ -329,7 +332,8 @@ proptest! {
 }
 
 proptest! {
-    // A fixed sample, because the bound has the rare exception that the test below shows.
+    // Use a constant seed, because rare inputs exceed `FAIRNESS_BOUND`. The test after this block
+    // shows such an input.
     #![proptest_config(ProptestConfig {
         cases: 400,
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
@@ -352,7 +356,9 @@ proptest! {
     }
 }
 
-/// Flow 4 is served first. Its queue is then empty for an instant, and restarts at the virtual time.
+/// Shows an exception to `FAIRNESS_BOUND`. Flow 4 is served first, ahead of its fair share. Its
+/// queue then becomes idle for an instant, which resets its virtual start time and forgets that
+/// lead.
 #[test]
 fn a_queue_that_empties_is_not_charged_for_its_lead() {
     let arrivals = [(4, 4), (4, 2), (4, 0), (7, 1), (9, 1), (34, 4), (34, 4), (122, 2)];
@@ -360,5 +366,6 @@ fn a_queue_that_empties_is_not_charged_for_its_lead() {
     assert_eq!(by_queue_set(&arrivals, Duration::from_micros(100))[6..], [214, 244]);
 }
 
-/// The most service times a request may lag the ideal: one, for the request already executing.
+/// How much later than under ideal round robin a request may finish, in multiples of one request's
+/// execution time. It is 1 because a request that is already executing is never preempted.
 const FAIRNESS_BOUND: u64 = 1;

@@ -142,7 +142,8 @@ impl TraceReplay {
     }
 }
 
-/// The request was queued with ten seats and dispatched with two.
+/// The waiting seats that kube-apiserver leaks in the trace `final-seats-reshaped`, where a request
+/// is queued with ten seats and dispatched with two.
 const LEAKED_WHEN_RESHAPED: u64 = 8;
 
 fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
