@@ -15,8 +15,9 @@ const KINDS: [&str; 2] = ["Node", "<empty>"];
 const REFUSED: GroupResource<'static> = GroupResource { group: "", resource: "pods/binding" };
 
 impl WriteContext<'_> {
-    /// Admits a Binding, and assigns the pod of this context to its node. A context without a name is
-    /// a request to the resource `bindings`, where only the Binding names the pod.
+    /// Runs admission on a Binding, and assigns the pod to the Binding's node. If `self.name` is
+    /// empty, the request went to the resource `bindings` and not to `pods/binding`, so the pod's
+    /// name comes from the Binding.
     pub async fn bind(self, binding: Value) -> Result<Written, Status> {
         let binding = self.admit_binding(binding).await?;
         let name = metadata::text(&binding, "name");
@@ -33,12 +34,13 @@ impl WriteContext<'_> {
         let mut request = Attributes { kind: &kind, ..self.attributes(&sent_name, None) };
         if self.name.is_empty() {
             request.resource = unstored::resource_of(self.registry, &kind)?;
-            // Only the subresource keeps the uid as a precondition.
+            // This also clears the uid, which is a precondition only in a request to
+            // `pods/binding`.
             unstored::clear_system_fields(&mut binding);
         } else {
             request.subresource = Subresource::BINDING.name;
         }
-        // A program that calls this without a request need not repeat the name.
+        // An in-process caller, which has no user, may leave the pod's name out of the Binding.
         if request.user.is_none() {
             metadata::set(&mut binding, "name", request.name.into());
         }
@@ -52,7 +54,7 @@ impl WriteContext<'_> {
         Ok(binding)
     }
 
-    /// Writes an admitted Binding to its pod.
+    /// Updates the pod according to a Binding that has passed admission.
     async fn assign_pod(mut self, binding: &Value) -> Result<Written, Status> {
         self.options.is_admitted = true;
         let now = self.registry.clock.timestamp().to_string();

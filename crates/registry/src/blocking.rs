@@ -6,14 +6,16 @@ use tokio::sync::Semaphore;
 pub use crate::compat::{LONG_BYTES_MIN, LONG_OBJECTS_MIN, drive};
 use crate::work;
 
-/// Runs `work` on this thread. If it is long, the thread's other tasks move to another one, so that
-/// on two cores they need not wait for a list to be encoded.
+/// Runs `work` on this thread. If `is_long`, tokio first moves the thread's other tasks to another
+/// thread. On a machine with two cores they would otherwise wait, for example while a large list is
+/// encoded.
 pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     tasks::run_blocking(is_long, work)
 }
 
 /// Evaluates admission expressions, which may take seconds and much memory however small the object
-/// is. A request first waits for its turn on the CPU. Other callers run two at a time.
+/// is. A request first waits for a CPU time slice. Callers outside a request are limited to two at
+/// a time.
 pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
     work::take_turn().await;
     if work::has_turn() {

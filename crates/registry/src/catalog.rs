@@ -26,7 +26,7 @@ pub const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8
 pub struct Served {
     /// The resources.
     pub resources: Resources,
-    /// Their objects.
+    /// The stores that hold the objects of these resources.
     pub stores: Stores,
     /// Their discovery and OpenAPI documents.
     pub documents: Documents,
@@ -41,7 +41,7 @@ impl Served {
         Some(entry.object.value(&store.resource))
     }
 
-    /// The cached objects of a namespace or, if that is empty, of the cluster.
+    /// Returns the cached objects in `namespace`, or in the whole cluster if `namespace` is empty.
     #[must_use]
     pub fn objects(&self, group: &str, plural: &str, namespace: &str) -> Vec<Value> {
         let Some(store) = self.stores.find(group, plural) else { return Vec::new() };
@@ -52,8 +52,8 @@ impl Served {
 /// A custom resource in all its versions.
 #[derive(Debug, Clone)]
 pub struct CustomResource {
-    /// The storage version, served or not. The cache and its watches last as long as this `Arc`
-    /// stays the same.
+    /// The resource in its storage version, which need not be served. The watch cache and its
+    /// watches are kept for as long as the catalog is given this same `Arc`.
     pub stored: Arc<Resource>,
     /// The versions that are served.
     pub served: Vec<Arc<Resource>>,
@@ -64,7 +64,8 @@ pub struct CustomResource {
 pub struct Catalog {
     current: ArcSwap<Served>,
     built_in: Resources,
-    /// The built-in resources without storage, once admission has needed one.
+    /// The built-in resources without storage, such as TokenReview. They are built when admission
+    /// first needs one.
     pub(crate) unstored: OnceLock<Vec<Arc<Resource>>>,
     /// The stores of the built-in kinds, which never change.
     kept: Stores,
@@ -72,7 +73,8 @@ pub struct Catalog {
     about: Arc<AboutServer>,
     #[doc(hidden)]
     pub modes: ServerModes,
-    /// False while it is known that there are no webhooks and no policies.
+    /// Whether admission webhooks or policies may exist. It is false only while it is known that
+    /// there are none.
     pub(crate) may_review: AtomicBool,
     pub(crate) discovery: Option<Arc<dyn AggregatedKindLookup>>,
     pub(crate) crds_in_force: CrdsInForce,
@@ -81,7 +83,7 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// Serves the built-in kinds.
+    /// Opens the stores of the built-in kinds, and returns a catalog that serves them.
     ///
     /// # Errors
     ///
@@ -115,7 +117,7 @@ impl Catalog {
         })
     }
 
-    /// Also serves a built-in kind that has its own backend.
+    /// Adds a built-in kind whose objects are kept in a separate storage backend.
     #[must_use]
     pub fn with(mut self, store: Arc<ObjectStore>) -> Self {
         self.built_in = self.built_in.with([&store.resource].into_iter());
@@ -127,7 +129,7 @@ impl Catalog {
         self
     }
 
-    /// The release that is served, and its feature gates.
+    /// The emulated Kubernetes version and its feature gates.
     #[must_use]
     pub fn features(&self) -> &Features {
         self.built_in.features()
@@ -138,7 +140,7 @@ impl Catalog {
         self.current.load()
     }
 
-    /// The current snapshot, to keep.
+    /// Returns the current snapshot as an `Arc`, which the caller may hold for a long time.
     #[must_use]
     pub fn now(&self) -> Arc<Served> {
         self.current.load_full()
@@ -164,7 +166,8 @@ impl Catalog {
         self.serve_with(custom, &[]).await
     }
 
-    /// Like [`Self::serve`], with stores that were opened ahead.
+    /// Like [`Self::serve`], but reuses the stores in `opened`, which the caller has opened in
+    /// advance.
     #[doc(hidden)]
     pub async fn serve_with(
         &self,
@@ -191,12 +194,14 @@ impl Catalog {
     /// Opens and fills the store of a custom resource.
     #[doc(hidden)]
     pub async fn open_custom(&self, stored: &Arc<Resource>) -> Result<Arc<ObjectStore>, Error> {
-        // A CRD that was no longer served can come back unchanged, as after a restore of etcd.
+        // Clear the outdated flag: a CRD that was removed can come back unchanged, for example
+        // after etcd is restored from a backup.
         stored.set_outdated(false);
         self.opener.open(stored).await
     }
 
-    /// Retires replaced and removed stores. Their watches end after their pending events.
+    /// Marks the stores of `before` that were replaced or removed as outdated. Their watches end
+    /// after their pending events.
     fn retire_replaced(&self, before: &Served) {
         let now = self.peek();
         let kept = |store: &Arc<ObjectStore>| {

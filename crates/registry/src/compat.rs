@@ -1,4 +1,4 @@
-//! Deprecated items, which are kept for programs that were written against a release.
+//! Deprecated items, which are kept for programs that use an earlier version of this crate.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -14,7 +14,7 @@ use crate::resources::custom::Compiled;
 use crate::{RuntimeConfig, blocking};
 
 impl Resources {
-    /// [`Self::for_features`] for the default release.
+    /// Calls [`Self::for_features`] with the default Kubernetes version.
     #[must_use]
     #[deprecated(
         since = "0.1.5",
@@ -26,7 +26,7 @@ impl Resources {
 }
 
 impl Compiled {
-    /// [`Self::in_release`] for the default release.
+    /// Calls [`Self::in_release`] with the default Kubernetes version.
     #[deprecated(
         since = "0.1.5",
         note = "assumes Kubernetes 1.37; use `registry::resources::custom::Compiled::in_release`"
@@ -36,10 +36,10 @@ impl Compiled {
     }
 }
 
-/// The JSON size from which work counts as long: a few milliseconds.
+/// Work on JSON of at least this size counts as long-running, since it takes a few milliseconds.
 #[deprecated(since = "0.1.5", note = "pass your own estimate to `registry::blocking::run`")]
 pub const LONG_BYTES_MIN: usize = 256 * 1024;
-/// The object count from which work counts as long.
+/// Work on at least this many objects counts as long-running.
 #[deprecated(since = "0.1.5", note = "pass your own estimate to `registry::blocking::run`")]
 pub const LONG_OBJECTS_MIN: usize = 200;
 
@@ -52,7 +52,8 @@ pub async fn drive<F: Future>(mut future: Pin<&mut F>) -> F::Output {
         let mut permit = Some(PERMITS.acquire().await);
         let step = poll_fn(|context| match permit.take() {
             Some(_permit) => blocking::run(true, || future.as_mut().poll(context)).map(Some),
-            // Woken for the next poll.
+            // The future was woken. Go round the loop to acquire a new permit before polling it
+            // again.
             None => Poll::Ready(None),
         });
         if let Some(output) = step.await {

@@ -23,9 +23,10 @@ pub enum WriteDependency {
     Storage,
 }
 
-/// What a write can report to its request, and ask of it.
+/// Lets a write report timings and audit annotations to its request, and check the request's
+/// deadline.
 pub trait RequestContext: Send + Sync {
-    /// Records one wait.
+    /// Records how long the write waited for a webhook or for storage.
     fn waited(&self, on: WriteDependency, took: Duration);
     /// Adds an annotation that reveals part of the object, if the audit level is `Request` or higher.
     fn annotate_content(&self, key: String, value: &dyn Fn() -> String);
@@ -56,7 +57,7 @@ pub struct DependencyWait {
 }
 
 impl DependencyWait {
-    /// Starts a wait.
+    /// Starts timing a wait for the given dependency.
     pub fn on(on: WriteDependency) -> Self {
         Self { context: current_context(), on, since: Instant::now() }
     }

@@ -17,8 +17,8 @@ use crate::resources::Resource;
 use crate::resources::custom::BatchSize;
 use crate::work::{self, CpuCost};
 
-/// The stored size of the objects that are converted together. As values they take about twenty
-/// times as much memory.
+/// The total stored size of the objects in one conversion batch. Parsed into JSON values, they take
+/// about twenty times as much memory.
 const BATCH_BYTES: Tunable = Tunable::new(256 * 1024);
 /// The batch size for a conversion webhook. It is larger, because each batch waits for a call.
 const WEBHOOK_BATCH_BYTES: usize = 4 << 20;
@@ -31,7 +31,8 @@ pub fn is_needed(resource: &Resource, entries: &[ObjectEntry]) -> bool {
     !resource.crd_versions.is_empty() && entries.iter().any(needs)
 }
 
-/// A custom resource in the version that it is stored in.
+/// Parses a custom resource in the version that it is stored in, and prunes and defaults it by that
+/// version's schema.
 pub(crate) fn decoded(resource: &Resource, object: &Object) -> Result<Value, Status> {
     let mut stored = object.as_stored();
     resource.crd_versions.decode(&mut stored).map_err(|error| Status::other(error.to_string()))?;
@@ -78,8 +79,8 @@ async fn convert(
     Ok(converted.collect())
 }
 
-/// Like [`as_served`], for objects that are only read. They are converted in batches, and those that
-/// an earlier read has found unchanged are left as they are.
+/// Like [`as_served`], for objects that are only read. They are converted in batches. An object is
+/// skipped if an earlier read found that conversion does not change it.
 #[doc(hidden)]
 pub async fn as_read(
     registry: &Registry,
@@ -116,7 +117,8 @@ pub async fn as_read(
         let converted = Box::pin(convert(registry, resource, stored, &mut call_size)).await?;
         for (index, converted) in batch.into_iter().zip(converted) {
             let entry = &mut entries[index];
-            // A webhook may respond differently the next time.
+            // Remember that conversion changes nothing only if no webhook was involved, because a
+            // webhook may respond differently the next time.
             let may_use_webhook = resource.reviewed.is_some() && entry.object.is_of_former_version;
             if !may_use_webhook && converted.object.has_text_of(&entry.object) {
                 entry.object.unchanged_in.get_or_init(|| Arc::downgrade(schema));

@@ -9,15 +9,15 @@ use validation::field::ErrorList;
 
 use crate::resources::Resource;
 
-/// A 503 that clients retry by themselves. Go clients do so ten times, which then bridges the half
-/// minute that a restart of etcd can take.
+/// Builds a 503 with `Retry-After`, which clients retry by themselves. Go clients retry ten times,
+/// so three seconds each cover the half minute that a restart of etcd can take.
 #[doc(hidden)]
 pub fn outage(message: String) -> Status {
     let again = Details { retry_after_seconds: 3, ..Details::default() };
     Status::service_unavailable(message).with_details(again)
 }
 
-/// A failed read.
+/// Converts a failed read of the watch cache to a Status.
 pub fn read(error: &ReadError) -> Status {
     match error {
         ReadError::TooLarge { requested, current } => {
@@ -31,7 +31,7 @@ pub fn read(error: &ReadError) -> Status {
     }
 }
 
-/// A storage error.
+/// Converts a storage error to a Status.
 pub fn storage(error: &storage::Error) -> Status {
     match error {
         storage::Error::TooLarge { limit_bytes } => {
@@ -41,7 +41,8 @@ pub fn storage(error: &storage::Error) -> Status {
         // has no `Retry-After`: clients back off as from any failed write.
         storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
         _ if storage::internal::may_be_sent_again(error) => outage(error.to_string()),
-        // Without `Retry-After`, because the change may have been made.
+        // No `Retry-After` here: the change may have been stored, so an automatic retry is not
+        // safe.
         storage::Error::ReadOnly(_) | storage::Error::Closed => {
             Status::service_unavailable(error.to_string())
         }
@@ -74,7 +75,7 @@ pub(crate) fn invalid_object(
     invalid_as(GroupResource { group, resource: text("kind") }, name, errors)
 }
 
-/// Like [`invalid`], for a body of another kind than its resource's, such as a Scale.
+/// Like [`invalid`], for a body whose kind differs from the resource's kind, such as a Scale.
 pub fn invalid_as(kind: GroupResource<'_>, name: &str, errors: &ErrorList) -> Result<(), Status> {
     match errors.aggregate() {
         None => Ok(()),
@@ -82,7 +83,7 @@ pub fn invalid_as(kind: GroupResource<'_>, name: &str, errors: &ErrorList) -> Re
     }
 }
 
-/// A patch that cannot be applied.
+/// Converts the error of a patch that cannot be applied to a Status.
 pub fn patch(error: PatchError) -> Status {
     match error {
         PatchError::BadRequest(text) => Status::bad_request(text),
@@ -94,7 +95,7 @@ pub fn patch(error: PatchError) -> Status {
     }
 }
 
-/// A failed server-side apply.
+/// Converts the error of a server-side apply to a Status.
 pub fn apply(error: ApplyError) -> Status {
     match error {
         ApplyError::BadRequest(text) => Status::bad_request(text),

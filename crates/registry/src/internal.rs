@@ -24,7 +24,8 @@ pub use crate::write::committing::UncancellableWrite;
 pub use crate::write::label_source::LabelSource;
 pub use custom::internal::{RuleWork, time_rules_with};
 
-/// The 429 for a request that has waited too long for a change to come into force. Clients retry it.
+/// Builds the 429 for a request that has waited too long for a configuration change to take effect.
+/// Clients retry it.
 #[must_use]
 pub fn try_again_later(cause: &str) -> Status {
     let message = format!("{cause}, please try again later");
@@ -32,8 +33,8 @@ pub fn try_again_later(cause: &str) -> Status {
     Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
 }
 
-/// Reports this replica's creates and updates once the cache has them, unless the channel is full.
-/// Only the first call for a store counts.
+/// Sends the key and revision of each create and update by this replica to `to`, once the cache has
+/// it. A report is dropped if the channel is full. Later calls for the same store are ignored.
 pub fn report_writes(
     store: &ObjectStore,
     to: tokio::sync::mpsc::Sender<(storage::Key, storage::Revision)>,
@@ -53,7 +54,8 @@ pub fn is_damaged(object: &Object) -> bool {
     object.metadata.uid.is_empty()
 }
 
-/// Waits until the creates in a namespace that admission may already have let in are stored or rejected.
+/// Waits until the running creates in a namespace are stored or rejected. They may have passed
+/// admission before the namespace began to terminate.
 pub async fn wait_for_creates(registry: &crate::Registry, namespace: &str) {
     registry.catalog.creates.wait_for(|parents| parents.namespace == namespace).await;
 }
@@ -63,7 +65,7 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
     registry.catalog.creates.wait_for(|parents| parents.crd.as_deref() == Some(name)).await;
 }
 
-/// Shows the server's own writes to webhooks and policies.
+/// Runs admission webhooks and policies on the server's own writes.
 pub mod own_writes {
     pub use crate::own_writes::{
         ControllerUser, SERVER, deletion_needs_admission, set_may_review, without_admission,
@@ -82,12 +84,12 @@ pub mod undo {
     pub use crate::objects::undo::{after_outage, finished, restore_status};
 }
 
-/// Admits objects that are never stored.
+/// Admission for objects that are never stored, such as a TokenReview.
 pub mod unstored {
     pub use crate::admission::unstored::{clear_system_fields, is_shown, mutate, resource_of};
 }
 
-/// The parts of an object that can be taken from its text.
+/// Extracts parts of an object from its JSON text, without parsing all of it.
 pub mod parts {
     pub use crate::objects::parts::{
         is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message, push_metadata,
@@ -96,13 +98,14 @@ pub mod parts {
     pub use crate::objects::rows::{TableRow, row, row_cost, row_fields};
 }
 
-/// Whether the resource is a version of a CRD that has others too, served or not.
+/// Whether the resource belongs to a CRD with more than one version, counting versions that are not
+/// served.
 #[must_use]
 pub fn has_several_versions(resource: &Resource) -> bool {
     resource.crd_versions.are_several()
 }
 
-/// Names the server that takes the calls to webhooks behind the Service `default/kubernetes`.
+/// Sets the server that handles calls to webhooks behind the Service `default/kubernetes`.
 pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback>) {
     catalog.loopback.get_or_init(|| server);
 }
@@ -127,7 +130,7 @@ pub mod kept {
     pub use crate::documents::kept::{all_groups, body, core_groups, find_v3, v3_index};
 }
 
-/// Who serves a group version.
+/// Decides whether this server or an aggregated API server serves a group version.
 pub mod serving {
     pub use crate::serving::{
         AUTOMANAGED, AggregatedKindLookup, KindLocation, KindMapping, api_service_of, catch_up,
@@ -138,7 +141,7 @@ pub mod serving {
 /// The maximum number of attempts of an unconditional write that conflicts with others.
 pub const CONFLICT_TRIES: u32 = 100;
 
-/// The backend of a store, for keys that are no objects.
+/// Returns a store's backend, for access to keys that do not hold Kubernetes objects.
 #[must_use]
 pub fn backend_of(store: &ObjectStore) -> Arc<dyn storage::Backend> {
     Arc::clone(&store.backend)

@@ -50,7 +50,7 @@ pub struct Registry {
     pub catalog: Arc<Catalog>,
     /// The source of timestamps.
     pub clock: Arc<dyn Clock>,
-    /// Decides on permissions that a write needs beyond its own verb.
+    /// Checks the additional permissions that some writes need, such as `escalate` or `bind`.
     pub authorizer: Arc<dyn Authorizer>,
     /// The feature gates of validation.
     pub gates: Gates,
@@ -58,7 +58,7 @@ pub struct Registry {
     pub validation_observer: Arc<dyn Observer>,
     /// The enabled admission plugins.
     pub admission: admission::Chain,
-    /// The hooks of resources.
+    /// Resource-specific steps of a write, such as ClusterIP allocation.
     pub hooks: hooks::Hooks,
 }
 
@@ -69,13 +69,14 @@ impl Registry {
         self.catalog.now()
     }
 
-    /// The release that is served, and its feature gates.
+    /// The emulated Kubernetes version and its feature gates.
     #[must_use]
     pub fn features(&self) -> &Features {
         self.catalog.features()
     }
 
-    /// Whether a user has a permission that needs no webhook. See [`Self::deferred_authorizer`].
+    /// Whether a user has a permission, without waiting for an authorization webhook. See
+    /// [`Self::deferred_authorizer`].
     #[must_use]
     #[doc(hidden)]
     pub fn allows(&self, user: &User, verb: &str, target: ResourceTarget<'_>) -> bool {

@@ -1,4 +1,5 @@
-//! The flags and the history of the store that change how objects are handled.
+//! Server-wide settings that change how objects are handled. They come from flags, and from how the
+//! store was used before.
 
 use std::sync::OnceLock;
 
@@ -6,17 +7,18 @@ use serde_json::Value;
 
 use crate::catalog::Catalog;
 
-/// Server-wide settings that are fixed during the start. The [`Catalog`] carries them, because a
-/// new field in `Registry` would break its public API.
+/// Server-wide settings that are set once at startup. The [`Catalog`] carries them, because a new
+/// field in `Registry` would break its public API.
 #[derive(Debug)]
 pub struct ServerModes {
     /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
     pub collects_garbage: bool,
     /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every request.
     pub simulates_webhooks: bool,
-    /// Under envtest: the `--max-request-bytes` of the etcd that the store stands in for, if known.
+    /// Under envtest, the local store replaces etcd. This is the `--max-request-bytes` that etcd
+    /// would have had, if known.
     pub imitated_etcd_limit: Option<usize>,
-    /// `--simulate-nodes`
+    /// Whether this server simulates nodes and their pods (`--simulate-nodes`).
     pub(crate) simulates: bool,
     was_simulated: bool,
     pub(crate) has_other_releases: bool,
@@ -39,21 +41,22 @@ impl Default for ServerModes {
 }
 
 impl Catalog {
-    /// Sets whether the store may hold objects that were written as another release.
+    /// Sets whether the store may hold objects that were written while another Kubernetes version
+    /// was emulated.
     #[must_use]
     pub fn with_other_releases(mut self, has_other_releases: bool) -> Self {
         self.modes.has_other_releases = has_other_releases;
         self
     }
 
-    /// Says whether this server simulates nodes.
+    /// Sets whether this server simulates nodes.
     #[must_use]
     pub fn with_simulation(mut self, simulates: bool) -> Self {
         self.modes.simulates = simulates;
         self
     }
 
-    /// Says whether any server has simulated nodes on this store.
+    /// Sets whether any server has ever run with `--simulate-nodes` on this store.
     #[must_use]
     pub fn with_simulated_store(mut self, was_simulated: bool) -> Self {
         self.modes.was_simulated = was_simulated;
@@ -68,7 +71,8 @@ impl Catalog {
     }
 }
 
-/// Says that the objects created until this timestamp were validated by another version of the server.
+/// Records when the server was upgraded. Objects created up to this time were validated by another
+/// version of the server.
 pub fn set_upgrade_time(catalog: &Catalog, timestamp: String) {
     catalog.modes.upgraded_at.get_or_init(|| timestamp);
 }

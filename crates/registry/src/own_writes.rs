@@ -1,8 +1,9 @@
-//! Shows the server's own writes to webhooks and policies.
+//! Runs admission webhooks and policies on the server's own writes.
 //!
-//! Such a write has no user, so it needs no permissions. Where Kubernetes makes it through the API, it
-//! runs under a [`ControllerUser`], whom webhooks and policies see as its user. That is a task-local
-//! value, because the released types of a write cannot gain a field.
+//! Such a write has no user, so it needs no permissions. If Kubernetes would make the same write
+//! through its API, the write runs under a [`ControllerUser`], which webhooks and policies see as
+//! its user. The user is a task-local value, because a new field in the public write types would
+//! break their API.
 //!
 //! Such a user's uid and credential id are derived from its name, and belong to no real credential.
 
@@ -22,13 +23,14 @@ tokio::task_local! {
     static CURRENT: Option<&'static ControllerUser>;
 }
 
-/// kube-apiserver's loopback client.
+/// The user `system:apiserver`, as which kube-apiserver's loopback client writes.
 pub static SERVER: ControllerUser = ControllerUser::new(None, false);
 
-/// The user under which Kubernetes makes one of the server's own writes.
+/// The user that admission sees for a write by this server itself. It is the user who would make
+/// that write in Kubernetes.
 #[derive(Debug)]
 pub struct ControllerUser {
-    /// A service account in `kube-system`.
+    /// The name of a service account in `kube-system`; `None` for the API server's own user.
     account: Option<&'static str>,
     /// Whether it deletes with `deletecollection`, so that admission gets no name and no preconditions.
     pub deletes_collections: bool,
@@ -40,13 +42,13 @@ impl ControllerUser {
         Self { account, deletes_collections, user: OnceLock::new() }
     }
 
-    /// The controller of kube-controller-manager that has this service account.
+    /// Creates the user of the kube-controller-manager controller that has this service account.
     #[must_use]
     pub const fn controller(account: &'static str) -> Self {
         Self::new(Some(account), false)
     }
 
-    /// Like [`Self::controller`], for one that deletes whole collections.
+    /// Like [`Self::controller`], for a controller that deletes with `deletecollection`.
     #[must_use]
     pub const fn collection_deleter(account: &'static str) -> Self {
         Self::new(Some(account), true)
@@ -70,7 +72,7 @@ impl ControllerUser {
         })
     }
 
-    /// Runs a future whose writes are this user's.
+    /// Runs a future so that admission attributes its writes to this user.
     pub fn writes<F: Future>(&'static self, future: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(Some(self), future)
     }
@@ -81,7 +83,8 @@ pub fn without_admission<F: Future>(future: F) -> impl Future<Output = F::Output
     CURRENT.scope(None, future)
 }
 
-/// With `false`, promises that there are no webhooks and no policies, so that no plugin need be asked.
+/// Sets whether any admission webhook or policy may exist. With `false`, the checks in this module
+/// return early without asking the plugins.
 pub fn set_may_review(registry: &Registry, may_review: bool) {
     registry.catalog.may_review.store(may_review, Ordering::Release);
 }

@@ -20,16 +20,18 @@ const OTHER_GROUPS: [&str; 6] = [
     "lifecycle.k8s.io",
 ];
 
-/// Every version.
+/// The key that enables or disables every API version.
 const ALL: &str = "api/all";
 
 /// The parsed `--runtime-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RuntimeConfig {
     enabled: BTreeMap<String, bool>,
-    /// `--emulation-forward-compatible`
+    /// `--emulation-forward-compatible`: for resources served in beta, also enable the API versions
+    /// that are newer than the emulated Kubernetes version.
     later_of_beta: bool,
-    /// `--runtime-config-emulation-forward-compatible`
+    /// `--runtime-config-emulation-forward-compatible`: keys may enable API versions that are newer
+    /// than the emulated Kubernetes version.
     later_by_name: bool,
 }
 
@@ -66,8 +68,8 @@ impl RuntimeConfig {
         if errors.is_empty() { Ok(Self { enabled, ..Self::default() }) } else { Err(errors) }
     }
 
-    /// Whether a group version is served, or `default` if no key matches. A version's key overrides
-    /// its stage's, which overrides `api/all`.
+    /// Whether a group version is served, or `default` if no key matches. The key `group/version`
+    /// overrides `api/ga`, `api/beta` and `api/alpha`, which override `api/all`.
     #[must_use]
     pub fn serves(&self, group: &str, version: &str, default: bool) -> bool {
         let group = if group.is_empty() { "api" } else { group };
@@ -105,7 +107,8 @@ impl RuntimeConfig {
         own.unwrap_or_else(|| self.serves(group, &key.version, default))
     }
 
-    /// Whether kube-apiserver would serve a resource in a version that is newer than the emulated release.
+    /// Whether kube-apiserver would serve a resource in an API version that is newer than the
+    /// emulated Kubernetes version.
     pub(crate) fn enables_later(
         &self,
         (group, version, plural): ResourceName,
@@ -117,14 +120,15 @@ impl RuntimeConfig {
             || (self.later_by_name && named == Some(true))
     }
 
-    /// A key that disables the core group or a part of it by name, with which the server does not start.
+    /// Returns a key that explicitly disables the core group or one of its resources. The server
+    /// refuses to start with such a key.
     #[must_use]
     pub fn unsupported(&self) -> Option<&str> {
         let is_core = |key: &&str| key.starts_with("api/v1");
         self.enabled.iter().filter(|(_, enabled)| !**enabled).map(|(key, _)| &**key).find(is_core)
     }
 
-    /// A warning for each key that `resources` does not honour.
+    /// Returns a warning for each key that enables something which `resources` does not serve.
     #[must_use]
     pub fn warnings(&self, resources: &Resources) -> Vec<String> {
         let warning = |(key, &enabled): (&String, &bool)| {

@@ -16,7 +16,7 @@ use https::webhook::Services;
 enum ServiceBackend {
     /// The addresses to call. There is at least one.
     Addresses(Vec<String>),
-    /// A ready pod that runs no program.
+    /// All ready pods are simulated, so there is nothing to connect to.
     Simulated,
 }
 
@@ -46,10 +46,12 @@ impl Services for Catalog {
                     Ok(backend) => matches!(backend, ServiceBackend::Simulated),
                     Err(_) => !service["spec"]["selector"].is_null(),
                 };
-            // A simulated Service has no replica, so the proxy is not asked.
+            // A simulated Service has no real endpoint. `Replica` then resolves to no address, so
+            // the proxy is never contacted.
             return if is_simulated { ProxyTarget::Replica } else { ProxyTarget::Name };
         }
-        // The proxy could reach a real cluster at the address of a simulated Service.
+        // Never give the proxy a simulated Service's ClusterIP: a real cluster behind the proxy
+        // could use the same address.
         let is_simulated = self.is_simulated() && !service["spec"]["selector"].is_null();
         if is_simulated || self.loopback.get().is_some_and(|server| server.routes_to_endpoints()) {
             return ProxyTarget::Replica;
@@ -91,7 +93,8 @@ impl Catalog {
             let endpoints = served.object("", "endpoints", namespace, name);
             ready.extend(ready_addresses(endpoints.as_slice(), port_name));
         }
-        // Behind the cluster IP of a Service with a selector there can only be simulated pods.
+        // Without ready endpoints, fall back to the ClusterIP. Skip that for a Service with a
+        // selector in a simulated cluster, because it can select only simulated pods.
         let spec = &service["spec"];
         if ready.is_empty() && (!is_simulated || spec["selector"].is_null()) {
             ready.extend(cluster_address(&service, port));

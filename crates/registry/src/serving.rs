@@ -19,15 +19,17 @@ use crate::resources::custom::version_order;
 
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
-/// The label of the APIServices that the server maintains. It is `true` on those of CRDs.
+/// The label on the APIServices that the server maintains. Its value is `true` if the APIService
+/// belongs to a CRD.
 pub const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
-/// Where the objects of a kind are.
+/// Which server holds the objects of a kind.
 #[derive(Debug)]
 pub enum KindLocation<'a> {
-    /// In this store, and served as this resource.
+    /// This server holds the objects in this store, and serves them as this resource.
     Local(&'a Arc<Resource>, &'a Arc<ObjectStore>),
-    /// On the server of the APIService with this name. What a CRD's store holds says nothing about them.
+    /// The aggregated API server of the named APIService holds the objects. If a CRD defines the
+    /// same kind, its local store must be ignored.
     Aggregated(String),
     /// The kind is not served, or its APIService is damaged.
     Unserved,
@@ -44,7 +46,8 @@ pub struct KindMapping {
 
 /// What aggregated API servers have listed in their discovery documents.
 pub trait AggregatedKindLookup: std::fmt::Debug + Send + Sync {
-    /// The resource of a kind on the server of an APIService; `None` while that is unavailable.
+    /// Finds the resource of a kind on the server behind an APIService; `None` while that server is
+    /// unavailable.
     fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<KindMapping>;
 }
 
@@ -67,30 +70,32 @@ struct Spec {
     service: Option<IgnoredAny>,
 }
 
-/// The name of the APIService that gives a group version to another server. An APIService that
-/// names a Service takes precedence over a CRD, but not over built-in resources.
+/// Returns the name of the APIService that delegates a group version to another server. An
+/// APIService that names a Service takes precedence over a CRD, but not over built-in resources.
 #[must_use]
 pub fn api_service_of(served: &Served, group: &str, version: &str) -> Option<String> {
     let name = format!("{version}.{group}");
     let stored = served.stores.peek(GROUP, PLURAL, "", &name)?;
-    // A Service in a CRD's own APIService is about to be removed again.
+    // The server maintains this APIService for a CRD, and will remove any Service that was added to
+    // it.
     if stored.object.metadata.labels.get(AUTOMANAGED).is_some_and(|value| value == "true") {
         return None;
     }
     let ApiService { spec } = stored.object.parse().ok()?;
-    // The group `b` with the version `v1.a` has the same name as `a.b` with `v1`.
+    // Check the group too, because names are ambiguous: `v1.a.b` could be version `v1` of group
+    // `a.b`, or version `v1.a` of group `b`.
     (spec.service.is_some() && spec.group == group && !is_built_in(served, group, version))
         .then_some(name)
 }
 
-/// Whether this server keeps a group version, whatever its APIService says.
+/// Whether a group version is built in, so that this server serves it whatever its APIService says.
 pub(crate) fn is_built_in(served: &Served, group: &str, version: &str) -> bool {
     group.is_empty()
         || (REVIEW_GROUPS.contains(&group) && !is_group_disabled(&served.resources, group))
         || served.resources.of_version(group, version).any(|resource| resource.is_typed())
 }
 
-/// Finds a kind.
+/// Finds out whether a kind is served here, by an aggregated API server, or not at all.
 #[must_use]
 pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLocation<'a> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
@@ -107,8 +112,8 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLoca
     found.map_or(KindLocation::Unserved, |(resource, store)| KindLocation::Local(resource, store))
 }
 
-/// The resource of a kind, on whichever server it is. Like client-go's RESTMapper, it also knows a
-/// kind in lower case, and the core group's version with a slash before it.
+/// Finds the resource of a kind, here or on an aggregated API server. Like client-go's RESTMapper,
+/// it also accepts a kind in lower case, and `/v1` for the core group.
 #[must_use]
 pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<KindMapping> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
@@ -147,7 +152,8 @@ pub fn preferred<'a>(served: &'a Served, store: &ObjectStore) -> Option<&'a Arc<
     })
 }
 
-/// Whether discovery does not lead to a store's objects, as when each version is unserved or taken over.
+/// Whether discovery lists no version of a store's resource, for example because each version is
+/// unserved or delegated to an aggregated API server.
 #[must_use]
 pub fn is_hidden(served: &Served, store: &ObjectStore) -> bool {
     preferred(served, store).is_none()

@@ -1,5 +1,6 @@
-//! Subresources. Each is a row that says which fields a write to it takes from the request. A kind's
-//! row adds the metadata that goes with its status, and may replace the reset fields.
+//! Subresources. Each is a constant that says which fields a write to it takes from the request. A
+//! kind's strategy adds the metadata fields that a status update may change, and may override which
+//! fields managedFields ignore.
 
 use api::json::Fields as _;
 use features::{Change, Features, Gate};
@@ -38,27 +39,27 @@ enum WrittenMetadata {
     None,
     /// Only `generateName`.
     Prefix,
-    /// [`Traits::metadata_with_status`].
+    /// The fields in the kind's [`Traits::metadata_with_status`].
     OfKind,
-    /// [`Traits::metadata_with_status`] and `generateName`.
+    /// The fields in the kind's [`Traits::metadata_with_status`], and `generateName`.
     OfKindAndPrefix,
 }
 
 /// The fields that managedFields ignore. Upstream: `GetResetFields`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ResetFields {
-    /// These dotted paths.
+    /// The fields at these paths, such as `status.certificate`.
     Fields(&'static [&'static str]),
-    /// The status, if only its subresource writes it.
+    /// `status`, for resources where it can be written only through `/status`.
     ProtectedStatus,
-    /// The spec, and the metadata that the write does not take.
+    /// `spec`, and the metadata fields that this subresource cannot change.
     SpecAndOtherMetadata,
 }
 
 impl Subresource {
     /// The main resource.
     pub const NONE: Self = Self { reset: ResetFields::ProtectedStatus, ..Self::whole_object("") };
-    /// `status`
+    /// `status`: the object's status, and for some kinds a part of its metadata.
     pub const STATUS: Self = Self {
         name: "status",
         takes: WrittenPart::Field(&["status"]),
@@ -118,7 +119,8 @@ impl Subresource {
         Self::ALL.into_iter().find(|known| known.name == subresource)
     }
 
-    /// The path of the field that it writes; empty if that is not one field.
+    /// The path of the field that this subresource writes; empty if it writes several fields or the
+    /// whole object.
     pub(crate) fn path(self) -> &'static [&'static str] {
         match self.takes {
             WrittenPart::Field(path) => path,
@@ -141,7 +143,8 @@ impl Subresource {
         self.takes == WrittenPart::Resources
     }
 
-    /// Replaces a request's object with `live` and the fields that this subresource takes.
+    /// Reduces `object` to what this subresource may write. All other fields are restored from
+    /// `live`.
     pub(crate) fn take(
         self,
         resource: &Resource,
@@ -160,7 +163,8 @@ impl Subresource {
             WrittenPart::Resources => {
                 let mut resized = kinds::defaults::resized(object, live);
                 let volumes = object.member("spec").member("volumes");
-                // Validation refuses the change, which must not be dropped silently.
+                // Keep a change to the volumes, so that validation rejects it instead of it being
+                // dropped silently.
                 if features.on(Gate::InPlacePodVerticalScalingMemoryBackedVolumes)
                     && volumes != live.member("spec").member("volumes")
                 {
@@ -190,7 +194,8 @@ impl Subresource {
             || (self.is_status() && resource.is_typed() && resource.kind.kind == "APIService")
     }
 
-    /// The further metadata of a request that validation sees, so that it can reject a change.
+    /// Returns additional metadata fields to copy from the request, so that validation sees a
+    /// change to them and can reject it.
     fn checked_metadata(
         self,
         resource: &Resource,
@@ -244,7 +249,8 @@ impl Subresource {
     }
 }
 
-/// `live` with the field at `path`, managedFields and the metadata fields `with` taken from `from`.
+/// Returns a copy of `live` with three things moved in from `from`: the field at `path`,
+/// managedFields, and the metadata fields named in `with`.
 fn put(path: &[&str], from: &mut Value, live: &Value, with: &[&str]) -> Value {
     let mut object = patch::managed::copy_without_managed_fields(live);
     for name in ["managedFields"].iter().chain(with) {
@@ -267,7 +273,8 @@ fn field_set(dotted_paths: &[&str]) -> FieldSet {
 /// The metadata fields that clients control.
 const CLIENT_METADATA: [&str; 4] = ["annotations", "finalizers", "labels", "ownerReferences"];
 
-/// The reset fields of a status update that also writes the metadata fields `taken`.
+/// Returns the fields that managedFields ignore in a status update: `spec`, and the
+/// client-controlled metadata that is not in `taken`.
 fn status_reset_fields(taken: &[&str]) -> FieldSet {
     let left = CLIENT_METADATA.into_iter().filter(|name| !taken.contains(name));
     let left = left.map(|name| Path::of_fields(&["metadata", name]));
@@ -325,7 +332,7 @@ mod tests {
         assert_eq!(Subresource::find("status"), Some(Subresource::STATUS));
         assert_eq!(Subresource::find("approval"), Some(Subresource::APPROVAL));
         assert_eq!(Subresource::find("exec"), None);
-        // Released programs use the constants as patterns.
+        // Users of the public API match on these constants, so this must keep compiling.
         assert!(matches!(Subresource::find("finalize"), Some(Subresource::FINALIZE)));
     }
 }

@@ -27,7 +27,7 @@ use crate::resources::Resources;
 use crate::write::{Deleted, Deleter, Deletion, UpdatedObject, WriteContext};
 use crate::{Registry, RuntimeConfig, Subresource};
 
-/// The time in every [`TestCluster`].
+/// The constant time that the clock of every [`TestCluster`] shows.
 pub const NOW: &str = "2027-01-15T08:00:00Z";
 
 struct FixedClock;
@@ -38,7 +38,7 @@ impl Clock for FixedClock {
     }
 }
 
-/// The warnings that writes gave.
+/// Collects the warnings of a test's writes.
 #[derive(Debug, Default)]
 pub struct Warnings(pub Mutex<Vec<String>>);
 
@@ -106,7 +106,7 @@ impl TestCluster {
         write
     }
 
-    /// The stored object with the kind, namespace and name of this one.
+    /// Returns the stored object that has the same kind, namespace and name as `object`.
     pub async fn get(&self, object: &Value) -> Option<Value> {
         let store = self.store(object);
         let live = self.context(&store, object, Subresource::NONE).live().await.unwrap();

@@ -1,9 +1,9 @@
 //! Keeps CPU-bound work off the threads that serve connections and feed the watch caches.
 //!
 //! tokio cannot preempt a task, so a request runs in *steps*: one step is one poll of its future. A
-//! short step runs on the connection's thread. A long one first waits for a *turn*, and runs after
-//! the thread's other tasks have moved to another thread. The server hands out the turns. This module
-//! is how code inside a step says what it is about to do.
+//! short step runs on the connection's thread. A long step first waits for a *turn*, which is a CPU
+//! time slice that the server hands out. It runs after the thread's other tasks have moved to
+//! another thread. Code inside a step uses this module to declare how much work it is about to do.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -14,15 +14,15 @@ use tasks::run_blocking;
 use tokio::time::Instant;
 use tuning::Tunable;
 
-/// The most work that a step may plan on a connection's thread: about 2 ms.
+/// The most work that one poll of a request may do on a connection's thread: about 2 ms.
 const SHORT_MAX: Tunable = Tunable::new(24 * 1024);
-/// After this much work a long step ends before the next object, so that other requests get the
-/// CPU.
+/// The most work in one CPU time slice. After that the request yields before its next object, so
+/// that other requests get the CPU.
 const TURN_MAX: Tunable = Tunable::new(256 * 1024);
-/// The time after which a step that evaluates admission expressions ends before the next policy.
+/// After evaluating admission expressions for this long, a request yields before the next policy.
 const EVALUATING_MAX: Duration = Duration::from_millis(50);
-/// A step that has parsed this much stored JSON moves its thread's other tasks to another thread,
-/// even though it has no turn on the CPU.
+/// Once a single poll has parsed this much stored JSON, the thread's other tasks move to another
+/// thread, even if the poll has no CPU time slice.
 const PARSED_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 /// An amount of CPU work. The unit is one byte of an object that is decoded, changed and validated.
@@ -32,22 +32,23 @@ pub struct CpuCost(usize);
 impl CpuCost {
     /// No work worth counting.
     pub const NONE: Self = Self(0);
-    /// Work that is not known to be short.
+    /// A cost just above the limit for a connection's thread. Use it for work of unknown size.
     pub const LONG: Self = Self(SHORT_MAX.usual() + 1);
 
-    /// Building values from text, and working on them.
+    /// The cost of parsing this many bytes into values and processing them.
     #[must_use]
     pub const fn parsing(bytes: usize) -> Self {
         Self(bytes)
     }
 
-    /// One pass over text, such as compressing it or encoding it as protobuf.
+    /// The cost of one pass over this many bytes, such as compressing them or encoding them as
+    /// protobuf.
     #[must_use]
     pub const fn scanning(bytes: usize) -> Self {
         Self(bytes / 4)
     }
 
-    /// Copying text into a response.
+    /// The cost of copying this many bytes into a response.
     #[must_use]
     pub const fn copying(bytes: usize) -> Self {
         Self(bytes / 8)
@@ -77,11 +78,11 @@ impl std::iter::Sum for CpuCost {
 /// Where a step, which is one poll of a future, runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunsOn {
-    /// On a connection's thread. For long work the step can ask for a turn on the CPU.
+    /// On a connection's thread. For long work the request must ask for a CPU time slice.
     Connection,
-    /// In a turn on the CPU, where long work delays no connection.
+    /// In a CPU time slice, where long work delays no connection.
     Turn,
-    /// In a controller's task. There are few of those, so they need no turns.
+    /// In a controller's task. There are few controllers, so they do not queue for CPU time slices.
     Controller,
 }
 
@@ -92,11 +93,12 @@ pub struct StepState {
     planned: CpuCost,
     parsed_bytes: usize,
     evaluating_since: Option<Instant>,
-    /// Whether the following steps need turns.
+    /// Whether later polls of this future must wait for a CPU time slice.
     pub needs_turns: bool,
     /// Whether the thread's other tasks were moved to another thread.
     pub has_left_thread: bool,
-    /// Whether the step has ended only to let other tasks run, so that the next can follow at once.
+    /// Whether the future yielded only to let other tasks run, so that it can be polled again at
+    /// once.
     pub has_yielded: bool,
 }
 
@@ -104,7 +106,7 @@ thread_local! {
     static STEP: Cell<Option<StepState>> = const { Cell::new(None) };
 }
 
-/// Changes the current step; `None` outside of one.
+/// Calls `change` on the state of the current poll; `None` outside `run_step`.
 fn with_step<T>(change: impl FnOnce(&mut StepState) -> T) -> Option<T> {
     let mut step = STEP.get()?;
     let result = change(&mut step);
@@ -112,7 +114,7 @@ fn with_step<T>(change: impl FnOnce(&mut StepState) -> T) -> Option<T> {
     Some(result)
 }
 
-/// Ends a step, also if it panics.
+/// Restores the thread's previous `StepState` when a poll ends, even by a panic.
 struct StepGuard(Option<StepState>);
 
 impl Drop for StepGuard {
@@ -121,7 +123,8 @@ impl Drop for StepGuard {
     }
 }
 
-/// Runs one step. `needs_turns` is what the previous step reported.
+/// Runs one poll of a future, and returns its result with a record of its work. Pass the
+/// `needs_turns` that the previous poll reported.
 pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, StepState) {
     let has_left_thread = place == RunsOn::Turn;
     let begun = StepState {
@@ -146,8 +149,8 @@ pub async fn run_controller<F: Future>(controller: F) -> F::Output {
         .await
 }
 
-/// Says that the caller is about to do this much work. If that is too much for the current step,
-/// the step ends, and the work is done in a turn. Outside a request it does nothing.
+/// Declares that the caller is about to do this much work. If that is too much for the current
+/// poll, the request yields and continues in a CPU time slice. Outside a request this does nothing.
 pub async fn announce(cost: CpuCost) {
     let ends_step = with_step(|step| {
         let has_worked = step.planned > CpuCost::NONE;
@@ -165,9 +168,9 @@ pub async fn announce(cost: CpuCost) {
     }
 }
 
-/// Waits for a turn on the CPU in which to evaluate expressions. A step that has a turn keeps it
-/// for a while: a write that yields halfway holds its parsed object while other writes parse
-/// theirs, which costs memory.
+/// Waits for a CPU time slice in which to evaluate expressions. A request that already has one
+/// keeps it for up to `EVALUATING_MAX`. Yielding sooner would cost memory, because the write holds
+/// its parsed object while other writes parse theirs.
 pub(crate) async fn take_turn() {
     if !has_turn() {
         announce(CpuCost::LONG).await;
@@ -182,21 +185,22 @@ pub(crate) async fn take_turn() {
     }
 }
 
-/// Lets others run before long work is repeated.
+/// Ends the current CPU time slice, if there is one, so that other requests run before a retry.
 pub(crate) async fn give_up_turn() {
     if has_turn() {
         end_step().await;
     }
 }
 
-/// Ends the current step. The next one follows when the thread has polled its sockets.
+/// Yields to the runtime. The future is polled again after the thread has polled its sockets.
 pub async fn end_step() {
     with_step(|step| step.has_yielded = true);
     tokio::task::yield_now().await;
 }
 
-/// Awaits a future that does little but wait, such as for a request's body, without taking a turn
-/// for each piece that arrives. The work that was announced before is announced again afterwards.
+/// Awaits a future that mostly waits, such as the read of a request's body, without queuing for a
+/// CPU time slice each time it wakes. Work that was declared with `announce` before is declared
+/// again afterwards.
 pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
     let planned = with_step(|step| {
         let planned = std::mem::take(&mut step.planned);
@@ -207,14 +211,14 @@ pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
     output
 }
 
-/// Whether the current step has a turn.
+/// Whether the current poll runs in a CPU time slice.
 pub(crate) fn has_turn() -> bool {
     STEP.get().is_some_and(|step| step.place == RunsOn::Turn)
 }
 
-/// Parses stored JSON, and counts its size. This covers work that nobody announced, such as the
-/// reads of an admission plugin or a controller. Once the total is large, the thread's other tasks
-/// move to another thread.
+/// Parses stored JSON, and counts its size. This catches work that was not declared with
+/// `announce`, such as the reads of an admission plugin or a controller. Once the total is large,
+/// the thread's other tasks move to another thread.
 pub(crate) fn parse_stored<T>(bytes: usize, parse: impl FnOnce() -> T) -> T {
     let must_leave = with_step(|step| {
         step.parsed_bytes += bytes;
@@ -235,7 +239,7 @@ mod tests {
 
     use super::*;
 
-    /// Where each step of a future runs.
+    /// Polls a future to its end, and returns where each poll ran.
     fn places(future: impl Future) -> Vec<RunsOn> {
         let mut future = pin!(future);
         let mut context = Context::from_waker(Waker::noop());

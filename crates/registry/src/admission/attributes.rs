@@ -43,11 +43,13 @@ pub trait Recorder: std::fmt::Debug + Send + Sync {
     fn warn(&self, text: String);
     /// Adds an annotation to the audit events.
     fn annotate(&self, key: String, value: String);
-    /// Called with `true` before a write takes its reservations, and with `false` once they have ended.
-    /// A write that is dropped in between leaks quota, or lets a node port be allocated twice.
-    /// The calls come in pairs, which may nest.
+    /// Called with `true` before a write reserves quota or addresses, and with `false` once the
+    /// reservations are committed or cancelled. The write must not be dropped in between: that
+    /// would leak quota, or let a node port be allocated twice. The calls come in pairs, which may
+    /// nest.
     fn set_committing(&self, _is_committing: bool) {}
-    /// Whether the request is a PATCH, for checks that authorize its verb again.
+    /// Whether the request is a PATCH. Additional permission checks use this to choose between the
+    /// verbs `patch` and `update`.
     fn is_patch(&self) -> bool {
         false
     }
@@ -62,19 +64,20 @@ pub struct Attributes<'a> {
     pub resource: &'a Arc<Resource>,
     /// Empty for the main resource.
     pub subresource: &'a str,
-    /// The kind of the object. For `scale` and the like it is not that of the resource.
+    /// The kind of the object in the request. For a subresource such as `scale`, it differs from
+    /// the resource's own kind.
     pub kind: &'a GroupVersionKind,
     /// The operation.
     pub operation: Operation,
     /// Empty for cluster-scoped resources.
     pub namespace: &'a str,
-    /// Empty until it is generated.
+    /// The object's name. With `generateName`, it is empty until the name has been generated.
     pub name: &'a str,
     /// The stored object, in updates and in deletions after [`super::Phase::Restrict`].
     pub old: Option<&'a Value>,
-    /// `None` when the server itself writes.
+    /// The requesting user; `None` when the server itself writes.
     pub user: Option<&'a User>,
-    /// `None` when the server itself writes.
+    /// Collects warnings and audit annotations; `None` when the server itself writes.
     pub recorder: Option<&'a dyn Recorder>,
     /// Nothing will be stored.
     pub dry_run: bool,
@@ -89,7 +92,7 @@ pub struct Attributes<'a> {
 }
 
 impl<'a> Attributes<'a> {
-    /// A request of the server itself for the main resource.
+    /// Builds the attributes of a request that the server itself makes: no user and no subresource.
     #[must_use]
     pub fn new(
         registry: &'a Registry,
@@ -123,8 +126,9 @@ impl<'a> Attributes<'a> {
         (&self.resource.kind.group, &self.resource.kind.kind)
     }
 
-    /// A webhook that renames a new object does not rename the request. A Namespace's request also
-    /// stays without a name, because a generated one must not become the request's namespace.
+    /// Resets the request's name to the name that the client sent, because a webhook that renames a
+    /// new object does not rename the request. If the client sent no name, the generated name is
+    /// kept, except for a Namespace, whose generated name must not become the request's namespace.
     pub(crate) fn keep_sent_name(&mut self, sent_name: &'a str) {
         if !sent_name.is_empty() || self.group_kind() == ("", "Namespace") {
             self.name = sent_name;

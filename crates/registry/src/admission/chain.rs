@@ -34,7 +34,7 @@ impl TimedPlugin {
     }
 }
 
-/// A chain whose steps `timer` records.
+/// Builds a chain of `plugins` that reports the duration of each admission step to `timer`.
 #[must_use]
 pub fn timed_chain(plugins: Vec<TimedPlugin>, timer: Option<Box<dyn AdmissionTimer>>) -> Chain {
     Chain { plugins, timer }
@@ -69,7 +69,7 @@ impl Chain {
         self.handles(Phase::Restrict, request)
     }
 
-    /// See [`Plugin::shows_object`].
+    /// Whether a webhook or policy matches the request in this phase. See [`Plugin::shows_object`].
     pub(crate) fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         self.plugins.iter().any(|each| each.plugin.shows_object(phase, request))
     }
@@ -112,7 +112,8 @@ impl Chain {
             run.end(checked.await)?;
         }
         if request.operation == Operation::Delete && !self.handles_unstored(request) {
-            // No other admission phase follows for this deletion.
+            // No other admission phase follows for this deletion, so record the metrics of both
+            // steps now.
             return step.end(self.start(AdmissionStep::Validate, request).end(Ok(())));
         }
         step.end_if_rejected(Ok(()))
@@ -144,7 +145,8 @@ impl Chain {
         held: &mut Vec<Box<dyn Reservation>>,
     ) -> Result<(), Status> {
         for each in self.plugins(Phase::Reserve, request) {
-            // A mutating plugin only repeats its check here.
+            // A mutating plugin only repeats its earlier check here, so a rejection counts towards
+            // the mutating step in the metrics.
             let repeats = each.plugin.handles(Phase::Mutate, request);
             let step = if repeats { AdmissionStep::Admit } else { AdmissionStep::Validate };
             let step_run = self.start(step, request);
@@ -160,8 +162,8 @@ impl Chain {
         Ok(())
     }
 
-    /// Mutates and validates a request whose object is not stored, such as a Scale, or that
-    /// has none. Returns the object if it was changed.
+    /// Runs mutating and validating admission for a request that has no object, or whose object is
+    /// not stored, such as a Scale. Returns the object if admission changed it.
     pub async fn admit_unstored(
         &self,
         request: &Attributes<'_>,
@@ -189,9 +191,10 @@ impl Chain {
     }
 }
 
-/// Waits until the caches, from which plugins read other objects, have all earlier writes. With
-/// several replicas this costs a call to etcd. It is skipped where kube-apiserver reads only its
-/// caches, and for Events, which need only their namespace.
+/// Waits until the watch caches have all earlier writes, because plugins read other objects from
+/// them. With several replicas this costs a call to etcd. That call is skipped for requests where
+/// kube-apiserver also reads only its caches, and for Events, whose admission needs only their
+/// namespace.
 async fn catch_up(request: &Attributes<'_>) -> Result<(), Status> {
     let store = request.registry.catalog.peek().stores.of(request.resource).cloned();
     let Some(store) = store else { return Ok(()) };
@@ -223,7 +226,8 @@ async fn run_pass(
     Ok(mutated)
 }
 
-/// Decodes a patched document, which may hold anything.
+/// Decodes a document as `kind` after a webhook or policy has patched it, since the patch may have
+/// added unknown fields or values of the wrong type.
 fn decode_as(kind: &GroupVersionKind, document: Value) -> Result<Value, Status> {
     let Some(type_def) = known::type_of(kind) else { return Ok(document) };
     let decoded = decode(&type_def, Tree::from(document));

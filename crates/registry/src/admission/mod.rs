@@ -22,13 +22,13 @@ pub type Admitting<'a, T = ()> = BoxFuture<'a, Result<T, Status>>;
 /// The points at which a write calls plugins, in order. The order decides which error clients get.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
-    /// [`Plugin::mutate`]
+    /// Plugins may change the object, in [`Plugin::mutate`].
     Mutate,
-    /// [`Plugin::restrict`]
+    /// Plugins may reject the request before validation, in [`Plugin::restrict`].
     Restrict,
-    /// [`Plugin::validate`]
+    /// Plugins may reject an object that has passed validation, in [`Plugin::validate`].
     Validate,
-    /// [`Plugin::reserve`]
+    /// Plugins reserve quota and the like just before the commit, in [`Plugin::reserve`].
     Reserve,
 }
 
@@ -37,8 +37,9 @@ pub trait Plugin: Send + Sync {
     /// Whether the method of that phase is to be called for this request.
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool;
 
-    /// Whether a webhook or policy matches the request. Only then does the write do the extra work
-    /// to pass it exactly the object that kube-apiserver would.
+    /// Whether one of this plugin's webhooks or policies matches the request. Building exactly the
+    /// object that kube-apiserver would pass to them takes extra work, which the write skips if
+    /// this is false.
     fn shows_object(&self, _phase: Phase, _request: &Attributes<'_>) -> bool {
         false
     }
@@ -91,16 +92,18 @@ pub trait Plugin: Send + Sync {
     }
 }
 
-/// Whether code outside the server changed the object.
+/// Whether a mutating webhook or policy changed the object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutated {
-    /// No, or only a built-in plugin did.
+    /// The object is unchanged, or only a built-in plugin changed it.
     Unchanged,
-    /// A webhook or policy did. The plugins run a second time, and server-owned fields are reset.
+    /// A webhook or policy changed the object. The plugins run a second time, and server-owned
+    /// fields are reset.
     Changed,
 }
 
-/// One plugin's view of the mutating passes of a request.
+/// The state that one mutating plugin keeps between its first call for a request and its
+/// reinvocation.
 #[derive(Default)]
 pub struct Pass {
     /// Whether this is the reinvocation.
@@ -111,17 +114,19 @@ pub struct Pass {
 
 /// Something scarce that is held until a write is over, such as quota or a ClusterIP.
 pub trait Reservation: Send {
-    /// A fence that keeps other replicas from making the same reservation concurrently.
+    /// A commit precondition that makes the write conflict if another replica has made the same
+    /// kind of reservation meanwhile.
     fn fence(&self) -> Option<storage::Fence> {
         None
     }
 
-    /// A guard through which another replica can revoke the reservation. The write is then retried.
+    /// A commit precondition through which another replica can revoke the reservation. The write
+    /// then conflicts and is retried.
     fn guard(&self) -> Option<storage::Guard> {
         None
     }
 
-    /// Whether it is committed even if the create fails because the name is taken.
+    /// Whether the reservation is committed even if the create fails with AlreadyExists.
     fn outlives_taken_name(&self) -> bool {
         false
     }

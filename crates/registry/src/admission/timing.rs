@@ -18,11 +18,12 @@ pub enum AdmissionStep {
 
 /// Records the runs of one plugin, or of all plugins together.
 pub trait AdmissionTimer: Send + Sync {
-    /// Records a run.
+    /// Records the duration and outcome of one call of a plugin, or of a whole admission step.
     fn observe(&self, step: AdmissionStep, operation: Operation, is_rejected: bool, took: Duration);
 }
 
-/// A run that is being timed. If its request ends first, it counts as a rejection.
+/// Times one plugin call or admission step, and records it when dropped. If the request is
+/// cancelled before `end` is called, the run counts as a rejection.
 pub(super) struct TimedRun<'a> {
     timer: Option<&'a dyn AdmissionTimer>,
     step: AdmissionStep,
@@ -47,7 +48,8 @@ impl<'a> TimedRun<'a> {
         result
     }
 
-    /// Like [`Self::end`], for a further check in a step whose success is counted elsewhere.
+    /// Like [`Self::end`], but records the run only if it is a rejection. This is for an additional
+    /// check in a step whose success is recorded elsewhere.
     pub(super) fn end_if_rejected<T>(mut self, result: Result<T, Status>) -> Result<T, Status> {
         if result.is_ok() {
             self.timer = None;

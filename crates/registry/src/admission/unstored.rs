@@ -13,7 +13,8 @@ use crate::objects::metadata;
 use crate::resources::{Resource, built_in};
 use crate::write::track_fields_of_unstored;
 
-/// The resource of a built-in kind that has no storage, for the rules of webhooks and policies.
+/// Finds the resource of a built-in kind that has no storage, so that the rules of webhooks and
+/// policies can be matched against it.
 ///
 /// # Errors
 ///

@@ -21,7 +21,8 @@ use crate::internal::try_again_later;
 use crate::objects::{ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 
-/// How many requests may wait for CRDs at once. Most hold no seats, so nothing else limits them.
+/// How many requests may wait for CRDs at once. Most of them hold no APF seats, so flow control
+/// does not limit them.
 const WAITING_MAX: usize = 1024;
 
 /// Identifies one definition of a custom resource. A write to the CRD's status or labels does not
@@ -55,13 +56,15 @@ impl CrdState {
     }
 }
 
-/// The CRDs that the catalog follows, including those that cannot be served.
+/// The state of each CRD that the CRD controller has applied to the catalog, including CRDs that
+/// cannot be served.
 #[derive(Debug)]
 pub(crate) struct CrdsInForce {
-    /// By name; `None` until the controller has made its first pass.
+    /// The applied state of each CRD, by name; `None` until the controller has made its first pass.
     states: watch::Sender<Option<BTreeMap<String, CrdState>>>,
     waiting: Semaphore,
-    /// The rules of the stored CRDs that writes have asked for since the controller's last pass.
+    /// Caches the `WriteRules` digests of stored CRDs, by name. Writes fill it on demand, and each
+    /// pass of the controller clears it.
     stored_rules: Mutex<BTreeMap<String, (Revision, WriteRules)>>,
 }
 
@@ -75,7 +78,8 @@ impl Default for CrdsInForce {
     }
 }
 
-/// Says which CRDs are in force, by name, and wakes the requests that wait for one.
+/// Records, by name, which state of each CRD the catalog now serves, and wakes the requests that
+/// wait for a CRD.
 pub fn set_in_force(catalog: &Catalog, states: BTreeMap<String, CrdState>) {
     catalog.crds_in_force.states.send_replace(Some(states));
     catalog.crds_in_force.stored_rules.lock().clear();
@@ -95,7 +99,7 @@ fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     }
 }
 
-/// The rules of the stored CRD; `None` if it is gone or being deleted.
+/// Returns the `WriteRules` digest of the stored CRD; `None` if the CRD is gone or being deleted.
 fn stored_rules(catalog: &Catalog, name: &str) -> Option<WriteRules> {
     let served = catalog.now();
     let crds = served.stores.find("apiextensions.k8s.io", "customresourcedefinitions")?;
@@ -122,19 +126,20 @@ fn has_stored_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore)
         && resource.write_rules == stored_rules(catalog, &name_of(resource))
 }
 
-/// What a request needs of its CRD.
+/// Which part of its CRD must be up to date before a request can proceed.
 #[derive(Debug, Clone, Copy)]
 pub enum CrdRequirement<'a> {
     /// The whole definition.
     All,
-    /// Only what decides whether and how an object is stored.
+    /// Only the parts that decide whether and how an object is stored, such as the schema.
     WriteRules {
         /// The request's version.
         version: &'a str,
     },
 }
 
-/// Waits until the newest CRD of a resource is in force. It returns at once if the resource has no CRD.
+/// Waits until the catalog serves the newest stored CRD of a resource. Returns at once if the
+/// resource has no CRD.
 ///
 /// # Errors
 ///
@@ -166,8 +171,9 @@ pub async fn wait_for_crd(
     Box::pin(timeout_at(give_up, in_force)).await.map_err(|_| has_changed(&name))
 }
 
-/// Whether a write has failed because its CRD changed. It has then stored nothing, and can be repeated.
-/// The released write path returns only a Status, so the whole Status is compared.
+/// Whether a write failed because its CRD changed meanwhile. Such a write has stored nothing, and
+/// can be repeated. The public write functions return no typed error, so the whole Status is
+/// compared.
 #[must_use]
 pub fn was_overtaken(failure: &Status, group: &str, plural: &str) -> bool {
     failure.code == 429 && *failure == has_changed(&[plural, ".", group].concat())
@@ -184,8 +190,8 @@ pub(crate) fn confirm_crd(
         return Ok(());
     }
     let name = name_of(resource);
-    // The order of these checks matters, because the controller retires a definition before it
-    // reports the next one.
+    // `is_in_force` must be checked first, because the controller marks the old definition as
+    // outdated before it reports the new one as in force.
     let is_unchanged =
         is_in_force(catalog, &name) && !resource.is_outdated() && !store.resource.is_outdated();
     if is_unchanged || has_stored_rules(catalog, resource, store) {
@@ -194,7 +200,8 @@ pub(crate) fn confirm_crd(
     Err(has_changed(&name))
 }
 
-/// Checks that the CRD has not begun to terminate since a create began. Its cleanup could miss the object.
+/// Fails if the deletion of the CRD has begun since this create started. The controller that
+/// deletes the CRD's objects could otherwise miss the new object.
 pub(crate) fn confirm_creatable(catalog: &Catalog, resource: &Resource) -> Result<(), Status> {
     if resource.is_typed() {
         return Ok(());
@@ -212,7 +219,8 @@ pub(crate) fn name_of(resource: &Resource) -> String {
     [&resource.described.plural, ".", &resource.kind.group].concat()
 }
 
-/// Says that a store's CRD has changed or is gone. Its watches end, and its writes are checked against the stored CRD.
+/// Marks a store as outdated because its CRD has changed or is gone. Its watches end, and its
+/// writes are checked against the stored CRD.
 pub fn retire(store: &ObjectStore) {
     store.resource.set_outdated(true);
     store.cache.end_watches();

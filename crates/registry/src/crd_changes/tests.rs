@@ -98,7 +98,8 @@ async fn a_write_that_began_before_its_crd_changed_is_not_committed() {
     old_store.create(&key, &widget("a"), RawTexts::default()).await.unwrap();
     registry.catalog.serve(&[compile()]).await.unwrap();
 
-    // A request finds its resource and its store at different times.
+    // A request looks up its resource and its store at different times, so test the old resource
+    // with both the old and the new store.
     for store in [old_store, store()] {
         let resource = &old.served[0];
         let write = |name| WriteContext {
@@ -143,7 +144,8 @@ async fn the_cleanup_of_a_crd_waits_for_its_own_creates_that_are_being_committed
         json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
     let is_awaited = |name| wait_for_creates_of_crd(&registry, name).now_or_never().is_none();
 
-    // The commit ends only when the cache has it, and the cache is fed when the test next waits.
+    // After one poll the create is still committing: it waits for the watch cache, whose task runs
+    // only when this test next awaits.
     let mut create = Box::pin(write.create(widget));
     assert!(create.as_mut().now_or_never().is_none());
     assert!(is_awaited(NAME) && !is_awaited("gadgets.example.com"));

@@ -1,4 +1,4 @@
-//! Tells the changes of a CRD that can affect a write from those that cannot.
+//! Decides whether a change to a CRD can affect writes of its custom resources.
 //!
 //! Names, printer columns, selectable fields, deprecation and a schema's documentation affect no
 //! write.

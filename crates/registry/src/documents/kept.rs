@@ -1,5 +1,6 @@
-//! Documents and response bodies for requests. A request takes a turn on the CPU only for what is
-//! not built yet. All of it belongs to one state of the catalog, and is dropped with that.
+//! Cached discovery and OpenAPI documents and response bodies. A request waits for a CPU time slice
+//! only if it has to build one. The cached data belongs to one snapshot of the catalog, and is
+//! dropped with that snapshot.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::work::{self, CpuCost};
 
 pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
 
-/// Waits for a turn on the CPU unless the document is built. Call this before initialising a
+/// Waits for a CPU time slice unless the document is already built. Call this before initialising a
 /// `OnceCell`: a request that waited inside the cell would block other users.
 pub(super) async fn take_turn_unless(is_built: bool) {
     if !is_built {
@@ -35,19 +36,22 @@ pub async fn body(
     cell.get_or_init(|| std::future::ready(build())).await.clone()
 }
 
-/// [`Documents::core_groups`]
+/// Calls [`Documents::core_groups`], after waiting for a CPU time slice if the document is not
+/// built yet.
 pub async fn core_groups(documents: &Documents) -> &Aggregated {
     take_turn_unless(documents.aggregated_core.get().is_some()).await;
     documents.core_groups()
 }
 
-/// [`Documents::all_groups`]
+/// Calls [`Documents::all_groups`], after waiting for a CPU time slice if the document is not built
+/// yet.
 pub async fn all_groups(documents: &Documents) -> &Aggregated {
     take_turn_unless(documents.aggregated.get().is_some()).await;
     documents.all_groups()
 }
 
-/// [`OpenApi::find_v3`]
+/// Calls [`OpenApi::find_v3`], after waiting for a CPU time slice if the list of documents is not
+/// built yet.
 pub async fn find_v3<'a>(openapi: &'a OpenApi, key: &str) -> Option<&'a V3Document> {
     take_turn_unless(openapi.is_v3_listed()).await;
     openapi.find_v3(key)

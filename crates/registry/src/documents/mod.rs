@@ -24,7 +24,7 @@ use crate::resources::Resources;
 pub trait PublishedIssuer {
     /// The `iss` claim of its tokens.
     fn issuer(&self) -> &str;
-    /// The keys that verify them.
+    /// The public keys that verify the issuer's tokens.
     fn public_keys(&self) -> &[PublicKey];
 }
 
@@ -37,7 +37,8 @@ pub struct AboutServer {
 }
 
 impl AboutServer {
-    /// A server at this URL and address that signs tokens with these keys.
+    /// Builds the documents of a server at this URL and address, which signs tokens with these
+    /// keys.
     #[must_use]
     pub fn new(keys: &dyn PublishedIssuer, url: &str, address: SocketAddr) -> Self {
         let keys_url = format!("{url}/openid/v1/jwks");
@@ -68,7 +69,7 @@ pub struct Aggregated {
 }
 
 impl Aggregated {
-    /// Writes a document.
+    /// Serializes a document to JSON and computes its ETag.
     pub fn new(document: &impl serde::Serialize) -> Self {
         let text = json::to_vec(document);
         let etag = format!("\"{}\"", sha512_hex(&text));
@@ -76,7 +77,7 @@ impl Aggregated {
     }
 }
 
-/// The documents of one state of the catalog.
+/// The discovery and OpenAPI documents of one snapshot of the catalog.
 #[derive(Debug)]
 pub struct Documents {
     /// OpenAPI v2 and v3.
@@ -113,45 +114,45 @@ impl Documents {
         })
     }
 
-    /// `/api`
+    /// The discovery document at `/api`, which lists the core group's versions.
     pub fn core_versions(&self) -> Value {
         value(&discovery::core_versions(self.groups.get(), &self.about.server_address))
     }
 
-    /// `/apis`
+    /// The discovery document at `/apis`, which lists the API groups.
     pub fn groups(&self) -> Value {
         value(&discovery::group_list(self.groups.get()))
     }
 
-    /// `/api`, aggregated.
+    /// The aggregated discovery document at `/api`.
     pub fn core_groups(&self) -> &Aggregated {
         self.aggregated_core
             .get_or_init(|| Aggregated::new(&discovery::aggregated_core(self.groups.get())))
     }
 
-    /// `/apis`, aggregated.
+    /// The aggregated discovery document at `/apis`.
     pub fn all_groups(&self) -> &Aggregated {
         self.aggregated
             .get_or_init(|| Aggregated::new(&discovery::aggregated_groups(self.groups.get())))
     }
 
-    /// `/apis/GROUP`
+    /// The discovery document at `/apis/GROUP`; `None` if the group is not served.
     pub fn group(&self, name: &str) -> Option<Value> {
         discovery::group(self.groups.get(), name).map(|group| value(&group))
     }
 
-    /// `/apis/GROUP/VERSION`
+    /// The resource list at `/apis/GROUP/VERSION`; `None` if the version is not served.
     pub fn group_version(&self, group: &str, version: &str) -> Option<Value> {
         let key = GroupVersion::new(group, version);
         discovery::resource_list(self.groups.get(), &key).map(|list| value(&list))
     }
 
-    /// `/openid/v1/jwks`
+    /// The key set at `/openid/v1/jwks`, which verifies service account tokens.
     pub fn json_web_keys(&self) -> &Value {
         &self.about.keys
     }
 
-    /// `/.well-known/openid-configuration`
+    /// The OIDC discovery document at `/.well-known/openid-configuration`.
     pub fn openid_configuration(&self) -> &Value {
         &self.about.openid
     }

@@ -25,7 +25,7 @@ use crate::{blocking, work};
 pub enum Encoding {
     /// JSON.
     Json,
-    /// The protobuf form of OpenAPI, which is not that of objects.
+    /// OpenAPI's own protobuf encoding, which differs from the encoding of Kubernetes objects.
     Protobuf,
 }
 
@@ -40,7 +40,8 @@ pub struct Rendered {
     pub modified: Timestamp,
 }
 
-/// One document of OpenAPI v3. The index needs only its hash, so that is kept apart.
+/// One OpenAPI v3 document. Its hash is cached separately from its content, because the index needs
+/// only the hash.
 #[derive(Debug)]
 pub struct V3Document {
     key: v3::Key,
@@ -65,7 +66,8 @@ pub struct OpenApi {
     groups: Arc<DiscoveryGroups>,
     v2: [OnceCell<Rendered>; 2],
     v3: OnceLock<V3Documents>,
-    /// The v3 documents that were last listed, by this state of the catalog or an earlier one.
+    /// The most recently built set of v3 documents, which may come from an earlier snapshot of the
+    /// catalog. Unchanged documents are reused from it.
     latest: Mutex<V3Documents>,
 }
 
@@ -91,7 +93,7 @@ impl OpenApi {
         })
     }
 
-    /// `/openapi/v2`
+    /// Returns the document at `/openapi/v2`, and renders it on first use.
     pub async fn v2(&self, encoding: Encoding, now: Timestamp) -> Result<&Rendered, Status> {
         let release = self.groups.release();
         let write = move |groups: &[Group]| {

@@ -1,5 +1,6 @@
-//! Turns an OpenAPI document into that of an earlier release. The type tables cover fields and enum
-//! values; this covers what a release only publishes differently.
+//! Rewrites an OpenAPI document for an earlier Kubernetes version. The type tables already cover
+//! differences in fields and enum values. This module covers differences that exist only in the
+//! published documents.
 
 use std::collections::BTreeSet;
 
@@ -13,10 +14,12 @@ const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 const BUILT_IN: [&str; 4] =
     [KINDS, META, "io.k8s.apiextensions-apiserver.", "io.k8s.kube-aggregator."];
 
-/// The release that is assumed for changes between 1.34 and 1.37 whose exact release is unknown.
+/// Some changes were made between Kubernetes 1.34 and 1.37, in a version that is not known exactly.
+/// They are assumed to date from this version.
 const UNDATED: &str = "1.35";
 
-/// The release that changed the `required` of a type, and the earlier value.
+/// Changes to `required`. Each row has the Kubernetes version of the change, the type, and the
+/// fields that were required before.
 #[rustfmt::skip]
 const REQUIRED_BEFORE: &[(&str, &str, &[&str])] = &[
     ("1.34", "networking.v1.NetworkPolicySpec", &["podSelector"]),
@@ -55,7 +58,8 @@ const REQUIRED_BEFORE: &[(&str, &str, &[&str])] = &[
     ("1.37", "resource.v1.ResourceClaimTemplateSpec", &["spec"]),
  ];
 
-/// The release that added a keyword to a field.
+/// Schema keywords that were added later. Each row has the Kubernetes version that added it, the
+/// type, the field and the keyword.
 #[rustfmt::skip]
 const ADDED_KEYWORDS: &[(&str, &str, &str, &str)] = &[
     ("1.34", "autoscaling.v1.ScaleSpec", "replicas", "default"),
@@ -129,7 +133,8 @@ fn revert_types(types: &mut Value, release: Release) {
             schema.take_member("enum");
         }
     }
-    // ListMeta is defined in Rust, so the type tables of a release do not cover it.
+    // ListMeta is defined in Rust and not in the per-version type tables, so its newer field is
+    // removed here.
     if !release.has(Change::ListShards) && types.take_member(&format!("{META}ShardInfo")).is_some()
     {
         types[format!("{META}ListMeta")]["properties"].take_member("shardInfo");
@@ -141,7 +146,7 @@ fn revert_v3_types(types: &mut Value) {
     if let Some(http) = property(types, KINDS, "networking.v1.IngressRule", "http")
         && let Some(reference) = http.items("allOf").first().cloned()
     {
-        // Without a description, it needs no `allOf`.
+        // In these versions the field has no description, so its `$ref` is not wrapped in `allOf`.
         *http = reference;
     }
     let Value::Object(types) = types else { return };
@@ -182,7 +187,8 @@ fn drop_shard_selector(document: &mut Value) {
     }
     let paths = document.get_mut("paths").and_then(Value::as_object_mut).into_iter().flatten();
     for (_, member) in paths.filter_map(|(_, path)| path.as_object_mut()).flatten() {
-        // A member of a path is its parameters, or an operation.
+        // Each entry of a path item is either the path's own parameter list, or an operation that
+        // has a parameter list.
         let parameters =
             if member.is_array() { Some(member) } else { member.get_mut("parameters") };
         if let Some(Value::Array(parameters)) = parameters {

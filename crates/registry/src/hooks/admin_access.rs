@@ -1,4 +1,5 @@
-//! Only namespaces with a label may ask for admin access to devices.
+//! Allows a ResourceClaim or its template to request admin access to devices only if its namespace
+//! has the admin-access label.
 
 use api::json::Fields;
 use api::status::Status;
@@ -27,7 +28,7 @@ fn admin_access_path(object: &Value, old: Option<&Value>) -> Option<Path> {
             Path::new("spec").child("devices").child("requests").index(index).child("adminAccess"),
         );
     };
-    // The spec is immutable, so an update can ask only in the allocation.
+    // The spec is immutable, so an update can add admin access only in `status.allocation`.
     let allocated = |claim: &Value| {
         let devices = claim.member("status").member("allocation").member("devices");
         devices.items("results").iter().position(|each| each.flag("adminAccess"))

@@ -1,5 +1,5 @@
-//! Warns that the Service of a built-in version's APIService is ignored. Released versions accept
-//! such a write, so it is not refused.
+//! Warns that `spec.service` is ignored in the APIService of a built-in API version. The write is
+//! not rejected, because earlier versions of this server accept it.
 
 use api::json::Fields as _;
 use api::status::Status;

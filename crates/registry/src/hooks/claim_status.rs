@@ -1,4 +1,5 @@
-//! The permissions that parts of a ResourceClaim's status need beyond `resourceclaims/status`.
+//! Checks the additional permissions, beyond `resourceclaims/status`, that are needed to change
+//! some parts of a ResourceClaim's status.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +64,7 @@ pub(super) fn missing_permissions(
         );
         errors.push(Error::forbidden(&path.child("allocation"), detail));
     }
-    // The status of devices goes with their allocation.
+    // `status.devices` is dropped together with the allocation, which needs no driver permission.
     if !status.has("allocation") {
         return errors;
     }
@@ -96,7 +97,8 @@ fn changed_drivers<'s>(status: &'s Value, before: &'s Value) -> BTreeSet<&'s str
     new.symmetric_difference(&old).map(|(driver, _)| *driver).collect()
 }
 
-/// Whether the user is a service account whose token names the only node of the allocation.
+/// Whether the user is a service account whose token is bound to a node, and the claim is allocated
+/// to exactly that node.
 fn runs_on_its_node(user: &User, status: &Value) -> bool {
     let Some([node]) = user.extra.get(NODE_NAME).map(Vec::as_slice) else { return false };
     let only =

@@ -1,5 +1,6 @@
-//! Code of particular resources that needs other objects or the user, so cannot be a
-//! [`Strategy`](crate::resources::Strategy). Unlike admission plugins, hooks cannot be disabled.
+//! Resource-specific steps of a write that need other objects or the requesting user, which a
+//! [`Strategy`](crate::resources::Strategy) cannot see. Unlike admission plugins, hooks cannot be
+//! disabled.
 
 mod admin_access;
 mod api_services;
@@ -50,7 +51,7 @@ pub(crate) trait ResourceHook: Send + Sync {
         Ok(())
     }
 
-    /// Runs before validation.
+    /// Sets fields of the object before validation.
     fn prepare(
         &self,
         _write: &WriteContext<'_>,
@@ -60,7 +61,7 @@ pub(crate) trait ResourceHook: Send + Sync {
         Ok(())
     }
 
-    /// An error that is reported together with those of validation.
+    /// Returns an additional field error, which is reported together with the validation errors.
     fn error(
         &self,
         _write: &WriteContext<'_>,
@@ -81,7 +82,7 @@ pub(crate) trait ResourceHook: Send + Sync {
         Ok(())
     }
 
-    /// Runs last before the commit.
+    /// Allocates scarce values, such as a ClusterIP, as the last step before the commit.
     fn allocate<'a>(
         &'a self,
         _write: &'a WriteContext<'a>,
@@ -91,7 +92,8 @@ pub(crate) trait ResourceHook: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Runs between the two writes of a client's delete with a grace period of 0.
+    /// Runs when a client deletes with a grace period of 0: after the deletionTimestamp is stored,
+    /// and before the object is removed.
     fn before_removal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
@@ -110,7 +112,8 @@ type HookEntry = (&'static str, &'static [&'static str], Box<dyn ResourceHook>);
 pub struct Hooks(pub(crate) Vec<HookEntry>);
 
 impl Hooks {
-    /// The hooks of the built-in resources. Escalation is checked only if RBAC authorizes.
+    /// Builds the hooks of the built-in resources. Privilege escalation is checked only if the RBAC
+    /// authorizer is enabled.
     #[must_use]
     pub fn built_in(services: ServiceNetwork, has_rbac: bool) -> Self {
         let mut rows: Vec<HookEntry> = vec![
@@ -168,7 +171,7 @@ impl Hooks {
         hook.prepare(write, object, old)
     }
 
-    /// Puts the hook's error before those of validation.
+    /// Prepends the hook's error, if it has one, to the validation errors.
     pub(crate) fn with_errors(
         &self,
         write: &WriteContext<'_>,

@@ -54,7 +54,8 @@ fn check_role(
         return Ok(());
     }
     check_rules(write, user, &Role::deserialize(role).map_err(unreadable)?.rules, role)?;
-    // An aggregationRule can select any rule, present or future.
+    // An aggregationRule can pull in any present or future rule, so using it requires all
+    // permissions.
     let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
     if (selects(role) || live.is_some_and(selects))
         && !has_every_right(&write.registry.authorizer.rules_for(user, ""))
@@ -165,8 +166,10 @@ fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
     live == object
 }
 
-/// Whether the write turns a generated binding on or off for cluster mode. This is checked in every
-/// mode, because a server in cluster mode may use the same store.
+/// Whether the write changes the result of `is_binding_adopted` for a ClusterRoleBinding that the
+/// server generated. That result decides whether the binding applies in cluster mode (as the API
+/// server of a real cluster). This is checked in every mode, because a server in cluster mode may
+/// use the same store.
 fn changes_adoption(write: &WriteContext<'_>, live: &Value, object: &Value) -> bool {
     write.resource.described.plural == "clusterrolebindings"
         && write.name.starts_with("apiserver:")

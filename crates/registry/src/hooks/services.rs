@@ -43,7 +43,8 @@ const CIDRS: &str = "servicecidrs";
 const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
 const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
 const ALLOCATOR: &str = "ipallocator.k8s.io";
-/// How long after the creation of an IPAddress another replica may still be writing its Service.
+/// The repair leaves an IPAddress alone for this long after its creation, because another replica
+/// may still be writing its Service.
 const CLAIM_GRACE_SECONDS: i64 = 60;
 
 /// The ranges that Services are allocated from. Clones share one lock.
@@ -66,8 +67,8 @@ struct AllocatorState {
 }
 
 impl AllocatorState {
-    /// Keeps other writes and the repair from touching these addresses, until the result is
-    /// dropped.
+    /// Reserves these addresses until the returned guard is dropped. Meanwhile other writes and the
+    /// periodic repair leave them alone.
     fn set_aside(&mut self, addresses: &[IpAddr]) -> Arc<()> {
         let guard = Arc::new(());
         self.set_aside.retain(|_, guard| guard.strong_count() > 0);
@@ -85,15 +86,16 @@ impl AllocatorState {
 type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
 
 impl ResourceHook for ServiceNetwork {
-    /// Decides the IP families, and makes the checks of ports that precede validation in kube-apiserver.
+    /// Chooses the Service's IP families, and runs the port checks that kube-apiserver runs before
+    /// validation.
     fn prepare(
         &self,
         write: &WriteContext<'_>,
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        // kube-apiserver allocates nothing for a create through `status`. Its reads derive the families
-        // from the addresses.
+        // kube-apiserver allocates nothing for a Service that is created through `/status`. It
+        // derives the IP families from the addresses when the Service is read.
         if write.subresource.is_status() && object["spec"]["clusterIPs"][0].is_null() {
             return Ok(());
         }
@@ -149,7 +151,7 @@ impl ResourceHook for ServiceNetwork {
 }
 
 impl ServiceNetwork {
-    /// Allocates from these ranges.
+    /// Creates an allocator for these ClusterIP and NodePort ranges.
     #[must_use]
     pub fn new(networks: Vec<Network>, ports: NodePorts) -> Self {
         Self { networks, ports, lock: Arc::default() }
@@ -215,8 +217,9 @@ impl ServiceNetwork {
         Ok((lock, Fence { name: "node-ports", seen: write.store.cache.progress() }))
     }
 
-    /// Starts again from the spec that was `sent` and the claimed addresses, because other Services may
-    /// have taken the ports meanwhile.
+    /// Takes the lock again and reassigns the node ports, because other Services may have taken
+    /// them while the lock was free. It starts from the spec that was `sent`, and keeps the
+    /// ClusterIPs that are already claimed.
     async fn assign_ports_again(
         &self,
         write: &WriteContext<'_>,
@@ -270,7 +273,8 @@ impl ServiceNetwork {
             random: fastrand::u64(..),
         };
         let name = metadata::text(object, "name").to_owned();
-        // The tentative allocation of a real write is a dry run without a user.
+        // Only a client's dry run counts here. A real write also previews its allocation with
+        // `dry_run` set, but without a user.
         let is_dry_run = write.options.dry_run && write.options.user.is_some();
         let allocate = if is_dry_run { allocate_dry_run } else { allocate };
         match allocate(object, old, &free) {
@@ -298,8 +302,8 @@ impl ServiceNetwork {
                 .await
                 .map_err(|error| errors::read(&error))
         };
-        // Writes of Services wait for the lock, so only the addresses that looked inconsistent are
-        // read again under it.
+        // Holding the lock blocks all writes of Services. So look for inconsistent addresses
+        // without the lock, and recheck only those under it.
         catch_up().await?;
         let mut suspects = suspects(&served);
         if suspects.is_empty() {
@@ -330,7 +334,7 @@ impl ServiceNetwork {
         }
         let mut result = Ok(());
         for service in &services {
-            // Another replica may have deleted it since it was read.
+            // Another replica may have deleted the Service since it was read.
             let is_there = || {
                 served
                     .stores
@@ -367,7 +371,8 @@ impl ServiceAllocation {
     async fn end(self, registry: &Registry, is_stored: bool) {
         let Self { namespace, name, claimed, dropped, lock, .. } = self;
         let unused = if is_stored { dropped } else { claimed };
-        // Other Services must not wait for a webhook.
+        // Unlock now if deleting the IPAddresses may call a webhook, so that writes of other
+        // Services do not wait for it.
         let _lock = (!is_any_reviewed(registry, &unused)).then_some(lock);
         release(registry, &unused, (&namespace, &name)).await;
     }
@@ -484,8 +489,8 @@ async fn claim(
     SERVER.writes(Box::pin(write.create(object))).await.map(drop)
 }
 
-/// Deletes those of the IPAddresses that belong to this Service. What cannot be deleted now or
-/// after an outage is left to [`ServiceNetwork::repair`].
+/// Deletes the IPAddress of each address, if it belongs to this Service. A deletion that fails in
+/// an etcd outage is retried afterwards. [`ServiceNetwork::repair`] cleans up whatever remains.
 async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service): (&str, &str)) {
     let served = registry.served();
     let Some(store) = served.stores.find(GROUP, PLURAL) else { return };
@@ -530,11 +535,12 @@ async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) 
     false
 }
 
-/// The namespace and name of a Service, and an address about which it and the IPAddresses disagree.
+/// A Service's namespace and name, and an address. Either the Service uses the address and its
+/// IPAddress is missing, or the IPAddress names the Service, which does not use it.
 type SuspectAddress = ((String, String), String);
 
-/// The addresses about which Services and IPAddresses disagree. The cause may be only a write in
-/// progress.
+/// Finds the addresses about which Services and IPAddresses disagree. Such a mismatch may be
+/// temporary, because a write can be in progress.
 fn suspects(served: &Served) -> Vec<SuspectAddress> {
     let services = served.objects("", "services", "");
     let claims = served.objects(GROUP, PLURAL, "");
@@ -549,7 +555,8 @@ fn suspects(served: &Served) -> Vec<SuspectAddress> {
         .collect()
 }
 
-/// The Services and the IPAddresses of the suspects. Each IPAddress comes with its Service.
+/// Reads the current Services and IPAddresses of the inconsistent addresses. The Services include
+/// the parent of each returned IPAddress.
 fn read_again(served: &Served, suspects: &[SuspectAddress]) -> (Vec<Value>, Vec<Value>) {
     let claimed = |(_, address): &SuspectAddress| served.object(GROUP, PLURAL, "", address);
     let claims: Vec<_> = suspects.iter().filter_map(claimed).collect();

@@ -1,4 +1,5 @@
-//! Only its signer may decide a PodCertificateRequest, and the certificate must start now.
+//! Checks status updates of a PodCertificateRequest: the user needs the `sign` permission for its
+//! signer, and `notBefore` must be close to the current time.
 
 use api::json::Fields as _;
 use api::status::Status;
@@ -14,7 +15,8 @@ use crate::write::WriteContext;
 
 const CLOCK_SKEW_SECONDS: u64 = 300;
 
-/// Whether `may` allows a signer, or all signers of its domain.
+/// Whether the permission check `may` passes for this signer's name, or for the wildcard that
+/// covers its domain.
 pub fn allows_signer(signer: &str, may: impl Fn(ResourceTarget<'_>) -> bool) -> bool {
     let domain = signer.split('/').next().unwrap_or_default();
     [signer, &format!("{domain}/*")].into_iter().any(|name| {

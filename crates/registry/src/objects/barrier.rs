@@ -1,7 +1,8 @@
-//! Barriers, with which one replica stops the writes that others have begun.
+//! Barriers let one replica make the in-flight writes of other replicas fail.
 //!
-//! A barrier is a key without an object. A write that has it as its [`Guard`] conflicts if the
-//! barrier was raised after the write was decided, however long the write is delayed.
+//! A barrier is a storage key without an object, and to *raise* it is to write that key. A write
+//! that has the barrier as its [`Guard`] conflicts if the barrier was raised after the write read
+//! its inputs, however long the write is delayed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,13 +28,15 @@ impl ObjectStore {
         })
     }
 
-    /// Whether a write has failed on the guard of [`Self::guarded`], as all further ones will.
+    /// Whether a write has conflicted on the precondition given to [`Self::guarded`]. All later
+    /// writes through this handle will then fail too.
     #[must_use]
     pub fn is_barred(&self) -> bool {
         self.guard.as_ref().is_some_and(|(_, is_barred)| is_barred.load(Ordering::Relaxed))
     }
 
-    /// Raises a barrier, waits for the caches to see it, and returns its revision.
+    /// Writes the barrier key, so that pending writes which it guards conflict. Waits for the
+    /// caches to see that write, and returns its revision.
     ///
     /// # Errors
     ///
@@ -49,7 +52,7 @@ impl ObjectStore {
         Ok(revision)
     }
 
-    /// Deletes a barrier, unless it was raised after revision `seen`.
+    /// Deletes a barrier key, unless it was written again after revision `seen`.
     ///
     /// # Errors
     ///

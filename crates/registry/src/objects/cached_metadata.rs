@@ -40,7 +40,7 @@ pub struct CachedMetadata {
     whole: OnceLock<Box<ObjectMeta>>,
 }
 
-/// Metadata as text or as a value.
+/// A source of metadata fields: either JSON text split into its fields, or a parsed value.
 pub(super) trait MetadataSource {
     /// A field, decoded; the default if it is absent or of another type.
     fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T;

@@ -60,7 +60,8 @@ impl FieldValues {
 
 struct FieldReader<'r, 'a> {
     object: &'r Members<'a>,
-    /// The top-level field that was split last. Names are sorted, so each is split once.
+    /// The name and fields of the top-level section, such as `spec`, that was parsed last. Paths
+    /// are read in sorted order, so each section is parsed once.
     section: (String, Members<'a>),
 }
 

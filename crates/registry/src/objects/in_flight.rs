@@ -1,5 +1,6 @@
-//! The writes that the watch cache has yet to see. Each leaves something [`PreparedCacheEntry`] here, so
-//! that the one task which feeds all caches need not parse what this process has just encoded.
+//! The writes that the watch cache has not seen yet. Each write leaves a [`PreparedCacheEntry`]
+//! here, so that the single task which feeds all caches need not parse JSON that this process has
+//! just encoded.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +11,13 @@ use storage::KeyValue;
 use super::Object;
 use super::summary::ObjectSummary;
 
-/// The work that a write hands to the watch cache, so that the cache need not parse the object
-/// again.
+/// Data that a write hands to the watch cache, so that the cache need not parse the object again.
 #[derive(Debug)]
 pub(super) enum PreparedCacheEntry {
     /// The summary of an object that is served as it is stored.
     Summary(Box<ObjectSummary>),
-    /// Any other large object, decoded at revision 0.
+    /// A large object that cannot be served from its stored bytes. It is decoded with revision 0,
+    /// which the cache replaces with the real revision.
     Decoded(Box<Object>),
 }
 

@@ -111,8 +111,8 @@ pub fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
-/// Removes duplicate owner references, and returns a warning if there were any. `when` names the
-/// stage in that warning, unless it is the first.
+/// Removes duplicate owner references, and returns a warning if there were any. `when` is inserted
+/// into the warning to say at which stage they were found, and is empty for the first check.
 pub fn drop_repeated_owners(object: &mut Value, when: &str) -> Option<String> {
     let owners = object["metadata"]["ownerReferences"].as_array()?;
     let mut seen = BTreeSet::new();

@@ -46,26 +46,28 @@ const VERSION_START: &[u8] = b",\"resourceVersion\":\"";
 pub struct Object {
     /// Its metadata.
     pub metadata: CachedMetadata,
-    /// It was stored under an earlier storage version of its CRD.
+    /// Whether the object was stored under an earlier storage version of its CRD.
     pub is_of_former_version: bool,
     layout: Layout,
-    /// The object's JSON as a list item. If this is a slice of the stored bytes, its first byte
-    /// stands for `{`.
+    /// The object's JSON as a list item. If this is a slice of the stored bytes, its first byte may
+    /// be a comma, and is replaced by `{` on output.
     json: Bytes,
     /// The offset at which to insert the resourceVersion, if `json` is a slice of the stored bytes.
     version_at: Option<usize>,
     /// The selectable fields; set only for objects read from the store.
     fields: Option<FieldValues>,
-    /// Its raw JSON fields as sent, where that differs from their usual encoding.
+    /// The exact text of its `RawExtension` fields, if encoding their values would give another
+    /// text.
     raw: Option<Arc<RawTexts>>,
     /// Its protobuf in the storage version, encoded on first use.
     pub(crate) message: OnceLock<Option<Box<[u8]>>>,
-    /// See [`Self::item_json`].
+    /// The cached result of [`Self::item_json`].
     item: OnceLock<Bytes>,
-    /// The fields of its Table row, kept from the first Table if they are small.
+    /// Cached data for the object's Table row. The first Table request sets it, if the data is
+    /// small.
     row: OnceLock<Box<KeptRow>>,
-    /// The schema of a CRD version, if converting the object to that version is known to change
-    /// nothing.
+    /// If set, converting the object to the CRD version with this schema is known to change
+    /// nothing, so reads skip that conversion.
     pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
     /// The stored text of a custom resource that was pruned, defaulted or converted when it was read.
     outdated: Option<Box<Bytes>>,
@@ -95,7 +97,8 @@ impl Object {
         Self::with_raw(value, None, layout, RawTexts::default())
     }
 
-    /// An object with its raw JSON, at a revision if it is stored.
+    /// Wraps a value together with the exact text of its `RawExtension` fields. `revision`, if
+    /// given, becomes its resourceVersion.
     #[must_use]
     pub fn with_raw(value: Value, revision: Option<u64>, layout: Layout, raw: RawTexts) -> Self {
         Self::encoded(value, revision, layout, raw, None)
@@ -169,8 +172,9 @@ impl Object {
         stored
     }
 
-    /// A built-in object with its defaults and with the stored fields that reads hide. Writes start
-    /// from this, and subresources show it. `None` if reading has changed nothing.
+    /// Returns a built-in object as it is stored, plus its defaults. That includes the stored
+    /// fields which a read removes. Updates start from this form, and subresources return it.
+    /// `None` if a read does not change the object.
     #[must_use]
     pub fn undecorated(&self, resource: &Resource) -> Option<Value> {
         if !resource.is_typed() || !self.is_outdated() {
@@ -182,7 +186,8 @@ impl Object {
         Some(object)
     }
 
-    /// The value of a selectable field of the storage version, if it was read with the object.
+    /// Returns the value that a field selector compares with; `None` if the field is not cached.
+    /// `name` is the field's name in the storage version.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&str> {
         match name {
@@ -192,13 +197,14 @@ impl Object {
         }
     }
 
-    /// Its raw JSON fields as sent, where the value alone cannot reproduce them.
+    /// Returns the exact text of the `RawExtension` fields whose text cannot be reproduced from
+    /// their value.
     #[must_use]
     pub fn raw(&self) -> RawTexts {
         self.raw.as_deref().cloned().unwrap_or_default()
     }
 
-    /// The object at another revision.
+    /// Returns a copy of the object with `revision` as its resourceVersion.
     #[must_use]
     pub fn at(&self, revision: u64, resource: &Resource) -> Self {
         if resource.is_stored_as_served()
@@ -209,7 +215,8 @@ impl Object {
         Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
     }
 
-    /// The object at another revision, without parsing more than its metadata.
+    /// Returns a copy with `revision` as its resourceVersion. At most the metadata is parsed for
+    /// this.
     fn shared_at(&self, revision: u64) -> Option<Self> {
         let mut metadata = self.metadata.at(revision.to_string());
         let mut json = self.json.clone();
@@ -256,8 +263,9 @@ impl Object {
         }
     }
 
-    /// Its JSON as a list item in the storage version. Built-in kinds omit `kind` and `apiVersion`
-    /// there. The object keeps this copy; [`Self::push_item_json`] and [`Self::parse`] need none.
+    /// Returns the object's JSON as a list item in the storage version. Built-in kinds omit `kind`
+    /// and `apiVersion` there. This caches a second copy of the JSON in the object, which
+    /// [`Self::push_item_json`] and [`Self::parse`] avoid.
     #[must_use]
     #[deprecated(since = "0.1.5", note = "use `registry::objects::Object::push_item_json`")]
     pub fn item_json(&self) -> &Bytes {
@@ -277,7 +285,7 @@ impl Object {
         std::str::from_utf8(&self.json).is_ok_and(|json| json.contains(text))
     }
 
-    /// The value of [`Self::item_json`].
+    /// Parses [`Self::item_json`] into a JSON value.
     #[doc(hidden)]
     pub fn item_value(&self) -> Value {
         parse(&self.with_head("{")).unwrap_or_default()
@@ -305,7 +313,7 @@ impl Object {
     /// Its JSON with `kind` and `apiVersion`.
     #[must_use]
     pub fn full_json(&self, resource: &Resource) -> Vec<u8> {
-        // With room for the newline that ends a response.
+        // Reserve one more byte for the newline that ends a response.
         let mut out = Vec::with_capacity(resource.type_meta_json().len() + self.item_len() + 1);
         self.push_full_json(resource, &mut out);
         out
@@ -356,14 +364,15 @@ impl Object {
         out
     }
 
-    /// Appends the JSON, with `head` for its opening brace.
+    /// Appends the object's JSON to `out`, and writes `head` in place of its opening brace.
     fn push(&self, head: &str, out: &mut Vec<u8>) {
         let is_empty = self.json == "{}";
         out.extend_from_slice(if is_empty { head.trim_end_matches(',') } else { head }.as_bytes());
         self.push_from(1, out);
     }
 
-    /// Appends the JSON from an offset that precedes the metadata.
+    /// Appends the JSON from byte `start` on, with the resourceVersion inserted. `start` must lie
+    /// before the metadata.
     fn push_from(&self, start: usize, out: &mut Vec<u8>) {
         let Some(at) = self.version_at else { return out.extend_from_slice(&self.json[start..]) };
         let version = self.metadata.resource_version.as_bytes();

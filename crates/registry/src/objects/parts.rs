@@ -1,5 +1,5 @@
-//! The parts of an object that metadata-only responses and other versions need, taken from
-//! its text. Each function returns `None` if the object must be parsed whole instead.
+//! Fast paths that build metadata-only responses and other CRD versions from an object's JSON text.
+//! A function returns `None` if the caller must parse the whole object instead.
 
 use std::borrow::Cow;
 
@@ -56,7 +56,8 @@ pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<C
 /// Whether [`Object::push_full_json`] writes the same as encoding [`Object::value`] would.
 #[must_use]
 pub fn is_written_as_its_value(object: &Object, resource: &Resource) -> bool {
-    // Pruning by another schema leaves embedded metadata in an order of its own.
+    // A version with a different schema is pruned, which leaves the fields of embedded metadata in
+    // another order.
     object.raw.is_none() && (resource.is_stored_as_served() || resource.has_storage_schema)
 }
 
@@ -140,7 +141,8 @@ impl Object {
         Some(())
     }
 
-    /// If both versions have the same schema, only `apiVersion` changes.
+    /// Appends the object with only its `apiVersion` replaced; `None` unless both versions have the
+    /// same schema.
     fn push_renamed(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
         const HEAD: &[u8] = br#"{"apiVersion":""#;
         if !resource.has_storage_schema {
@@ -154,7 +156,8 @@ impl Object {
         Some(())
     }
 
-    /// Converts all but the metadata, which conversion does not change and is often the larger part.
+    /// Appends the object, pruned by the target version's schema. The metadata is copied as text,
+    /// because conversion does not change it and it is often the larger part.
     fn push_pruned(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
         let (before, rest) = self.json.split_at(self.metadata_start());
         let content = [before, b"{}", &rest[self.metadata.json.len()..]].concat();
@@ -175,7 +178,8 @@ impl Object {
 /// Whether a built-in object is being deleted, and has a grace period that is not 0.
 #[must_use]
 pub fn is_in_grace_period(object: &Object) -> bool {
-    // Only this field is followed by a digit: a label of the same name has a string as its value.
+    // A text search is enough. A label of the same name has a string as its value, so only the real
+    // field is followed by a digit.
     let seconds = || {
         let metadata = str::from_utf8(&object.metadata.json).ok()?;
         metadata.split_once(r#","deletionGracePeriodSeconds":"#)?.1.bytes().next()
@@ -193,7 +197,8 @@ pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
         && let offset = fields.as_ptr().addr() - object.json.as_ptr().addr()
         && offset > version_at
     {
-        // After the resourceVersion, the text is the same as the stored one.
+        // Count from the end, because `text` equals the stored JSON only after the inserted
+        // resourceVersion.
         let start = text.len() - (object.json.len() - offset);
         text.splice(start..start + fields.len(), *b"null");
     }

@@ -1,5 +1,5 @@
-//! An object's row in a Table, and what the object keeps of it for the next Table. A result of `None`
-//! means that the object must be parsed whole instead.
+//! Builds an object's row in a Table, and caches data in the object for the next Table request. A
+//! result of `None` means that the caller must parse the whole object instead.
 
 use std::sync::{Arc, Weak};
 
@@ -21,7 +21,7 @@ const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
 /// Fields up to this size are always cached, even if they are most of the object, as for an
 /// Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
-/// The work of making a row from its fields.
+/// The estimated CPU cost of building a row from fields that are already extracted.
 const ROW_COST: CpuCost = CpuCost::parsing(100);
 
 /// The cached part of an object's Table row. Ages are not cached, since they change.
@@ -29,7 +29,8 @@ const ROW_COST: CpuCost = CpuCost::parsing(100);
 pub(super) enum KeptRow {
     /// The fields that the row reads, as JSON.
     Fields { projection: Arc<Projection>, json: Box<str> },
-    /// The cells in each version of a large custom resource whose columns search much of it.
+    /// The evaluated cells, for each CRD version. This is used for a large custom resource whose
+    /// columns read too much of it to cache the fields.
     Cells(Arc<Mutex<Vec<VersionCells>>>),
 }
 
@@ -42,7 +43,7 @@ pub(super) struct VersionCells {
 /// An object's row in a Table.
 #[derive(Debug)]
 pub struct TableRow {
-    /// One for each column.
+    /// The row's cells, one for each column.
     pub cells: Vec<Value>,
     /// The row's conditions, if it has any.
     pub conditions: Option<Value>,
@@ -98,7 +99,7 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     fields
 }
 
-/// The work of [`row`], or of parsing the object instead.
+/// Estimates the CPU cost of [`row`], or of parsing the whole object if that is needed instead.
 #[must_use]
 pub fn row_cost(object: &Object, resource: &Resource) -> CpuCost {
     let kept_bytes = object.kept_fields(resource).map(str::len);

@@ -1,4 +1,5 @@
-//! The managedFields of a resource's recent creates, by manager and shape.
+//! Caches the managedFields of recently created objects. The key is the field manager and the
+//! object's *shape*: which fields and list items it has.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -28,19 +28,22 @@ pub struct ObjectStore {
     /// The watch cache, which serves reads.
     pub cache: Arc<Cache<ObjectDecoder>>,
     pub(crate) backend: Arc<dyn Backend>,
-    /// The precondition that is added to each write, and whether a write has failed on it.
+    /// A precondition that is added to each create and update, and a flag that is set once a write
+    /// has failed it.
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: ManagedFieldsCache,
     pub(super) in_flight: Arc<UncachedWrites>,
     pub(super) undoing: undo::PendingUndoCount,
-    /// See [`crate::internal::report_writes`].
+    /// Receives the key and revision of each create and update. See
+    /// [`crate::internal::report_writes`].
     pub(crate) written: OnceLock<mpsc::Sender<(Key, Revision)>>,
 }
 
 /// A write's preconditions on other keys.
 pub(crate) type CommitConditions = (Option<Fence>, Option<Guard>);
 
-/// The JSON of an object that is about to be stored. While this lives, the cache need not parse that JSON.
+/// The JSON of an object that is about to be stored. Until this is dropped, the watch cache can
+/// take a prepared entry instead of parsing that JSON.
 pub(crate) struct EncodedObject<'a> {
     pub(crate) value: Bytes,
     _offer: Option<UncachedWriteGuard<'a>>,
@@ -95,8 +98,9 @@ impl ObjectStore {
         self.put(key, encoded.value.clone(), expected, conditions).await
     }
 
-    /// Encodes the object and frees it before the wait for the disk, so that the next request
-    /// reuses memory that is still in the CPU's cache.
+    /// Encodes the object for storage. It consumes the object, so that its memory is freed before
+    /// the write waits for the disk. The next request then reuses memory that is still in the CPU's
+    /// cache.
     pub(crate) fn encode<'a>(
         &'a self,
         key: &'a str,
@@ -129,9 +133,9 @@ impl ObjectStore {
         Ok(committed.revision)
     }
 
-    /// Stores a built-in object that has the metadata of `model`, but for its name and uid. Nothing
-    /// admits or validates it: `content` must be the JSON that the write path would store after the
-    /// metadata, and must have the same managedFields.
+    /// Stores a new built-in object with the metadata of `model`, except for its name and uid.
+    /// Admission and validation are skipped. So `content` must be the JSON that a normal create
+    /// would store after the metadata, and must result in the same managedFields as `model` has.
     #[doc(hidden)]
     pub async fn create_copy(
         &self,
@@ -167,7 +171,8 @@ impl ObjectStore {
         self.put_as(key, &value, &compressed, expected, conditions).await
     }
 
-    /// Commits `value` in the form `written`, and waits until the cache has the change.
+    /// Commits the bytes `written`, which are the JSON `value` or its compressed form, and waits
+    /// until the cache has the change.
     pub(crate) async fn put_as(
         &self,
         key: &str,
@@ -189,7 +194,9 @@ impl ObjectStore {
             (None, None) => self.backend.commit(change()).await,
         };
         let committed = match committed {
-            // A full store can be emptied only if grace periods begin and finalizers are removed.
+            // Updates of an object that is being deleted may use the reserved space. Otherwise a
+            // full store could not be emptied, because setting a deletionTimestamp and removing
+            // finalizers are writes too.
             Err(Error::NoSpace) if !self.is_shared() && self.is_being_deleted(&key, value) => {
                 self.backend.commit_fenced(change(), storage::internal::RESERVE).await
             }
@@ -237,15 +244,16 @@ impl ObjectStore {
         committed
     }
 
-    /// Whether the object is in an earlier storage version, or not encrypted as new ones are. A no-op
-    /// update then migrates it.
+    /// Whether the stored bytes are out of date, for example in an earlier storage version or with
+    /// other encryption than new objects get. A no-op update then rewrites them.
     pub(crate) async fn is_stale(&self, key: &str) -> bool {
         self.cache.peek(key).is_some_and(|entry| {
             entry.object.is_of_former_version || entry.object.outdated.is_some()
         }) || self.backend.is_stale(&Key::new(key)).await
     }
 
-    /// Whether writing this custom resource would store the same content as `revision` has.
+    /// Whether the key is still at `revision` and already holds `object`, so that the write can be
+    /// skipped.
     pub(crate) async fn already_stores(
         &self,
         key: &str,
@@ -266,19 +274,20 @@ impl ObjectStore {
             && !self.backend.is_stale(&Key::new(key)).await
     }
 
-    /// Whether other replicas write to it too.
+    /// Whether other replicas of the server write to the same backend.
     #[must_use]
     pub fn is_shared(&self) -> bool {
         self.backend.is_shared()
     }
 
-    /// Whether the store is shared and its changes arrive. The caches then have all writes that this
-    /// replica has acknowledged, and the others a moment later.
+    /// Whether the backend is shared with other replicas, and the watch on it is healthy. The
+    /// caches then have all writes that this replica has acknowledged, and get the writes of other
+    /// replicas a moment later.
     pub(crate) fn follows_shared_store(&self) -> bool {
         self.is_shared() && self.backend.status().failure.is_none()
     }
 
-    /// The cached objects of a namespace, or all if it is empty.
+    /// Returns the cached objects in `namespace`, or all objects if `namespace` is empty.
     #[must_use]
     pub fn peek_in(&self, namespace: &str) -> Vec<ObjectEntry> {
         self.cache.peek_below(&self.resource.key_prefix_in(namespace))
@@ -293,7 +302,7 @@ pub struct StoreOpener {
 }
 
 impl StoreOpener {
-    /// Opens the store of a resource, which decodes its objects.
+    /// Opens the store of a resource, and decodes its stored objects to fill the watch cache.
     ///
     /// # Errors
     ///

@@ -59,8 +59,8 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
     (Bytes::copy_from_slice(json.as_bytes()), offsets)
 }
 
-/// Encodes an object, with `fields` as in [`with_fields`]. Also returns its summary, if it will be
-/// served as it is stored.
+/// Encodes an object for storage. `fields`, if given, replaces its empty `fieldsV1`. Also returns
+/// the object's summary, if it can be served from the stored bytes unchanged.
 pub(super) fn encode_and_summarize(
     object: Value,
     resource: &Resource,
@@ -147,7 +147,8 @@ impl ObjectDecoder {
         let value = match read {
             Some(value) => resource.read_stored(value),
             None => {
-                // Listed without content, so that it can be seen and deleted.
+                // Cache an empty object in its place, so that the damaged one can be listed and
+                // deleted.
                 tracing::error!(
                     key = stored.key.as_str(),
                     "a stored object cannot be read: it is not JSON"
@@ -157,7 +158,8 @@ impl ObjectDecoder {
         };
         // A custom resource is served as stored unless its schema has changed since.
         let is_as_stored = may_change && encode(&value, resource.layout, &raw) == stored.value;
-        // An earlier release may have stored the same value in another order.
+        // Compare the values too, because an earlier version of this server may have stored the
+        // same fields in another order.
         let is_outdated = may_change
             && !is_as_stored
             && api::json::parse(&stored.value).is_some_and(|read| read != value);
@@ -174,8 +176,9 @@ impl ObjectDecoder {
     }
 }
 
-/// The selectable fields as a read shows them, which is by the schema of the object's own version.
-/// That of the present storage version may lack a field, or give it another default.
+/// Reads the selectable fields of an object in an earlier storage version. Like a GET, it uses that
+/// version's schema, because the current storage version may lack a field or give it another
+/// default.
 fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<FieldValues> {
     let names = resource.fields.cached();
     if names.is_empty() {
@@ -186,8 +189,8 @@ fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<Field
     FieldValues::of(names, &decoded)
 }
 
-/// Puts `fields` in place of the empty `fieldsV1` of a built-in object. Its metadata comes first,
-/// and no label or annotation has an object as its value.
+/// Replaces the empty `fieldsV1` in a built-in object's JSON with `fields`. The first text match is
+/// the right one: the metadata comes first, and no label or annotation has an object as its value.
 fn with_fields(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
     const EMPTY: &[u8] = br#""fieldsV1":{}"#;
     let filled = fields.and_then(|fields| {

@@ -25,7 +25,7 @@ pub(super) struct ObjectSummary {
 #[derive(Debug)]
 pub(super) struct MetadataOffsets {
     pub(super) metadata: Range<usize>,
-    /// Where the resourceVersion belongs.
+    /// The byte offset at which the resourceVersion is inserted.
     pub(super) version: usize,
 }
 
@@ -58,7 +58,8 @@ impl ObjectSummary {
         })
     }
 
-    /// The same as [`Self::read`], from the value that `stored` encodes.
+    /// Gives the same result as [`Self::read`] without parsing. `stored` must be the encoding of
+    /// `object`.
     pub(super) fn of(
         object: &Value,
         stored: &[u8],
@@ -74,7 +75,7 @@ impl ObjectSummary {
         summary
     }
 
-    /// The object, which refers to the stored bytes.
+    /// Builds the cached object, which shares the stored bytes instead of copying them.
     pub(super) fn into_object(self, stored: &KeyValue, resource: &Resource) -> Object {
         let Self { mut metadata, fields, offsets } = self;
         metadata.json = stored.value.slice(offsets.metadata);

@@ -1,9 +1,9 @@
 //! Undoes the first write of a request whose next write failed in an outage of etcd.
 //!
-//! The client is asked to send that request again, and must then not meet what its first attempt took:
-//! quota, a ClusterIP or a disruption. The undoing needs etcd too, so a task repeats it until etcd is
-//! back. It must be conditional on the revision of the first write, because a controller may have
-//! corrected the object meanwhile.
+//! The client is asked to retry that request. The retry must not be blocked by the quota, ClusterIP
+//! or disruption budget that the first attempt used up. The undo needs etcd too, so a task repeats
+//! it until etcd is back. It must be conditional on the revision of the first write, because a
+//! controller may have corrected the object meanwhile.
 //!
 //! So a retry can still be refused: if it reaches another replica first, if another writer has
 //! changed the object, or if this replica stops.
@@ -57,8 +57,8 @@ where
     });
 }
 
-/// Waits until this replica has nothing left to undo in a store. Call it after a consistent read, which
-/// fails during an outage instead of waiting.
+/// Waits until this replica has no pending undo for a store. Make a consistent read first, so that
+/// during an outage the request fails there instead of waiting here.
 pub async fn finished(store: &ObjectStore) {
     if store.is_shared() {
         drop(store.undoing.0.subscribe().wait_for(|count| *count == 0).await);

@@ -92,13 +92,15 @@ impl BuiltInStrategy {
         self.rules.validate(subresource, object, old, context).without_repetitions()
     }
 
-    /// Moves new fields, which are appended, to their position in the type.
+    /// Sorts the object's fields into the order of its type, because newly set fields are appended
+    /// at the end.
     fn put_in_order(&self, object: &mut Value) {
         self.type_def.put_in_order(object);
     }
 }
 
-/// Implements the released methods that each return one field of [`Traits`].
+/// Implements the `Strategy` methods that each return one field of [`Traits`]. They exist because
+/// they are public API.
 macro_rules! from_traits {
     ($($method:ident => $field:ident: $type:ty;)*) => {$(
         fn $method(&self) -> $type {

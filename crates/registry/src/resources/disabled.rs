@@ -1,4 +1,5 @@
-//! What `--runtime-config` disables of the core group and the reviews.
+//! Tracks which core resources and review resources, such as TokenReview, `--runtime-config`
+//! disables.
 //!
 //! Any other disabled resource is left out of [`Resources`]. But the server itself needs the core
 //! group, and reviews are never listed there, so routing and discovery ask here.
@@ -11,14 +12,15 @@ use crate::catalog::REVIEW_GROUPS;
 
 #[derive(Debug, Default)]
 pub(super) struct DisabledResources {
-    /// Groups and plurals.
+    /// The group and plural of each disabled resource.
     resources: Vec<(String, String)>,
     /// The groups that have no resource left.
     groups: Vec<String>,
 }
 
 impl DisabledResources {
-    /// Notes which of a version's resources are disabled. Each of these groups has only one version.
+    /// Records which of a version's resources are disabled, for the core and review groups. Each of
+    /// these groups has only one version.
     pub(super) fn note(&mut self, config: &RuntimeConfig, key: &GroupVersion, all: &[Described]) {
         if !key.group.is_empty() && !REVIEW_GROUPS.contains(&key.group.as_str()) {
             return;
@@ -33,7 +35,7 @@ impl DisabledResources {
     }
 }
 
-/// Whether this is a core resource or a review that clients must not see.
+/// Whether this is a core or review resource that `--runtime-config` has disabled.
 #[must_use]
 pub fn is_disabled(resources: &Resources, group: &str, plural: &str) -> bool {
     resources.disabled.resources.iter().any(|disabled| disabled.0 == group && disabled.1 == plural)

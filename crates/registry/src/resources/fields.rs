@@ -15,15 +15,15 @@ const NAMESPACE: &str = "metadata.namespace";
 /// The selectable fields of a kind, besides name and namespace.
 #[derive(Debug, Clone)]
 pub struct SelectableFields {
-    /// Field labels, most of which are paths into the object. `None` for kinds that have none,
-    /// whose error message differs.
+    /// The kind's own selectable fields, most of which are paths into the object. `None` if it has
+    /// only name and namespace, in which case an unsupported field gets a different error message.
     own: Option<Cow<'static, [Cow<'static, str>]>>,
     /// The fields that the watch cache reads from each object, sorted.
     cached: Arc<[String]>,
     /// Maps a field's name to its name in the storage version, where the two differ.
     renamed: &'static [(&'static str, &'static str)],
     namespaced: bool,
-    /// Words the error for an unsupported field.
+    /// Builds the error message for an unsupported field.
     error: fn(&str) -> String,
 }
 
@@ -49,7 +49,7 @@ impl SelectableFields {
         Self { own, cached, renamed: &[], namespaced, error }
     }
 
-    /// Makes the watch cache read the fields by which any version of the CRD is selected.
+    /// Makes the watch cache extract every field that is selectable in any version of the CRD.
     #[must_use]
     pub(crate) fn caching(self, of_any_version: &Self) -> Self {
         Self { cached: Arc::clone(&of_any_version.cached), ..self }
@@ -115,7 +115,7 @@ pub(crate) fn selectable_text(
     mut at: impl FnMut(&str) -> Option<Value>,
 ) -> Cow<'static, str> {
     let value = match field {
-        // Falls back to `reportingComponent`.
+        // An Event without `source.component` is matched by its `reportingComponent`.
         "source" => {
             at("source.component").filter(|text| *text != "").or_else(|| at("reportingComponent"))
         }

@@ -72,7 +72,8 @@ impl FlowControlStrategy {
         }
     }
 
-    /// Rewrites errors to use the release's wording and this version's name for concurrency shares.
+    /// Rewrites errors to use the wording of the emulated Kubernetes version, and this API
+    /// version's name for concurrency shares.
     fn served(&self, errors: ErrorList) -> ErrorList {
         let untagged = |error: Error| {
             let supported = match error.field.as_str() {

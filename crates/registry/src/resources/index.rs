@@ -34,8 +34,8 @@ fn resource(
 }
 
 impl Resource {
-    /// This built-in resource under another release or other feature gates; `None` if it does not
-    /// exist there.
+    /// Rebuilds this built-in resource for another Kubernetes version or other feature gates;
+    /// `None` if it does not exist there.
     pub(crate) fn under_features(&self, features: Features) -> Option<Self> {
         let key = GroupVersion::new(&self.kind.group, &self.kind.version);
         let version =
@@ -52,12 +52,12 @@ type ResourcesByPlural = BTreeMap<String, Arc<Resource>>;
 #[derive(Debug, Clone, Default)]
 pub struct Resources {
     list: Arc<[Arc<Resource>]>,
-    /// By group and version.
+    /// The resources by group, then version, then plural.
     index: Arc<BTreeMap<String, BTreeMap<String, ResourcesByPlural>>>,
     /// The versions of each resource, by the prefix of its keys.
     versions: Arc<BTreeMap<String, Vec<Arc<Resource>>>>,
-    /// Storage versions that are not served themselves. Their resources are served in another
-    /// version, or are hidden but stay in force.
+    /// Storage versions that are not served but still need a store. Either the resource is served
+    /// in another version, or `--runtime-config` hides it while its objects still take effect.
     unserved: Arc<[Arc<Resource>]>,
     pub(super) disabled: Arc<DisabledResources>,
     pub(super) missing: Arc<[ResourceName]>,
@@ -65,8 +65,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// The built-in resources that have storage, plus the older flow control versions, as far as
-    /// `config` enables them.
+    /// Builds the built-in resources that have storage, plus the older flow control versions.
+    /// `config` decides which of them are enabled.
     #[must_use]
     pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
         let mut all = Vec::new();
@@ -99,7 +99,7 @@ impl Resources {
         Self { unserved, disabled: Arc::new(disabled), missing, features, ..served }
     }
 
-    /// The release and feature gates that the resources were built for.
+    /// The Kubernetes version and feature gates that the resources were built for.
     #[must_use]
     pub fn features(&self) -> &Features {
         &self.features

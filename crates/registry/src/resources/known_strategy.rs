@@ -1,5 +1,5 @@
-//! Steps that this crate's own strategies can do with less work than [`super::Strategy`] allows.
-//! That trait is released, so they are not among its methods.
+//! Fast paths for the strategies that this crate defines. They are not methods of
+//! [`super::Strategy`], because that trait is stable public API.
 
 use api::decode::Decoded;
 use api::internal::decode_in_place;
@@ -10,7 +10,8 @@ use validation::flowcontrol::Context;
 use super::custom::CustomStrategy;
 use super::{Resource, built_in};
 
-/// Which strategy a resource has.
+/// Identifies which of this crate's strategies a resource has, so that its fast paths can be
+/// called.
 pub(super) enum KnownStrategy {
     BuiltIn,
     Custom(Box<CustomStrategy>),
@@ -39,8 +40,9 @@ impl Resource {
         }
     }
 
-    /// Validates an update of the object or of a subresource. Also returns its warnings, if the
-    /// same work has found them.
+    /// Validates an update of the object or of a subresource. Also returns the warnings if
+    /// validation computed them along the way; with `None` the caller must ask the strategy for
+    /// them.
     pub(crate) fn check_update(
         &self,
         subresource: &str,

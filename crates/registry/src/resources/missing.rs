@@ -1,4 +1,5 @@
-//! The versions that flags enable, and that only kube-apiserver serves.
+//! API versions that the flags would enable in kube-apiserver, but that this server does not
+//! implement.
 
 use std::sync::Arc;
 
@@ -18,8 +19,8 @@ pub(super) fn enabled(
         config.enables(&GroupVersion::new(group, version), plural, false)
     };
     let later = later_versions(release).filter(|&(group, version, plural)| {
-        // If the resource is already served without its later version, it is served in a beta
-        // version.
+        // This API version is newer than the emulated Kubernetes version. So if the resource is
+        // served at all, it is served in a beta version.
         let has_beta = served
             .iter()
             .any(|resource| resource.kind.group == group && resource.described.plural == plural);
@@ -28,7 +29,8 @@ pub(super) fn enabled(
     missing_versions(release).filter(is_enabled).chain(later).collect()
 }
 
-/// Whether kube-apiserver would serve more of a group version, given the same flags.
+/// Whether kube-apiserver, given the same flags, would serve a resource in this group version that
+/// this server lacks.
 #[must_use]
 pub fn is_version_missing(resources: &Resources, group: &str, version: &str) -> bool {
     resources.missing.iter().any(|missing| missing.0 == group && missing.1 == version)

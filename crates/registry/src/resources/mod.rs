@@ -69,30 +69,33 @@ pub struct Resource {
     pub fields: SelectableFields,
     /// Its kind-specific behavior.
     pub strategy: Box<dyn Strategy>,
-    /// Its raw JSON fields.
+    /// The fields that hold raw JSON (`RawExtension`), whose exact text is preserved.
     pub raw: &'static [RawMember],
     /// The deprecation warning of this version.
     pub deprecation: Option<Deprecation>,
     /// The conversion webhook, if any. Objects may then be stored in any version.
     pub reviewed: Option<Arc<Reviewed>>,
-    /// The conversion to the storage version, if that is another one and needs no webhook.
+    /// Converts to and from the storage version. `None` if this is the storage version, or if a
+    /// webhook converts.
     conversion: Option<Box<dyn Convert>>,
     known_strategy: Option<KnownStrategy>,
     type_meta_json: String,
     pub(crate) crd_versions: custom::CrdVersions,
-    /// Its CRD is not established for want of a valid `caBundle`, so discovery leaves it out.
+    /// Whether its CRD is not established because it lacks a valid `caBundle`. Discovery then omits
+    /// the resource.
     pub(crate) awaits_ca_bundle: bool,
     /// The fields that its Table reads; `None` if a row needs the whole object.
     pub(crate) row_fields: Option<Arc<Projection>>,
     /// The printer of a custom resource.
     pub(crate) columns: Option<Arc<custom::printer::PrinterColumns>>,
-    /// Whether its Tables and metadata-only responses have an object's metadata as it is stored.
+    /// Whether Tables and metadata-only responses can use an object's stored metadata without
+    /// converting it.
     pub(crate) shows_stored_metadata: bool,
     /// Whether it is a version of a CRD with the same schema as the storage version.
     pub(crate) has_storage_schema: bool,
     /// Set once its CRD has changed or is gone. All versions of one compiled CRD share it.
     is_outdated: Arc<AtomicBool>,
-    /// The digest of the CRD's rules for writes; `None` for a built-in resource.
+    /// A digest of the parts of the CRD that affect writes; `None` for a built-in resource.
     pub(crate) write_rules: Option<crate::crd_changes::WriteRules>,
     api_version: String,
     key_prefix: String,
@@ -112,7 +115,8 @@ pub struct Parts {
     pub deprecation: Option<Deprecation>,
     /// The conversion webhook, if any.
     pub reviewed: Option<Arc<Reviewed>>,
-    /// The conversion to the storage version, if that is another one and needs no webhook.
+    /// Converts to and from the storage version. `None` if this is the storage version, or if a
+    /// webhook converts.
     pub conversion: Option<Box<dyn Convert>>,
     /// The group in its storage keys.
     pub stored_group: String,
@@ -223,7 +227,7 @@ impl Resource {
         &self.api_version
     }
 
-    /// Its type.
+    /// The type definition that describes the fields of its objects.
     #[must_use]
     pub fn type_def(&self) -> &Arc<TypeDef> {
         &self.described.type_def
@@ -247,7 +251,8 @@ impl Resource {
         &self.key_prefix
     }
 
-    /// The prefix of its keys in a namespace, or of all if that is empty.
+    /// The prefix of the storage keys in `namespace`, or of all the resource's keys if `namespace`
+    /// is empty.
     #[must_use]
     pub fn key_prefix_in(&self, namespace: &str) -> String {
         [self.key_prefix(), namespace, if namespace.is_empty() { "" } else { "/" }].concat()
@@ -279,12 +284,12 @@ impl Resource {
         self.crd_versions.scales()
     }
 
-    /// Whether only the status subresource writes the status.
+    /// Whether `status` can be written only through the `/status` subresource.
     pub(crate) fn protects_status(&self) -> bool {
         self.has_status && !self.strategy.traits().main_writes_status
     }
 
-    /// Whether an object may change on its way through this version and back.
+    /// Whether converting a stored object to this version and back can change it.
     pub(crate) fn is_lossy(&self) -> bool {
         self.conversion.is_some() && self.strategy.traits().has_lossy_conversion
     }

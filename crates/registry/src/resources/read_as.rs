@@ -1,4 +1,4 @@
-//! Request bodies are decoded by the resource that they are sent to.
+//! Lets the `codec` crate decode a request body as an object of a given resource.
 
 use api::decode::{Decoded, Tree};
 use api::meta::GroupVersionKind;

@@ -11,8 +11,9 @@ use validation::flowcontrol::Context;
 
 /// The behavior of a kind. Objects are in canonical form with defaults filled in.
 pub trait Strategy: Send + Sync {
-    /// The kind's constant facts, which the server reads only from here. Implementations outside
-    /// this workspace override the methods that this default calls.
+    /// Returns the kind's constant properties. The server reads them only through this method.
+    /// Implementations outside this workspace override the individual methods that this default
+    /// calls.
     #[doc(hidden)]
     #[allow(clippy::needless_update, reason = "a later fact gets no method")]
     fn traits(&self) -> Traits {
@@ -47,7 +48,8 @@ pub trait Strategy: Send + Sync {
         decode(type_def, tree).map_err(|mismatch| mismatch.to_string())
     }
 
-    /// Drops the fields of an applied object that merging allows but the schema does not know.
+    /// After a server-side apply, drops the fields that the merge accepted but that are not in the
+    /// schema.
     fn prune_applied(&self, _object: &mut Value) {}
 
     /// Gives a valid object the form in which it would be read back from the store.
@@ -84,7 +86,8 @@ pub trait Strategy: Send + Sync {
         type_def.prune(object);
     }
 
-    /// Whether [`Self::drop_empty`] may change the object. Saying no saves copies of it.
+    /// Whether [`Self::drop_empty`] may change the object. Returning `false` lets callers avoid
+    /// cloning the object.
     fn has_empty(&self, _type_def: &TypeDef, _object: &Value) -> bool {
         true
     }
@@ -124,7 +127,7 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Whether the other versions cannot express all of the storage version exactly.
+    /// Whether converting from the storage version to another version can lose information.
     fn has_lossy_conversion(&self) -> bool {
         false
     }
@@ -151,7 +154,8 @@ pub trait Strategy: Send + Sync {
         None
     }
 
-    /// Whether a subresource write must have the object's uid or none, and a status update writes `generateName`.
+    /// Whether subresource writes use more of the request's metadata: a uid, if sent, must match
+    /// the stored one, and a status update also writes `generateName`.
     fn subresources_read_metadata(&self) -> bool {
         false
     }
@@ -166,7 +170,7 @@ pub trait Strategy: Send + Sync {
         self.allows_create_on_update()
     }
 
-    /// The further errors of an object that a write to its status creates.
+    /// Runs additional validation on an object that is created by a write to `/status`.
     fn validate_create_by_status(&self, _object: &Value) -> ErrorList {
         ErrorList::default()
     }
@@ -242,7 +246,7 @@ pub trait Strategy: Send + Sync {
     /// Makes kind-specific changes when deletion begins.
     fn begin_deletion(&self, _object: &mut Value) {}
 
-    /// The field paths of the scale subresource; `None` for those of built-in kinds.
+    /// The field paths of a custom resource's scale subresource; `None` for built-in kinds.
     fn scale(&self) -> Option<&Scale> {
         None
     }

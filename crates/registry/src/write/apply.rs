@@ -74,8 +74,8 @@ impl WriteContext<'_> {
         let mut decoded = self.resource.decode_in_place(only_metadata).map_err(Status::other)?;
         object["metadata"] = decoded.value["metadata"].take();
         self.resource.strategy.prune_applied(&mut object);
-        // An apply that changes nothing gets no defaults. Those that only this version has are never
-        // stored, so they would look like a change each time.
+        // Skip defaulting if the apply changes nothing. Defaults that exist only in this version
+        // are never stored, so they would look like a change each time.
         if live.is_none_or(|live| !has_same_desired_state(&object, live, false)) {
             self.resource.strategy.fill_defaults(&mut object);
         }

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 use super::WriteContext;
 
-/// Limits the webhook calls of one managedFields update. Each other version takes a few.
+/// The maximum number of webhook calls for one managedFields update. A few calls are needed for
+/// each other API version that a field manager has used.
 const ROUNDS_MAX: usize = 64;
 
 /// The conversion webhook's responses during one write.

@@ -40,12 +40,13 @@ impl From<CreateError> for Status {
 }
 
 impl WriteContext<'_> {
-    /// Stores a new object. A Job's labels count as inherited if they equal its pod template's.
+    /// Stores a new object. If a Job's labels equal its pod template's, they are assumed to have
+    /// been defaulted from the template.
     pub async fn create(&self, object: Value) -> Result<Written, Status> {
         self.create_with(object, LabelSource::Defaulted).await
     }
 
-    /// Like [`Self::create`], for a caller that saw the object before it was defaulted.
+    /// Like [`Self::create`], for a caller that knows whether the labels were sent or defaulted.
     #[doc(hidden)]
     #[inline(never)]
     pub fn create_with(
@@ -87,7 +88,8 @@ impl WriteContext<'_> {
         self.create_applied_with(object, LabelSource::Defaulted).await
     }
 
-    /// Like [`Self::create_applied`], for a caller that saw the object before it was defaulted.
+    /// Like [`Self::create_applied`], for a caller that knows whether the labels were sent or
+    /// defaulted.
     #[doc(hidden)]
     #[inline(never)]
     pub fn create_applied_with(
@@ -129,7 +131,8 @@ impl WriteContext<'_> {
             let name = prefix.clone() + &random_suffix();
             let mut named = object.clone();
             metadata::set(&mut named, "name", json!(name));
-            // kube-apiserver also copies the object for each attempt.
+            // Pass `LabelSource::Own`: kube-apiserver copies the object for each attempt, so a Job
+            // no longer shares its labels with its template.
             match self.store_new(named, "", raw.clone(), fields, LabelSource::Own).await {
                 Err(CreateError::NameTaken(_)) => last_name = name,
                 created => return Ok(created?),
@@ -196,11 +199,12 @@ impl WriteContext<'_> {
                 raw: &raw,
                 expected: None,
                 conditions: reserved.conditions(),
-                // A strategic merge patch never creates.
+                // A strategic merge patch never creates an object, so this can only be an apply.
                 is_apply: self.merges_by_schema(),
             };
             let created = self.put_within_limit(stored, fields, put).await;
-            // The reservations end here, because converting the response may wait for a webhook.
+            // Commit or cancel the reservations now, because converting the response may wait for a
+            // webhook.
             reserved.settle(created.as_ref().err()).await;
             match (created, for_retry) {
                 // Another replica has allocated a port or counted quota since the reservations were made.

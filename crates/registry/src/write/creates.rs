@@ -1,4 +1,5 @@
-//! The creates that are between their last check of the namespace or CRD and the end of their commit.
+//! Tracks the creates that may have passed their last check that the namespace or CRD is not
+//! terminating, and are not committed yet.
 //!
 //! The controllers that empty a namespace or a CRD wait for them. They would otherwise miss an object that is
 //! still on its way to the store.

@@ -1,4 +1,5 @@
-//! Empty lists and maps in an update. They count as no change, but a few rules reject them.
+//! Handles empty lists and maps in an update. They count as equal to absent ones, but a few
+//! validation rules reject them.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +14,8 @@ use super::WriteContext;
 use crate::objects::metadata;
 
 impl WriteContext<'_> {
-    /// Drops empty lists and maps. Returns a copy from before, if validation may reject one of
-    /// them.
+    /// Drops empty lists and maps. If validation may reject one of them, returns a copy of the
+    /// object that still has them.
     pub(super) fn drop_empty(&self, object: &mut Value) -> Option<Value> {
         let strategy = &self.resource.strategy;
         let has_empty = |object: &Value| strategy.has_empty(self.resource.type_def(), object);
@@ -42,7 +43,8 @@ impl WriteContext<'_> {
             && (self.subresource.is_none() || self.subresource.checks_deletion_time(self.resource))
     }
 
-    /// Adds the errors that only the empty lists and maps of an object cause.
+    /// Validates the object with and without its empty lists and maps, and adds the errors that
+    /// occur only with them.
     pub(super) fn add_errors_of_empty(
         &self,
         errors: &mut ErrorList,
@@ -64,7 +66,9 @@ impl WriteContext<'_> {
     }
 }
 
-/// Lets the zero deletion time of a decoded object or of its claim template survive another decoding.
+/// Writes a `null` deletionTimestamp back as Go's zero time, in `metadata` and in a claim
+/// template's `spec.metadata`. Decoding turns the zero time into `null`, which a second decoding
+/// would lose.
 pub(super) fn respell_zero_deletion_times(object: &mut Value) {
     for path in [&["metadata"][..], &["spec", "metadata"]] {
         let metadata = path.iter().try_fold(&mut *object, |parent, name| parent.get_mut(*name));

@@ -25,7 +25,8 @@ impl WriteContext<'_> {
     }
 }
 
-/// Undoes what the conversions have changed in `parts`.
+/// If this version's conversion is lossy, restores the top-level fields `parts` from the existing
+/// object.
 pub(super) fn restore(resource: &Resource, parts: &[&str], stored: &mut Value, existing: &Object) {
     if resource.is_lossy() {
         let mut before = existing.as_stored();

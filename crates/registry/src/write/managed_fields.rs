@@ -1,4 +1,4 @@
-//! managedFields.
+//! Updates `metadata.managedFields` in a write.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -30,7 +30,7 @@ impl WriteContext<'_> {
         self.managed_fields_with(live, object, FieldSet::to_fields_v1)
     }
 
-    /// Like [`Self::managed_fields`], with the field sets as `encode` writes them.
+    /// Like [`Self::managed_fields`], but encodes each `fieldsV1` with `encode`.
     pub(super) fn managed_fields_with(
         &self,
         live: Option<&Value>,
@@ -43,8 +43,9 @@ impl WriteContext<'_> {
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
         let sent = object;
         let mut object = self.resource.without_empty(sent);
-        // kube-apiserver compares Go values. An empty list differs from a missing one in an atomic
-        // list, and wherever Go writes the missing one as `null`.
+        // Restore some empty lists, because kube-apiserver compares Go values. There an empty list
+        // differs from a missing one inside an atomic list, and wherever Go serializes a missing
+        // list as `null`.
         if let Cow::Owned(pruned) = &mut object
             && self.resource.is_typed()
         {
@@ -68,8 +69,9 @@ impl WriteContext<'_> {
         if entries.is_empty() { Value::Null } else { entries.into() }
     }
 
-    /// Calls `f` with the field manager's view of this endpoint and writer. Also returns why the
-    /// object could not be converted to some manager's version, if so.
+    /// Calls `f` with the `Endpoint` and `Writer` that describe this write to the managedFields
+    /// code. Also returns the error, if the object could not be converted to some field manager's
+    /// version.
     pub(crate) fn with_endpoint<T>(
         &self,
         f: impl FnOnce(&Endpoint<'_>, Writer<'_>) -> T,
@@ -148,8 +150,8 @@ impl Versions for ResourceVersions<'_> {
         self.convert_in_step("", object, from, to)
     }
 
-    /// Converts an object to the version of another field manager. If a custom resource does not fit that
-    /// version's schema, the failure is noted, with `step` at the start of its message.
+    /// Converts an object to the version of another field manager. If a custom resource does not
+    /// fit that version's schema, the error is saved in `self.failure`, prefixed with `step`.
     fn convert_in_step(&self, step: &str, object: &Value, from: &str, to: &str) -> Option<Value> {
         if self.written.crd_versions.is_empty() {
             return Some(self.find(to)?.to_served(self.find(from)?.to_stored(object.clone())));

@@ -140,7 +140,7 @@ impl std::ops::Deref for Written {
 }
 
 impl<'c> WriteContext<'c> {
-    /// A write of the server itself, as field manager `manager`.
+    /// Builds the context for a write by the server itself, as field manager `manager`.
     #[must_use]
     pub fn internal(
         registry: &'c Registry,
@@ -175,7 +175,8 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    /// Adds the kind's warnings to the response. Of a built-in kind's subresources, only `scale` has any.
+    /// Adds the kind's warnings to the response. For a built-in kind, only writes to the main
+    /// resource and to `scale` get warnings.
     fn warn(&self, warnings: impl FnOnce() -> Vec<String>) {
         let Some(recorder) = &self.options.recorder else { return };
         if self.resource.is_typed() && !matches!(self.subresource.name, "" | "scale") {
@@ -194,7 +195,7 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    /// 403 about an object.
+    /// Builds a 403 Forbidden that names the object.
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
         Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
     }
@@ -248,7 +249,8 @@ impl<'c> WriteContext<'c> {
             return Ok(Some(entry));
         }
         let served = conversion::as_served(self.registry, self.resource, vec![entry]).await;
-        // The object may be stored in a version that only a newer CRD has.
+        // If conversion fails, report a changed CRD first, so that the request is retried: the
+        // object may be stored in a version that only the newer CRD has.
         Ok(served.or_else(|failure| self.confirm_crd().and(Err(failure)))?.pop())
     }
 

@@ -1,4 +1,4 @@
-//! `generateName`.
+//! Generates object names from `metadata.generateName`.
 
 /// The maximum length of a generated name's prefix, in bytes.
 const GENERATE_NAME_BYTES_MAX: usize = 58;

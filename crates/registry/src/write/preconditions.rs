@@ -18,7 +18,8 @@ impl WriteContext<'_> {
         self.check_precondition("UID", wanted, metadata::text(live, "uid"))
     }
 
-    /// Checks a resourceVersion precondition that is not the object's own field.
+    /// Checks a resourceVersion precondition that comes from outside the updated object, for
+    /// example from a Binding.
     pub fn check_resource_version(&self, live: &Value, wanted: Option<&str>) -> Result<(), Status> {
         self.check_precondition("ResourceVersion", wanted, metadata::text(live, "resourceVersion"))
     }
@@ -47,7 +48,8 @@ impl WriteContext<'_> {
         authorizer.settle(|authorizer| self.check_create(authorizer)).await
     }
 
-    /// [`Self::authorize_create`], which reports an escalation by `object` first.
+    /// Like [`Self::authorize_create`]. If the create is denied and `object` would also escalate
+    /// RBAC privileges, the escalation error is returned instead.
     pub async fn authorize_create_of(&self, object: &Value) -> Result<(), Status> {
         let Err(denied) = self.authorize_create().await else { return Ok(()) };
         self.registry.hooks.authorize(self, object, None).await.and(Err(denied))
@@ -106,7 +108,7 @@ impl WriteContext<'_> {
         Status::invalid(self.resource.group_resource(), self.name, &aggregate, errors.causes())
     }
 
-    /// The object's name must be that of the URL.
+    /// Fails with a 400 unless the object's name equals the name in the URL.
     pub fn check_name(&self, object: &Value) -> Result<(), Status> {
         match metadata::text(object, "name") {
             name if name == self.name => Ok(()),
@@ -138,7 +140,7 @@ pub(super) fn storage_conflict(
     is_dry_run: bool,
     failure: &str,
 ) -> Status {
-    // kube-apiserver checks a dry run before it adds the prefix of its keys.
+    // In a dry run, the key in kube-apiserver's message lacks the `/registry` prefix.
     let parts = [if is_dry_run { "" } else { "registry" }, &etcd_folder(resource), namespace, name];
     let key = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/");
     let why = format!(
@@ -147,7 +149,7 @@ pub(super) fn storage_conflict(
     Status::conflict(resource.group_resource(), name, &why)
 }
 
-/// Where kube-apiserver keeps a resource in etcd, which its errors show.
+/// Returns the resource's part of kube-apiserver's etcd keys, which appears in its error messages.
 fn etcd_folder(resource: &Resource) -> String {
     let group = &resource.kind.group;
     let plural = &resource.described.plural;

@@ -23,19 +23,21 @@ const SET_ONCE: &str = "field cannot be modified once set";
 /// How a write encodes raw JSON fields.
 #[derive(Debug, Clone, Default)]
 pub enum RawJson {
-    /// As it is stored.
+    /// Keep the text that is already stored.
     #[default]
     Stored,
-    /// As the client sent it.
+    /// Use the exact text that the client sent.
     Sent(Arc<RawTexts>),
-    /// Compacted as in a response, which is what JSON and merge patches apply to.
+    /// Use the stored text, compacted as in a response. JSON patches and merge patches are applied
+    /// to that form.
     Compact,
-    /// Re-encoded from maps, which is how strategic merge patches and applies merge.
+    /// Encode the parsed value again. Strategic merge patches and applies merge parsed maps, so
+    /// they lose the original text.
     Maps,
 }
 
 impl RawJson {
-    /// As the client sent it.
+    /// Uses the exact texts that the client sent.
     pub fn sent(texts: RawTexts) -> Self {
         Self::Sent(Arc::new(texts))
     }
@@ -48,7 +50,8 @@ impl WriteContext<'_> {
         self
     }
 
-    /// The raw JSON of an object that was just made from the live one or from a body.
+    /// Returns the text to store for each `RawExtension` field of the new object. Fields that this
+    /// request cannot write keep their stored text.
     pub(super) fn raw_texts(&self, object: &mut Value, live: Option<&Object>) -> RawTexts {
         let fields = self.resource.raw;
         if fields.is_empty() {
@@ -73,7 +76,8 @@ impl WriteContext<'_> {
         !self.resource.raw.is_empty() && content(object) == content(live)
     }
 
-    /// An apply whose changes the defaults undo still re-encodes raw JSON, which may be immutable.
+    /// Fails if encoding the raw JSON again would change the text of an immutable field. An apply
+    /// encodes it again even when defaulting has undone all its changes.
     pub(super) fn check_reencoding(&self, live: &Value) -> Result<(), Status> {
         let group = &self.resource.kind.group;
         let plural = &self.resource.described.plural;
@@ -147,9 +151,9 @@ pub(super) fn check(
     }
 }
 
-/// The live object with a placeholder for the raw JSON that changes inside atomic lists, so that
-/// managedFields and validation see a change even if only the text differs. The placeholder is
-/// valid, because an invalid stored object relaxes validation.
+/// Returns `live` with a placeholder in place of changed raw JSON inside atomic lists.
+/// managedFields and validation then see a change even if only the text differs. The placeholder
+/// must be valid, because an invalid stored object relaxes validation.
 pub(super) fn masked<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
     fn mask(value: &mut Value, path: &[&str]) {
         match (path, value) {

@@ -43,22 +43,25 @@ impl<'c> WriteContext<'c> {
         Ok(before.filter(|before| *before != object["spec"]))
     }
 
-    /// Fills in what the object would be allocated, without holding it.
+    /// Fills in the addresses and ports that a Service would get, without reserving them.
     pub(super) async fn preview_allocation(
         &self,
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        // The hook takes a lock. The guard keeps the request from queuing for the CPU while it holds that.
+        // The hook takes a lock. This guard keeps the request from queuing for a CPU time slice
+        // while it holds the lock.
         let _committing = self.options.recorder.clone().map(UncancellableWrite::begin);
-        // The hook checks less in a client's own dry run, which it recognises by the user.
+        // Pass the user only if the client asked for a dry run. That is how the hook recognises a
+        // client's dry run, for which it checks less.
         let user = if self.options.dry_run { self.options.user.clone() } else { None };
         let options = WriteOptions { dry_run: true, user, ..WriteOptions::internal("") };
         self.registry.hooks.allocate(&Self { options, ..*self }, object, old).await.map(drop)
     }
 
-    /// Like [`Self::reserve`]. If another write took what was allocated tentatively, it allocates
-    /// anew from the `unallocated` spec, and validating admission decides about the new values.
+    /// Like [`Self::reserve`]. If another write has taken an address or port that validating
+    /// admission saw, this picks new ones from the `unallocated` spec and runs validating admission
+    /// again.
     pub(super) async fn reserve_admitted(
         &self,
         request: &Attributes<'_>,
@@ -76,7 +79,8 @@ impl<'c> WriteContext<'c> {
         Err(Status::conflict(self.resource.group_resource(), request.name, errors::MODIFIED))
     }
 
-    /// Admits the object with other addresses and ports. Returns `failure` if those did not cause it.
+    /// Picks new addresses and ports, and runs validating admission again. Returns `failure`
+    /// instead if the previous addresses and ports did not cause it.
     async fn reallocate(
         &self,
         request: &Attributes<'_>,
@@ -84,7 +88,8 @@ impl<'c> WriteContext<'c> {
         unallocated: &Value,
         failure: Status,
     ) -> Result<(), Status> {
-        // A taken value makes the Service invalid, but a taken health check port is a plain 500.
+        // An address or port that is in use gives an Invalid error for the Service. A health check
+        // port that is in use gives a plain 500, so allocate again to detect that case.
         let is_invalid =
             failure.details.as_ref().is_some_and(|details| details.kind == request.kind.kind);
         if !is_invalid && self.preview_allocation(object, request.old).await.is_ok() {
@@ -96,7 +101,8 @@ impl<'c> WriteContext<'c> {
         self.registry.admission.validate(request, object).await
     }
 
-    /// Takes the reservations of the plugins and then those of the hook: all, or none.
+    /// Takes the plugins' reservations and then the hook's. If one fails, the earlier ones are
+    /// cancelled.
     async fn reserve(
         &self,
         request: &Attributes<'_>,
@@ -141,13 +147,13 @@ impl<'c> WriteContext<'c> {
 }
 
 impl WriteReservations<'_> {
-    /// Gives back all that was reserved.
+    /// Cancels all reservations.
     pub(super) async fn cancel(self) {
         self.finish(|_| false).await;
     }
 
-    /// The conditions under which the write conflicts because another replica has allocated a port or
-    /// recounted quota since the reservations were made.
+    /// Returns the preconditions for the commit. They make it conflict if another replica has
+    /// allocated a port or recounted quota since the reservations were made.
     pub(super) fn conditions(&self) -> (Option<storage::Fence>, Option<storage::Guard>) {
         let held = || self.held.iter();
         (held().find_map(|held| held.fence()), held().find_map(|held| held.guard()))
@@ -168,7 +174,8 @@ impl WriteReservations<'_> {
         }
     }
 
-    /// Ends the reservations, the last one first.
+    /// Commits each reservation for which `is_kept` is true and cancels the others, in reverse
+    /// order.
     async fn finish(self, is_kept: fn(&dyn Reservation) -> bool) {
         for held in self.held.into_iter().rev() {
             if is_kept(&*held) {

@@ -1,7 +1,8 @@
-//! Reuses the managedFields of new objects that have the same shape, such as the pods of one template.
+//! Reuses the managedFields of new objects that have the same *shape*, meaning the same fields and
+//! list items, such as the pods of one template.
 //!
-//! Their field set is as large as the rest of the object. It stays text: the object has an empty
-//! one until it is encoded for the store.
+//! Their `fieldsV1` is as large as the rest of the object, so it is kept as JSON text. The object
+//! has an empty `fieldsV1` until it is encoded for storage.
 
 use std::sync::Arc;
 
@@ -37,7 +38,8 @@ impl WriteContext<'_> {
         if let Some(known) = self.store.shapes.get(&shape) {
             return Some(known);
         }
-        // The limit on depth must see the field set, which is about as deep as the object.
+        // Do not cache for a deeply nested object. Its `fieldsV1` is about as deep, and the depth
+        // check would miss it if it were kept as text.
         if levels(object) >= LEVELS_MAX / 2 {
             return None;
         }
@@ -70,9 +72,9 @@ impl WriteContext<'_> {
     }
 }
 
-/// Appends the parts of `value` that managedFields depend on; `None` if the shape gets too long. In
-/// a list any value may be a key. Elsewhere it only matters whether a string is the zero value,
-/// `""` or the quantity `"0"`.
+/// Appends the parts of `value` that managedFields depend on to the cache key `shape`; `None` if
+/// that gets too long. Inside a list, strings are appended whole, because any of them may identify
+/// an item. Elsewhere it only matters whether a string is a zero value: `""` or the quantity `"0"`.
 fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
     match value {
         Value::Object(fields) => {

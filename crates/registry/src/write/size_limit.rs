@@ -16,13 +16,13 @@ use crate::work;
 
 /// kube-apiserver's etcd client sends no more than this, whatever etcd would take.
 const CLIENT_BYTES_MAX: usize = 2 << 20;
-/// What etcd adds to a transaction before it checks the size.
+/// The number of bytes that etcd adds to a transaction before it checks the size.
 const RAFT_HEADER_BYTES: usize = 17;
 
 /// Why a create or an update was not committed.
 pub(super) enum PutError {
     Storage(Error),
-    /// kube-apiserver's transaction would have this many bytes.
+    /// The object is too large: kube-apiserver's etcd transaction would have this many bytes.
     TooLarge(usize),
 }
 
@@ -94,7 +94,8 @@ impl WriteContext<'_> {
     async fn put_large(&self, json: &Bytes, put: &PutRequest<'_>) -> Result<ObjectEntry, PutError> {
         let PutRequest { key, raw, expected, .. } = *put;
         let put_whole = || self.store.put(key, json.clone(), expected, put.conditions.clone());
-        // A controller must be able to finish its work on a stored object, above all a deletion.
+        // The server's own updates skip the limit, so that a controller can always finish its work
+        // on a stored object, above all a deletion.
         if self.options.user.is_none() && expected.is_some() {
             return Ok(put_whole().await?);
         }
@@ -111,7 +112,8 @@ impl WriteContext<'_> {
         if self.fits(bytes).await? || self.has_inherited_size(bytes, put).await? {
             return Ok(put_whole().await?);
         }
-        // Upstream: the retries after `isTooLargeError`.
+        // Like kube-apiserver, try again without managedFields, except for an apply. Upstream: the
+        // retries after `isTooLargeError`.
         if put.is_apply || object["metadata"]["managedFields"].is_null() {
             return Err(PutError::TooLarge(bytes));
         }
@@ -123,7 +125,7 @@ impl WriteContext<'_> {
         Ok(self.store.write(key, object, (raw, None), expected, put.conditions.clone()).await?)
     }
 
-    /// The largest transaction, unless a real etcd says otherwise.
+    /// The size limit of a transaction, in bytes, that is assumed without asking a real etcd.
     fn assumed_limit(&self) -> usize {
         let limit = self.registry.catalog.modes.imitated_etcd_limit;
         limit.unwrap_or(ETCD_REQUEST_BYTES_MAX).saturating_sub(RAFT_HEADER_BYTES)
@@ -145,11 +147,13 @@ impl WriteContext<'_> {
         }
     }
 
-    /// Whether the stored object is too large already, and does not grow or is being deleted. An earlier
-    /// release or an import may have stored it, and its finalizers must still be removable.
+    /// Whether an oversized update is allowed because the stored object is already too large, and
+    /// either does not grow or is being deleted. An earlier version of this server or an import may
+    /// have stored it, and its finalizers must still be removable.
     async fn has_inherited_size(&self, bytes: usize, put: &PutRequest<'_>) -> Result<bool, Error> {
         let Some(expected) = put.expected else { return Ok(false) };
-        // Without that revision the update starts again, as after any concurrent write.
+        // If the object is no longer at revision `expected`, `KeyNotFound` makes the update start
+        // again, as after any concurrent write.
         let entry = self.store.cache.peek(put.key).filter(|entry| entry.modified == expected);
         let entry = entry.ok_or(Error::KeyNotFound)?;
         let mut stored = entry.object.value(&self.store.resource);

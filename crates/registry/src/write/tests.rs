@@ -195,7 +195,8 @@ async fn an_object_that_other_flags_allow_keeps_its_finalizers_unless_it_predate
 async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_else() {
     let cluster = TestCluster::start().await;
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1", "blockOwnerDeletion": true});
-    // An annotation for a container that is not there, and none of the defaults.
+    // This pod is invalid: its annotation names a container that does not exist, and it lacks all
+    // defaults.
     let annotations =
         json!({"container.apparmor.security.beta.kubernetes.io/other": "runtime/default"});
     let mut pod = json!({"apiVersion": "v1", "kind": "Pod",

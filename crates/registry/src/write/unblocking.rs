@@ -1,8 +1,10 @@
-//! Recognizes an update that only lets an object be deleted.
+//! Recognizes an update that only removes finalizers or owner references, so that a deletion can
+//! finish.
 //!
 //! An object that an earlier version of this server stored may break a newer rule in an immutable
-//! field. If validation rejected every update of that object, its finalizers could never be removed.
-//! An object that this version has let in under other flags is not excused: those flags can let it go.
+//! field. If validation rejected every update of that object, its finalizers could never be
+//! removed. The exception does not cover an object that this version accepted under other flags,
+//! because it can be deleted by running with those flags again.
 
 use std::collections::BTreeSet;
 
@@ -18,8 +20,9 @@ use crate::internal::predates_upgrade;
 use crate::objects::{ObjectEntry, metadata};
 
 impl WriteContext<'_> {
-    /// Whether the update only unblocks a deletion, and has inherited all its `errors` from an outdated
-    /// object. A custom resource never qualifies, because an update or a change of its CRD can repair it.
+    /// Whether `errors` can be ignored: the update only unblocks a deletion, and the stored object
+    /// already had all these errors because it predates the rules. A custom resource never
+    /// qualifies, because an update or a change of its CRD can repair it.
     pub(super) fn only_unblocks_deletion(
         &self,
         object: &Value,
@@ -54,7 +57,8 @@ impl WriteContext<'_> {
             .all(|other| !other.strategy.validate_update(&stored, &stored, context).is_empty())
     }
 
-    /// Whether the stored object could not be created today, and an update without changes has these errors too.
+    /// Whether `errors` come from the stored object and not from this update: the stored object
+    /// could not be created today, and a no-op update would get the same errors.
     fn are_inherited(&self, errors: &ErrorList, object: &Value, live: &Value) -> bool {
         let context = Context { observer: &Silent, ..self.registry.validation() };
         let mut unchanged = object.clone();
@@ -65,7 +69,8 @@ impl WriteContext<'_> {
         }
         let (inherited, _) =
             self.resource.check_update(self.subresource.name, &unchanged, live, context);
-        // Removing an item changes the indexes of the others.
+        // Compare field paths without their list indexes, because removing an item shifts the
+        // others.
         let rule =
             |error: &Error| (error.field.replace(char::is_numeric, ""), error.detail.clone());
         let broken: BTreeSet<_> = inherited.iter().map(rule).collect();
@@ -83,7 +88,8 @@ impl WriteContext<'_> {
         self.without_blockers(object) == self.without_blockers(live)
     }
 
-    /// The object without its blockers and bookkeeping, and with the defaults that a stored one may lack.
+    /// Prepares a copy for comparison: removes finalizers, owner references and the metadata that
+    /// each write changes, and adds the defaults that a stored object may lack.
     fn without_blockers(&self, object: &Value) -> Value {
         let mut object = object.clone();
         self.resource.apply_defaults(&mut object);
@@ -100,7 +106,8 @@ impl WriteContext<'_> {
     }
 }
 
-/// All that delays the deletion of an object or of its owners. A namespace has finalizers in its spec.
+/// Lists the finalizers and owner references that can delay the deletion of an object or of its
+/// owners. A Namespace also has finalizers in its spec.
 fn blockers(object: &Value) -> Vec<(&'static str, Value)> {
     let metadata = object.member("metadata");
     let mut blockers = Vec::new();

@@ -38,13 +38,15 @@ struct UpdateDraft {
     raw: RawTexts,
     /// The `RawExtension` fields that differ from the stored ones. [`WriteContext::prepare`] sets this.
     changed_raw: Vec<&'static RawMember>,
-    /// The object before its empty lists and maps were dropped, if a rule may reject one of those.
+    /// A copy of the object that still has its empty lists and maps. It is set only if validation
+    /// may reject them.
     with_empty: Option<Value>,
     /// The request sets deletionTimestamp to the zero time. That is dropped, but is still an error.
     has_zero_deletion_time: bool,
     /// A mutating webhook or policy matches the request.
     has_webhooks: bool,
-    /// A Service's spec before it got the addresses and ports that validating admission has seen.
+    /// A Service's spec before addresses and ports were tentatively filled in. Allocation restarts
+    /// from it if another write takes them.
     unallocated_spec: Option<Value>,
 }
 
@@ -56,9 +58,9 @@ struct UpdateBase {
     may_be_stale: bool,
 }
 
-/// How an attempt ends, decided before the object is touched.
+/// What an update attempt will do, decided before the stored object is changed.
 enum UpdateDecision<'c> {
-    /// A dry run, or an update that changes nothing.
+    /// Respond without storing: the update is a dry run, or changes nothing.
     Respond(Written),
     /// The update removes the last finalizer of an object that is being deleted.
     Remove(Value, RawTexts),
@@ -89,7 +91,8 @@ impl<'c> WriteContext<'c> {
         Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
     }
 
-    /// Replaces `existing`, which [`Self::in_this_release`] has parsed into `live`. `None` after a concurrent write.
+    /// Makes one attempt to replace `existing`, and returns `None` if a concurrent write came
+    /// first. `live` must be the result of [`Self::in_this_release`] for `existing`.
     #[doc(hidden)]
     pub async fn update_once(
         &self,
@@ -187,7 +190,8 @@ impl<'c> WriteContext<'c> {
             self.decide(draft, key, existing, &live).await
         };
         let decided = steps.await;
-        // A rejection or an update without changes has no commit that would notice a stale object.
+        // Normally the commit detects that the update started from a stale object. A rejected or
+        // no-op update has no commit, so check with a read.
         let has_no_commit =
             matches!(decided, Ok(UpdateDecision::Respond(_)) | Err(StoreError::Rejected(_)));
         if *may_be_stale && has_no_commit {
@@ -209,8 +213,9 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    /// Checks the uid and resourceVersion, and updates managedFields. Those must see the object as the
-    /// client sent it, before later steps undo the changes that it may not make.
+    /// Checks the uid and resourceVersion, and updates managedFields. managedFields must be
+    /// computed from the object as it was sent, before later steps reset the fields that the client
+    /// may not change.
     async fn track(
         &self,
         updated: UpdatedObject,
@@ -263,12 +268,13 @@ impl<'c> WriteContext<'c> {
         let UpdateDraft { object, raw, with_empty, .. } = draft;
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
-        // NodeRestriction must also see the fields that the write is about to lose.
+        // Run NodeRestriction early too, so that it sees the fields that later steps reset or drop.
         if !self.subresource.is_none() || request.has_dropped_restricted_field(object) {
             self.restrict(object, live).await?;
         }
-        // If a mutating webhook or policy matches, admission gets the object as it was sent, and it is
-        // reset afterwards. The first reset runs either way, because `with_empty` is taken from its result.
+        // If a mutating webhook or policy matches, it must get the object as it was sent, so
+        // unwritable fields are reset after admission. They are also reset here in any case,
+        // because `with_empty` is taken from the result.
         let sent = has_webhooks.then(|| object.clone());
         self.reset_unwritable(object, live)?;
         *with_empty = self.drop_empty(object);
@@ -295,8 +301,8 @@ impl<'c> WriteContext<'c> {
         Ok(())
     }
 
-    /// Lets the strategy and the hook set their fields, runs the restricting plugins, and counts
-    /// the generation.
+    /// Lets the strategy and the hook set their fields, runs the restricting plugins, and
+    /// increments the generation if needed.
     async fn prepare(
         &self,
         draft: &mut UpdateDraft,
@@ -387,13 +393,15 @@ impl<'c> WriteContext<'c> {
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(UpdateDecision::Remove(object, raw));
         }
-        // An update that changes nothing is not stored, unless the stored bytes need a migration. After a
-        // conversion the values in the request's version cannot tell, so the check further down decides.
+        // A no-op update is not stored, unless the stored bytes need a migration. If the object was
+        // converted, equality in the request's version proves nothing, so the stored forms are
+        // compared further down.
         let is_converted = self.is_converted(&existing.object);
         let is_unchanged = !is_converted && changed_raw.is_empty() && is_equal(&object, live);
         let may_equal_stored = is_converted && self.may_convert_to_stored(&object, live);
         if is_unchanged && !self.store.is_stale(key).await {
-            // The change may have been pruned by a former schema, or a new storage version may need a write.
+            // If the CRD has just changed, this may not be a no-op: the old schema may have pruned
+            // the client's change, or a new storage version may need a write.
             self.confirm_crd()?;
             return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
@@ -466,7 +474,7 @@ impl<'c> WriteContext<'c> {
         admission.restrict_async(&request, &self.resource.without_empty(object)).await
     }
 
-    /// Gives the fields that differ from `live` to the request's field manager.
+    /// Makes the request's field manager the owner of the fields that differ from `live`.
     async fn update_managed_fields(&self, object: &mut Value, live: &Value) {
         let track = || self.managed_fields(Some(live), object);
         // If a conversion webhook fails, the update goes on, and compares the objects unconverted.
@@ -495,7 +503,7 @@ impl<'c> WriteContext<'c> {
         Ok(())
     }
 
-    /// Restores from `live` what this request may not write.
+    /// Resets the fields that this request may not write to their values in `live`.
     fn reset_unwritable(&self, object: &mut Value, live: &Value) -> Result<(), Status> {
         self.ensure_namespace(object)?;
         if !self.subresource.is_none() {
@@ -520,8 +528,9 @@ impl<'c> WriteContext<'c> {
         Ok(())
     }
 
-    /// Increments the generation if anything but metadata and status has changed. This applies to kinds
-    /// that count every change, such as custom resources; the others count in their strategy.
+    /// Increments the generation if anything but metadata and status has changed. This applies only
+    /// to kinds with `counts_every_change`, such as custom resources. Other kinds increment it in
+    /// their strategy.
     pub(super) fn count_generation(&self, object: &mut Value, live: &Value) {
         if self.subresource.is_status() || !self.resource.strategy.traits().counts_every_change {
             return;
@@ -548,7 +557,8 @@ pub(super) fn has_same_desired_state(object: &Value, live: &Value, has_status: b
     names == live_names && names.into_iter().all(|name| is_equal(&object[name], &live[name]))
 }
 
-/// Like `==`, which hashes every name, but faster for a value that was only copied.
+/// Like `==`, but faster when `new` is an unchanged copy of `old`, because it then avoids hashing
+/// every field name.
 fn is_equal(new: &Value, old: &Value) -> bool {
     is_copy(new, old) || new == old
 }

@@ -27,7 +27,8 @@ pub(super) fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -
     }
 }
 
-/// kube-apiserver stores a CRD as `v1beta1`, which has only one copy of what all versions share.
+/// Returns how many bytes kube-apiserver saves by storing a CRD as `v1beta1`, which has only one
+/// copy of the fields that are equal in all versions.
 fn repeated_bytes(crd: &Value) -> usize {
     let [first, others @ ..] = crd.member("spec").items("versions") else { return 0 };
     let mut bytes = 0;
@@ -52,8 +53,8 @@ pub(super) fn key_bytes(resource: &Resource, key: &str) -> usize {
     key.len().saturating_sub(group.len() + "/".len())
 }
 
-/// The transaction compares the key's revision and puts the value. An update also reads the key if the
-/// comparison fails. Upstream: `OptimisticPut`.
+/// Returns the size of the etcd transaction, which compares the key's revision and puts the value.
+/// An update also reads the key if the comparison fails. Upstream: `OptimisticPut`.
 pub(super) fn transaction_bytes(
     key_bytes: usize,
     value_bytes: usize,

@@ -1,10 +1,12 @@
-//! Requests for the objects of a CRD that is not established because of its `caBundle`.
+//! Rejects requests for custom resources whose CRD is not established because its conversion
+//! webhook has an invalid `caBundle`.
 
 use api::status::Status;
 
 use crate::resources::Resource;
 
-/// Fails if the CRD waits for a valid `caBundle`, unless the bundle is blank and so counts as none.
+/// Fails if the CRD's conversion webhook has an invalid `caBundle`. A bundle of only whitespace
+/// counts as absent, and does not fail.
 ///
 /// # Errors
 ///

@@ -65,12 +65,14 @@ pub struct Compiled {
     stored: Arc<Resource>,
 }
 
-/// What all versions of a CRD have in common. It is built once, because a CRD may have thousands.
+/// The data that all versions of a CRD share. It is built once, because a CRD may have thousands of
+/// versions.
 #[derive(Debug)]
 struct SharedCrdData {
     crd: Definition,
     names: AcceptedNames,
-    /// See [`REPEATED_ALIASES_MAX`].
+    /// If set, discovery lists the short names and categories only in this version. See
+    /// [`REPEATED_ALIASES_MAX`].
     only_version_with_aliases: Option<String>,
     versions: CrdVersions,
     selectable_fields: SelectableFields,
@@ -92,7 +94,7 @@ struct AcceptedNames {
 }
 
 impl AcceptedNames {
-    /// The accepted names. The requested ones may belong to another CRD.
+    /// Reads the CRD's accepted names. The names in its spec may already belong to another CRD.
     fn accepted(crd: &Value) -> Self {
         let names = definition::accepted_names(crd);
         let text = |name: &str| names[name].as_str().unwrap_or_default().to_owned();

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use crate::resources::Printer;
 
-/// The fields that the columns of any version read, so that all versions can share an object's row.
+/// Collects the fields that the printer columns of any version read, so that one cached set of
+/// fields per object serves all versions.
 pub(super) fn row_fields(versions: &[Version]) -> Projection {
     let mut projection = Projection::default();
     projection.keep(["metadata", "name"]);
@@ -25,13 +26,13 @@ pub(super) fn row_fields(versions: &[Version]) -> Projection {
 pub(crate) struct PrinterColumns(pub(super) Vec<Column>);
 
 impl PrinterColumns {
-    /// An object's name, and what each column finds in it.
+    /// Returns the cells of an object's row: its name, then the value of each column.
     pub(crate) fn evaluate(&self, object: &Value) -> Vec<Cell> {
         let name = Cell::Value(object["metadata"]["name"].clone());
         std::iter::once(name).chain(self.0.iter().map(|column| column.cell(object))).collect()
     }
 
-    /// The cells with their times as ages.
+    /// Converts cells to JSON values, and turns timestamps into ages relative to `now`.
     pub(crate) fn shown(cells: &[Cell], now: Timestamp) -> Vec<Value> {
         let show = |cell: &Cell| match cell {
             Cell::Value(value) => value.clone(),

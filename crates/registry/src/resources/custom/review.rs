@@ -43,7 +43,8 @@ enum ConversionFailure {
     Response(String),
     #[error("returned {received} objects, expected {expected}")]
     Count { received: usize, expected: usize },
-    /// kube-apiserver converts one object at a time, so its index is always 0.
+    /// The returned object has the wrong kind or version. The message always says index 0, because
+    /// kube-apiserver converts one object at a time.
     #[error(
         "returned invalid object at index 0: invalid {field} (expected {expected}, received {received})"
     )]
@@ -54,7 +55,7 @@ enum ConversionFailure {
     Metadata(String),
 }
 
-/// A version of a custom resource that a webhook converts.
+/// Converts custom resources to and from one CRD version by calling the conversion webhook.
 #[derive(Debug)]
 pub struct Reviewed {
     webhook: ConversionWebhook,
@@ -80,7 +81,8 @@ pub(super) type ConversionWebhook = Arc<Result<Webhook, ConfigError>>;
 
 pub(super) fn webhook(config: &definition::Webhook) -> ConversionWebhook {
     let mut client_config = config.client_config.clone();
-    // Generated CRDs often have a line break as a placeholder.
+    // Treat a blank `caBundle` as absent: generated CRDs often have a line break there as a
+    // placeholder.
     if STANDARD.decode(client_config.text("caBundle")).is_ok_and(|pem| pem.trim_ascii().is_empty())
     {
         client_config.take_member("caBundle");
@@ -197,7 +199,8 @@ impl Reviewed {
         Ok(stored.pop().unwrap_or_default())
     }
 
-    /// Sends the objects of each source version separately.
+    /// Converts objects to the version `wanted`, with separate webhook calls for each source
+    /// version.
     async fn convert(
         &self,
         services: &dyn Services,
@@ -229,8 +232,9 @@ impl Reviewed {
         Ok(objects)
     }
 
-    /// Converts the objects in batches. Only a call with a single object is an error if it fails, because
-    /// a webhook that works with kube-apiserver may refuse, drop or reorder several.
+    /// Converts the objects in batches. A failed batch is retried in smaller batches, and only a
+    /// failed call with a single object is an error. kube-apiserver sends single objects, so a
+    /// webhook that works there may refuse, drop or reorder several.
     async fn convert_all(
         &self,
         services: &dyn Services,
@@ -291,7 +295,7 @@ fn until_repeated_uid(objects: &[Value]) -> &[Value] {
 fn log_failure(error: &ReviewError) {
     static FAILURES: LogLimit = LogLimit::new();
     if let Some(skipped) = FAILURES.admit(&error.kind.to_string()) {
-        // The cause can hold a whole response.
+        // Truncate the message, which can contain the webhook's whole response.
         let why = format!("{:.1000}", error.to_string());
         tracing::warn!(%why, skipped, "a conversion webhook failed");
     }
@@ -419,7 +423,8 @@ mod tests {
         })
     }
 
-    /// Records the source version in a label, and drops finalizers, which a webhook must not.
+    /// A mock conversion. It records the source version in a label, and drops the finalizers, which
+    /// a webhook is not allowed to do.
     fn convert(sent: &Value) -> Value {
         let request = &sent["request"];
         let objects = request["objects"].as_array().unwrap().iter().map(|object| {
@@ -488,7 +493,8 @@ mod tests {
         assert_eq!(Vec::from_iter(served.iter().map(|object| &object["metadata"]["name"])), names);
     }
 
-    /// A webhook that gives this raw response to each call for which `fails` holds.
+    /// Starts a webhook that sends the HTTP response `raw` whenever `fails` is true for the
+    /// objects, and otherwise converts them.
     async fn failing(raw: String, fails: fn(&[Value]) -> bool) -> Answering {
         let respond = move |sent: Value| {
             if fails(sent["request"].items("objects")) {

@@ -31,7 +31,7 @@ pub(in crate::resources) struct CustomStrategy {
     pub(super) kind: GroupVersionKind,
     /// The CRD is being deleted.
     pub(super) terminating: bool,
-    /// A webhook converts objects, which are stored in any version.
+    /// Whether the CRD has a conversion webhook. Its objects may then be stored in any version.
     pub(super) has_conversion_webhook: bool,
 }
 
@@ -50,13 +50,14 @@ impl Strategy for CustomStrategy {
 
     fn prune_applied(&self, object: &mut Value) {
         self.schema.prune(object);
-        // Validation reports what cannot be decoded.
+        // Ignore a decoding error in an embedded resource: validation reports it later.
         drop(self.schema.read_embedded(object));
     }
 
     fn normalize(&self, object: &mut Value) {
         whole_floats_to_integers(object);
-        // Only an applied status can be `null` and valid without being nullable.
+        // Server-side apply is the only way for a `null` status to pass validation although it is
+        // not nullable. Drop it before the object is stored.
         if object.get("status").is_some_and(Value::is_null) {
             self.schema.drop_nulls(object);
         }
@@ -131,7 +132,8 @@ impl Strategy for CustomStrategy {
 }
 
 impl CustomStrategy {
-    /// Returns whether the object may have changed, apart from its `apiVersion`.
+    /// Prunes and defaults a stored object, unless the CRD has a conversion webhook. Returns
+    /// whether anything but its `apiVersion` may have changed.
     pub(in crate::resources) fn read_in_place(&self, object: &mut Value) -> bool {
         if self.has_conversion_webhook {
             return false;
@@ -154,7 +156,8 @@ impl CustomStrategy {
     ) -> (ErrorList, Option<Vec<String>>) {
         let Findings { errors, tolerated } =
             self.findings(object, old, subresource != "status", context);
-        // After an error the CEL rules may not have run.
+        // Return warnings only for a valid object, because after an error the CEL rules may not
+        // have run.
         let warnings = errors.is_empty().then(|| warnings(object, Some(old), &tolerated));
         (errors, warnings)
     }
@@ -183,8 +186,8 @@ impl CustomStrategy {
         Findings { errors: self.reworded(errors).without_repetitions(), tolerated }
     }
 
-    /// Adds the declarative validation of metadata. Each of its rules also exists handwritten, so
-    /// valid metadata needs no second pass.
+    /// Adds the errors from declarative validation of the metadata. Every declarative rule also has
+    /// a handwritten twin, so this is skipped if the handwritten rules found nothing.
     fn with_metadata_tags(
         &self,
         handwritten: ErrorList,
@@ -194,7 +197,8 @@ impl CustomStrategy {
         if handwritten.is_empty() {
             return handwritten;
         }
-        // kube-apiserver counts no mismatches for custom resources.
+        // For custom resources, kube-apiserver does not count mismatches between declarative and
+        // handwritten validation.
         let context = Context { observer: &Silent, ..context };
         let features = Features::of(self.schema.release());
         TaggedPart::Metadata.add_tag_errors(handwritten, objects, features, context)

@@ -31,13 +31,16 @@ impl Deletion<'_> {
                 return with_policy(finalizers, Propagation::Foreground);
             }
         } else if !self.registry.catalog.modes.collects_garbage {
-            // As in kube-apiserver, the first delete of a Namespace ignores this flag.
+            // The garbage collector is disabled, so leave the finalizers as they are. As in
+            // kube-apiserver, this does not apply to the first delete of a Namespace, handled
+            // above.
             return finalizers;
         }
         self.with_policy_or_default(finalizers, options.propagation)
     }
 
-    /// Whether the propagation policy removes the object's last finalizer, and nothing else holds the object.
+    /// Whether the propagation policy removes the object's last finalizer, and nothing else blocks
+    /// its removal.
     pub(super) fn removes_last_finalizer(
         &self,
         entry: &ObjectEntry,
@@ -59,8 +62,9 @@ impl Deletion<'_> {
         !strategy.traits().marks_first && strategy.deletion_grace_seconds(&object, None).is_none()
     }
 
-    /// The finalizers under the requested propagation policy. Without one, a policy that is already among
-    /// the finalizers stays, and otherwise the kind's default applies.
+    /// Adjusts the finalizers to the requested propagation policy. If none is requested, an
+    /// existing `orphan` or `foregroundDeletion` finalizer stays. Otherwise the kind's default
+    /// policy applies.
     fn with_policy_or_default(
         &self,
         finalizers: Vec<String>,
@@ -79,14 +83,15 @@ impl Deletion<'_> {
     }
 }
 
-/// Replaces the finalizer of any other propagation policy by that of `policy`. `Background` has none.
+/// Adds the finalizer that stands for `policy`, and removes the finalizers of other propagation
+/// policies. `Background` has no finalizer.
 fn with_policy(mut finalizers: Vec<String>, policy: Propagation) -> Vec<String> {
     let wanted = match policy {
         Propagation::Background => None,
         Propagation::Foreground => Some(FOREGROUND),
         Propagation::Orphan => Some(ORPHAN),
     };
-    // A list that is right already keeps its order.
+    // Leave a list that already matches the policy untouched, so that its order is kept.
     let is_right = finalizers.iter().filter(|finalizer| is_policy(finalizer)).eq(wanted);
     if !is_right {
         finalizers.retain(|finalizer| !is_policy(finalizer));

@@ -22,7 +22,8 @@ impl Deletion<'_> {
     pub(super) fn new_grace(&self, object: &Value, options: &DeleteOptions) -> Option<i64> {
         let asked = requested_grace(options);
         if current_grace(object).is_some() {
-            // The request shortens a running period, because `is_repeated` has ruled out the rest.
+            // The request shortens the running grace period. A request that does not has already
+            // been caught by `is_repeated`.
             asked
         } else if metadata::is_being_deleted(object) {
             // The object waits only for its finalizers.
@@ -32,8 +33,8 @@ impl Deletion<'_> {
         }
     }
 
-    /// The options of a single delete as admission sees them: with the grace period that it will have, and
-    /// for a Namespace or a CRD with the uid that was read.
+    /// Returns the options that admission sees for the delete of a single object. They include the
+    /// effective grace period and, for a Namespace or a CRD, the stored uid as a precondition.
     pub(super) fn effective_options(&self, object: &Value, sent: &DeleteOptions) -> DeleteOptions {
         let mut options = sent.clone();
         let marks_first = self.resource.strategy.traits().marks_first;

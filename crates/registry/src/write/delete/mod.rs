@@ -42,7 +42,7 @@ pub struct Deleter<'a> {
     pub user: &'a User,
     /// Takes warnings and audit annotations.
     pub recorder: &'a dyn Recorder,
-    /// The request is for a collection, so admission gets no name.
+    /// Whether the request is a `deletecollection`, for which admission gets no object name.
     pub of_collection: bool,
 }
 
@@ -147,7 +147,8 @@ impl Deletion<'_> {
                 let read = vec![Arc::clone(&entry)];
                 let served =
                     Box::pin(conversion::as_served(self.registry, self.resource, read)).await;
-                // The object may be stored in a version that only a newer CRD has.
+                // If conversion fails, report a changed CRD first, so that the request is retried:
+                // the object may be stored in a version that only the newer CRD has.
                 served.or_else(|failure| self.confirm_crd().and(Err(failure)))?;
             }
             let conflict =
@@ -239,7 +240,8 @@ impl Deletion<'_> {
         self.registry.admission.admit_unstored(&request, &Value::Null).await.map(drop)
     }
 
-    /// Removes the object if nothing holds it. Otherwise stores its deletionTimestamp and finalizers.
+    /// Removes the object if no finalizer, grace period or cleanup blocks that. Otherwise stores
+    /// its deletionTimestamp and finalizers.
     async fn try_delete(&self, attempt: DeleteAttempt<'_>) -> Result<Deleted, StoreError> {
         let DeleteAttempt { key, entry, options, deleter, .. } = attempt;
         let stored = &entry.object;
@@ -289,7 +291,8 @@ impl Deletion<'_> {
         Ok(Deleted::Waiting(self.unstored(object, raw)))
     }
 
-    /// Converts a stored object as an update does: through the request's version.
+    /// Converts an object from an earlier storage version to the current one. Like an update, it
+    /// goes through the request's version.
     async fn in_storage_version(&self, entry: &ObjectEntry) -> Result<Value, StoreError> {
         let served = vec![Arc::clone(entry)];
         let served = conversion::as_served(self.registry, self.resource, served).await?;
@@ -323,11 +326,12 @@ impl Deletion<'_> {
                     Cow::Owned(self.resource.to_stored(object.clone()))
                 };
                 match self.store.update(key, &marked, raw.clone(), revision).await {
-                    // A store that has no room for the update still takes the deletion.
+                    // If there is no room for the update, skip it. The deletion below still works.
                     Err(Error::NoSpace | Error::TooLarge { .. }) => last = None,
                     marked => revision = last.insert(marked?).modified,
                 }
-                // As in kube-apiserver, the removal is admitted too. A denial leaves the object marked.
+                // As in kube-apiserver, admission runs again for the removal. If it is denied, the
+                // object stays, with its deletionTimestamp.
                 if let Some((request, marked)) = admitted.zip(last.as_ref())
                     && unstored::is_shown(request)
                 {
@@ -338,7 +342,8 @@ impl Deletion<'_> {
                 }
             }
             match self.store.delete(key, revision).await {
-                // A kubelet that has seen the update was faster. As in kube-apiserver, that is no 404.
+                // Another client, usually a kubelet, saw the deletionTimestamp and removed the
+                // object first. As in kube-apiserver, this delete still succeeds.
                 Err(Error::KeyNotFound) if revision != entry.modified => {
                     metadata::set_resource_version(&mut object, revision.0);
                 }
@@ -368,7 +373,7 @@ impl Deletion<'_> {
             && raw.is_empty()
     }
 
-    /// The object for the response.
+    /// Wraps a value as the object for the response, without storing it.
     fn unstored(&self, object: Value, raw: RawTexts) -> Box<Object> {
         let stored = self.resource.to_stored(object);
         Box::new(Object::with_raw(stored, None, self.resource.layout, raw))

@@ -41,7 +41,8 @@ impl Deletion<'_> {
         Ok(())
     }
 
-    /// The same check for CRDs and Namespaces, for which kube-apiserver has other messages.
+    /// Checks the preconditions for a CRD or a Namespace, where kube-apiserver words the errors
+    /// differently.
     fn check_preconditions_of_marking(
         &self,
         name: &str,

@@ -123,7 +123,8 @@ impl Reservation for LoggingPlugin {
     }
 }
 
-/// A cluster with the plugins `a` and `b` and a hook, and a function that takes their calls.
+/// Starts a cluster with the plugins `a` and `b` and a hook. The returned function returns and
+/// clears the log of their calls.
 async fn probed() -> (TestCluster, impl Fn() -> String) {
     let mut cluster = TestCluster::start().await;
     let calls = Arc::default();

@@ -1,4 +1,5 @@
-//! Updates on a store that another replica changes before this one's cache sees it.
+//! Tests updates of an object that another replica has changed, while this replica's cache is still
+//! stale.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -73,7 +74,8 @@ impl Backend for ReadCountingBackend {
 }
 
 impl ReadCountingBackend {
-    /// Replaces or deletes the only object. The cache is fed only when the test next waits.
+    /// Replaces or deletes the only object, as another replica would. The cache sees the change
+    /// only when the test next awaits.
     fn change_elsewhere(&self, data: Option<&str>) -> Revision {
         let all = self.range("", At::Latest, Page::default()).now_or_never();
         let KeyValue { key, value, modified: expected, .. } = all.unwrap().unwrap().value.remove(0);

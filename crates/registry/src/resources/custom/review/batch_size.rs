@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// The most objects in one call.
 const OBJECTS_MAX: usize = 256;
-/// The most that a batch grows from one call to the next.
+/// The maximum factor by which a batch grows from one call to the next.
 const GROWTH_MAX: usize = 16;
 /// The target duration of a call. It only sizes batches, and never fails a call.
 const CALL_AIM: Duration = Duration::from_secs(super::TIMEOUT.as_secs() / 2);
@@ -31,9 +31,10 @@ impl BatchSize {
         self.next
     }
 
-    /// Grows as far as the next call is expected to stay within [`CALL_AIM`].
+    /// Records a successful call, and picks the largest next batch that is expected to finish
+    /// within [`CALL_AIM`].
     pub(super) fn succeeded(&mut self, objects: usize, took: Duration) {
-        // The few objects that were left over say little about a full batch.
+        // Ignore a partial batch: its duration says little about a full one.
         if objects < self.next {
             return;
         }
@@ -43,8 +44,8 @@ impl BatchSize {
                 let steps = times_within(CALL_AIM.saturating_sub(took), took.abs_diff(before));
                 objects.saturating_add(steps.saturating_mul(objects - fewer))
             }
-            // A second batch size is needed to learn how much of the delay is fixed. Doubling is
-            // safe, because twice this duration is within the timeout.
+            // A second batch size is needed to learn how much of the duration is constant overhead
+            // per call. Doubling is safe, because twice this duration is within the timeout.
             None if took < CALL_AIM => objects * 2,
             _ => objects,
         };
@@ -53,9 +54,10 @@ impl BatchSize {
         self.last = Some((objects, took));
     }
 
-    /// Goes back to a single object, whose call shows whether the webhook works at all.
+    /// Records a failed call. The next call sends a single object, which shows whether the webhook
+    /// works at all.
     pub(super) fn failed(&mut self, objects: usize, took: Duration) {
-        // There is no time to find the limit by halving if each try takes that long.
+        // After a slow failure, lower the ceiling sharply. Repeated halving would take too long.
         let divisor = if took > CALL_AIM { GROWTH_MAX } else { 2 };
         *self = Self { next: 1, ceiling: (objects / divisor).max(1), last: None };
     }
@@ -70,7 +72,8 @@ fn times_within(whole: Duration, part: Duration) -> usize {
 mod tests {
     use super::*;
 
-    /// The sizes of the first calls, if a batch takes so long for each object and fails above `limit`.
+    /// Returns the first eight batch sizes for a webhook that takes `each` per object and fails on
+    /// more than `limit` objects.
     fn sizes(each: Duration, limit: usize) -> Vec<usize> {
         sizes_with_delay(Duration::ZERO, each, limit)
     }
