@@ -16,7 +16,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use crate::connections::{Shutdown, in_chunks};
 use crate::serving::response::RequestFailure;
 
-// The names of earlier releases.
+// Aliases for the names that earlier versions of this crate exported.
 #[doc(hidden)]
 pub use self::{InFlightToken as Running, ShutdownDrain as Draining};
 
@@ -25,8 +25,8 @@ const RETRY_AFTER_429_SECONDS: u64 = 5;
 const RETRY_AFTER_503_SECONDS: u64 = 1;
 /// The minimum rate at which watches are closed.
 const WATCHES_PER_SECOND_MIN: f64 = 200.0;
-/// How long a shutdown waits for large responses of which nothing more can be written. With the steps
-/// that follow, this stays below the 20 s after which envtest reports that the server did not stop.
+/// How long a shutdown waits for large responses whose clients have stopped reading. The whole
+/// shutdown must stay below 20 s, after which envtest reports that the server did not stop.
 const UNREAD_MAX: Duration = Duration::from_secs(10);
 /// Probes, metric scrapes and other API servers are served until the listener closes.
 const SERVED_PATHS: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
@@ -114,7 +114,8 @@ impl ShutdownDrain {
         Ok(if info.is_long_running() { None } else { Some(self.running.token()) })
     }
 
-    /// Makes a shutdown wait for the large response of a request, as long as its client reads it.
+    /// Wraps a large response body, so that a shutdown waits for it as long as its client keeps
+    /// reading.
     pub(crate) fn send(&self, body: Body, running: InFlightToken) -> Body {
         let sending = self.sending.token();
         let last_sent = Arc::clone(&self.last_sent);
@@ -126,7 +127,7 @@ impl ShutdownDrain {
         })
     }
 
-    /// Registers a watch.
+    /// Registers a watch, so that a graceful shutdown waits until the returned token is dropped.
     pub(crate) fn enter_watch(&self) -> InFlightToken {
         self.watches.token()
     }
@@ -318,7 +319,7 @@ mod tests {
         assert_eq!(few, Duration::from_millis(5));
     }
 
-    /// How long the second of two watches lasts.
+    /// How long the second of two open watches may continue once shutdown rejects new requests.
     fn grace_of_second_watch(watch_grace: Duration) -> Duration {
         let draining = draining(ShutdownFlags { watch_grace, ..ShutdownFlags::default() });
         let _watches = [draining.enter_watch(), draining.enter_watch()];

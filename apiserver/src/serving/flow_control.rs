@@ -30,7 +30,7 @@ pub use crate::serving::request::seats::HeldSeats;
 use crate::serving::response::RequestFailure;
 use crate::telemetry::metrics::{Counting, Metrics};
 
-// The names of earlier releases.
+// Aliases for the names that earlier versions of this crate exported.
 #[doc(hidden)]
 pub use self::{HeldSeats as Seats, SeatRequest as Applicant};
 
@@ -63,15 +63,15 @@ pub struct FlowControl {
 pub struct SeatRequest<'a> {
     /// The request's verb and target.
     pub info: &'a Arc<RequestInfo>,
-    /// Its query, as it was sent.
+    /// The request's raw query string.
     pub query: &'a str,
-    /// The user that it runs as.
+    /// The request's user, after impersonation.
     pub user: &'a Arc<User>,
     /// The request's context, which receives the classification.
     pub record: &'a RequestContext,
-    /// Unused; kept because the field is released.
+    /// Unused. The field remains because it is part of the crate's published API.
     pub last: &'a LastRequest,
-    /// When it was received.
+    /// When the request was received.
     pub received: Instant,
     /// When the request began to ask for seats.
     pub now: Instant,
@@ -120,7 +120,7 @@ impl FlowControl {
         &self.in_flight
     }
 
-    /// Priority and Fairness, if it is on.
+    /// The API Priority and Fairness controller, or `None` if that feature is disabled.
     #[must_use]
     pub fn controller(&self) -> Option<&Arc<FlowController>> {
         match &self.limiter {
@@ -185,7 +185,7 @@ impl FlowControl {
         }
     }
 
-    /// The released name of `acquire_seats`.
+    /// Calls `acquire_seats`. This name remains because it is part of the crate's published API.
     ///
     /// # Errors
     ///
@@ -243,7 +243,8 @@ impl FlowControl {
             },
             details: Arc::new(DumpDetails { info: Arc::clone(info), user: Arc::clone(user) }),
         };
-        // The classification is recorded also for a rejected request, because its 429 has the headers too.
+        // Record the classification for a rejected request too, because the headers of its 429 name
+        // the FlowSchema and the priority level.
         let note = |classification, work, waited| {
             let headers = Arc::new(ClassifiedHeaders::of(&classification));
             let _first =

@@ -11,12 +11,12 @@ use registry::catalog::REVIEW_GROUPS;
 use registry::internal::try_again_later;
 use serde_json::Value;
 
-/// The requests that are rejected while one manifest is not applied.
+/// A set of requests that are rejected until a particular `--load` manifest has been applied.
 #[derive(Debug)]
 pub(crate) enum HeldRequests {
     OfUser(String),
-    /// `rule` has the `operations`, `apiGroups` and `resources` of an admission rule. An empty namespace
-    /// stands for all.
+    /// The writes that match `rule`, which has the `operations`, `apiGroups` and `resources` of an
+    /// admission rule. An empty `namespace` matches all namespaces.
     Writes {
         namespace: String,
         rule: Value,
@@ -37,7 +37,8 @@ impl HeldRequests {
     ) -> bool {
         let Self::Writes { namespace: held, rule } = self else { return false };
         let mut patterns = rule.items("resources").iter().filter_map(Value::as_str);
-        // An operator may have to become the leader before its webhook comes up.
+        // The wildcard `*` does not block Leases, because an operator may have to win its leader
+        // election before its webhook starts.
         let is_lease = (group, plural) == ("coordination.k8s.io", "leases");
         let is_listed = patterns.any(|pattern| {
             let (resource, part) = pattern.split_once('/').unwrap_or((pattern, ""));
@@ -55,8 +56,8 @@ impl HeldRequests {
         let operations: &[&str] = match (verb.as_str(), subresource.as_str()) {
             (_, "attach" | "exec" | "portforward" | "proxy") => &["CONNECT"],
             ("create", _) => &["CREATE"],
-            // An update cannot create a Secret, and a webhook may need one to renew its
-            // certificate.
+            // A PUT cannot create a Secret, so a rule for CREATE does not block it. A webhook may
+            // need to update a Secret to renew its certificate.
             ("update", _) if resource == "secrets" => &["UPDATE"],
             // These verbs can create an object too.
             ("update" | "patch", _) => &["CREATE", "UPDATE"],
@@ -77,7 +78,8 @@ fn lists(rule: &Value, field: &str, value: &str) -> bool {
     rule.items(field).iter().any(|item| item == "*" || item == value)
 }
 
-/// The held requests, each with the kind of the object that they wait for.
+/// The sets of requests that are currently blocked. Each is paired with the kind of the unapplied
+/// manifest, for the error message.
 #[derive(Debug, Default)]
 pub(crate) struct ManifestHolds(ArcSwap<Vec<(HeldRequests, String)>>);
 
@@ -90,8 +92,8 @@ impl ManifestHolds {
         self.0.load().iter().any(|(held, _)| held.has_operation("DELETE"))
     }
 
-    /// Rejects a held request with a 429. The message does not name the manifest's object, because
-    /// the request is not authorized yet.
+    /// Returns a 429 if an unapplied manifest blocks the request. The message does not name the
+    /// manifest's object, because the request is not authorized yet.
     pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {
         match self.0.load().iter().find(|(held, _)| held.has_request(user, request)) {
             Some((_, kind)) => Err(try_again_later(&format!(

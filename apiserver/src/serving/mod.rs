@@ -1,4 +1,5 @@
-//! A request, from the filters to its response. Start reading at `filters`.
+//! Serves a request: runs the filters and the handler, and builds the response. Start reading at
+//! `filters`.
 
 pub(crate) mod cpu;
 pub mod draining;

@@ -1,7 +1,8 @@
-//! Responses that come from a kubelet, a pod or an aggregated API server, and may last long.
+//! Relays long-lived responses from a kubelet, a pod or an aggregated API server to the client.
 //!
-//! An upgrade that is passed on runs in its connection's task and keeps that connection's slot, as
-//! a WebSocket watch does. It is counted here, and ended at shutdown.
+//! A proxied protocol upgrade runs in the task of the client's connection, and still counts against
+//! the connection limit, like a WebSocket watch. This module limits the number of such streams, and
+//! ends them at shutdown.
 
 use std::sync::Arc;
 
@@ -40,13 +41,14 @@ pub(crate) struct PendingUpgrade {
 }
 
 impl BackendRelays {
-    /// `stop` ends all streams.
+    /// Creates the state with no open streams. Cancelling `stop` ends all streams.
     pub(crate) fn new(stop: CancellationToken, metrics: StreamMetrics) -> Self {
         Self { limit: StreamLimit::default(), stop, metrics }
     }
 
-    /// Takes a slot for a request, and lifts the write timeout. A stream's memory is bounded, so
-    /// its client may pause, as in `kubectl logs | less`.
+    /// Acquires a permit for one backend connection, or fails with a 429. Also disables the write
+    /// timeout on HTTP/1: a stream's memory is bounded, so its client may stop reading, as in
+    /// `kubectl logs | less`.
     pub(crate) fn slot(&self, request: &AuthorizedRequest) -> Result<RelaySlot, RequestFailure> {
         let permit = self.limit.take(&request.user.name);
         let permit = permit.ok_or(RequestFailure::TooManyRequests { retry_after_seconds: 1 })?;
@@ -114,7 +116,7 @@ impl RelaySlot {
             if matches!(join, Join::Channels(_)) {
                 self.metrics.translated(has_exited);
             }
-            // Dropping the record reports the end of the stream to the audit log.
+            // Dropping the request context reports the end of the stream to the audit log.
             drop((self, record));
         });
         Ok(HandlerReply::Handshake(Box::new(response)))

@@ -1,8 +1,8 @@
 //! Makes a request wait until the stored RBAC, admission and flow control rules that concern it are
 //! in force, so that no request is decided by an outdated rule.
 //!
-//! LimitRanges, quotas and the parameters of policies are not here, because admission reads them from
-//! the caches.
+//! There is no wait for LimitRanges, quotas or the parameters of admission policies, because
+//! admission reads them directly from the watch caches.
 //!
 //! All requests wait for RBAC, except most reads of `system:masters`. All wait for flow control,
 //! except health checks and `system:masters`. Writes and requests for subresources wait for
@@ -31,7 +31,8 @@ pub(crate) fn end_of_wait(deadline: Option<Instant>) -> Instant {
     now + deadline.map_or(WAIT_MAX, |deadline| WAIT_MAX.min((deadline - now) / 2))
 }
 
-/// The progress of the controllers that put stored rules in force. Each wait can end in a 429.
+/// Tracks whether the controllers have applied the latest stored RBAC, admission and flow control
+/// objects. A request that waits too long for them gets a 429.
 #[derive(Debug, Default)]
 pub(crate) struct RulesInForce {
     pub(crate) flow_control: InForce,
@@ -49,17 +50,21 @@ impl RulesInForce {
         info: &RequestInfo,
         give_up: Instant,
     ) -> Result<(), Status> {
-        // Nothing that is stored limits `system:masters`: no FlowSchema can precede `exempt`.
+        // No stored object can restrict `system:masters`. It bypasses RBAC, and no FlowSchema can
+        // take precedence over `exempt`.
         let is_limited = !user.is_in(MASTERS_GROUP);
-        // Admission also sees a GET of a subresource such as `exec`. A review is a `create`.
+        // Admission runs for writes, which include reviews (verb `create`), and also for a GET of a
+        // subresource such as `exec`.
         let may_reach_admission = info.is_resource_request
             && (!matches!(&*info.verb, "get" | "list" | "watch") || !info.subresource.is_empty());
         let is_access_review = info.api_group == "authorization.k8s.io";
-        // Many FlowSchemas take a while to apply, which must not fail a probe.
+        // Health probes do not wait: applying a large number of FlowSchemas is slow, and could make
+        // them fail.
         if is_limited && !matches!(&*info.path, "/healthz" | "/livez" | "/readyz") {
             self.flow_control.wait(give_up).await?;
         }
-        // Access reviews and policies can ask about the permissions of any user.
+        // Even a write by `system:masters` waits for RBAC, because access reviews and admission
+        // policies can check the permissions of any user.
         if is_limited || may_reach_admission {
             self.rbac.wait(give_up).await?;
         }

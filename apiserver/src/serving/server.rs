@@ -81,11 +81,12 @@ pub struct Server {
     pub(crate) cpu: Arc<CpuScheduler>,
     /// Whether the stored RBAC, admission and flow control rules are in force.
     pub(crate) rules: RulesInForce,
-    /// The Faults, with `--enable-rehearsal`.
+    /// The state of fault injection; `None` without `--enable-rehearsal`.
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
     /// The aggregated API servers.
     pub(crate) aggregator: Arc<delegation::aggregation::Aggregator>,
-    /// The connections to kubelets and pods, and the upgraded ones to aggregated API servers.
+    /// Limits and tracks the streams that are proxied to kubelets and pods, and the upgraded
+    /// connections to aggregated API servers.
     pub(crate) relays: BackendRelays,
     pub(crate) backend: Arc<dyn Backend>,
     /// The `Strict-Transport-Security` header of all responses.
@@ -94,11 +95,11 @@ pub struct Server {
     pub(crate) settings: Settings,
     /// Warns of version skew; set in cluster mode without `--emulated-version`.
     pub(crate) skew: Option<SkewWarning>,
-    /// `--watch-lag`
+    /// Delays the events of clients' watches; `None` without `--watch-lag`.
     pub(crate) watch_lag: Option<Arc<WatchLag>>,
-    /// `--log-creates`
+    /// Logs the resource of each object that a client creates; `None` without `--log-creates`.
     pub(crate) create_log: Option<CreateLog>,
-    /// `--record-writes`
+    /// Records clients' writes for the `stale-check` command; `None` without `--record-writes`.
     pub(crate) write_record: Option<Arc<WriteRecord>>,
 }
 

@@ -1,7 +1,8 @@
-//! Warns once if a real cluster's components do not fit the release that is served.
+//! Warns once if a real cluster's components are outside the supported version skew of the emulated
+//! Kubernetes version.
 //!
-//! A kubelet may be three minor versions older, and the controller manager one. Neither may be
-//! newer.
+//! A kubelet may be up to three minor versions older than the API server, and the controller
+//! manager up to one minor version. Neither may be newer.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,7 +12,8 @@ use features::Release;
 use http::HeaderMap;
 use http::header::USER_AGENT;
 
-/// Compares the version in the `User-Agent` of kubelets and the controller manager with a release.
+/// Compares the version in the `User-Agent` of kubelets and the controller manager with the
+/// emulated Kubernetes version.
 pub(crate) struct SkewWarning {
     release: Release,
     has_warned: AtomicBool,
@@ -37,10 +39,12 @@ impl SkewWarning {
     }
 }
 
-/// The program and its minor version, if that is newer than `release` or too old for it.
+/// Returns the component's name and minor version from `agent`, if the component is too new or too
+/// old for the emulated Kubernetes version `release`.
 fn outside_skew<'a>(release: Release, user: &User, agent: &'a str) -> Option<(&'a str, u64)> {
     let (program, version) = agent.split_once("/v1.")?;
-    // Anybody can send such a header, so the user must fit it.
+    // Any client can fake a `User-Agent`, so it counts only if the user is authenticated as that
+    // component.
     let older_max = match program {
         "kubelet" if user.is_in(NODES_GROUP) => 3,
         "kube-controller-manager" if user.name == "system:kube-controller-manager" => 1,

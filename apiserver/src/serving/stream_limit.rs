@@ -5,8 +5,8 @@ use crate::connections::tally::{self, PermitCounter};
 /// The most open streams. Flow control does not limit streams, and one HTTP/2 connection can ask
 /// for hundreds.
 const STREAMS_MAX: usize = 4096;
-/// A user may hold up to this multiple of the streams that are still free. A lone user thus gets
-/// three quarters of all.
+/// A user gets another stream only while holding fewer than this many times the number of free
+/// streams. A single user can thus take at most three quarters of `STREAMS_MAX`.
 const HELD_PER_FREE: usize = 3;
 
 #[derive(Default)]

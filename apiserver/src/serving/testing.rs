@@ -46,13 +46,13 @@ pub(crate) fn request(user: &str, method: &str, path: &str, body: &Value) -> Req
     request.header("content-type", media_type).body(IncomingBody::whole(body.into())).unwrap()
 }
 
-/// The response, as soon as it has begun.
+/// Sends a request through the filter chain, and returns the response without reading its body.
 pub(crate) async fn send(ready: &Ready, request: Request<IncomingBody>) -> Response<Body> {
     let connection = Arc::new(ConnectionInfo::new((Ipv4Addr::LOCALHOST, 0).into(), None));
     Box::pin(FilterChain(Arc::clone(&ready.server)).serve(request, connection)).await
 }
 
-/// The whole body of a response, which must be a success.
+/// Sends a request, asserts that it succeeds, and returns the whole response body.
 pub(crate) async fn succeed(ready: &Ready, request: Request<IncomingBody>) -> Bytes {
     let sent = format!("{} {}", request.method(), request.uri());
     let (head, body) = send(ready, request).await.into_parts();

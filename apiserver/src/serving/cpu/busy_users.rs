@@ -1,8 +1,9 @@
-//! Finds the users whose requests look short but are not.
+//! Finds the users whose requests were estimated to be cheap but use much CPU time.
 //!
 //! Sizes cannot predict every cost: a small object can have costly defaults, and a short selector
-//! can be tried on many objects. So steps are timed as well. A user whose slow steps take more than
-//! a fifth of a thread is *busy*, and all of that user's requests take turns for a while.
+//! can be tried on many objects. So each step (one poll of a request's future) is timed as well. A
+//! user whose slow steps take more than a fifth of a thread's time is *busy*. For a while, all
+//! requests of that user must then queue for CPU time slices.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -15,20 +16,23 @@ use tokio::time::Instant;
 
 use super::UserLane;
 
-/// Shorter steps are not counted.
+/// A step (one poll of a request's future) is charged to its user only if it takes this long.
 const SLOW_STEP_MIN: Duration = Duration::from_millis(1);
-/// A slow step adds this multiple of its CPU time to its user's debt, which shrinks in real time.
+/// A slow poll adds its CPU time, multiplied by this factor, to the user's CPU debt. The debt
+/// shrinks by one second per second.
 const PAYOFF_FACTOR: u32 = 5;
-/// A user with more debt than this is busy. About 20 ms of consecutive slow steps reach it.
+/// A user whose CPU debt exceeds this is busy, and must queue for CPU time. About 20 ms of
+/// consecutive slow polls build up this much debt.
 const BUSY_DEBT_MIN: Duration = Duration::from_millis(100);
-/// However slow the steps were, a user stops being busy this long after the last one.
+/// The cap on a user's CPU debt. A user stops being busy at most this long after the last slow
+/// poll.
 const DEBT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct BusyUsers {
-    /// When each user's slow steps will be paid off.
+    /// For each user, the time at which the CPU debt from slow polls will have shrunk to zero.
     paid_off_at: Mutex<BTreeMap<UserLane, Instant>>,
-    /// False if nobody is busy, so that most steps take no lock.
+    /// Whether any user may be busy. While this is false, callers need not lock `paid_off_at`.
     are_any: AtomicBool,
 }
 
@@ -46,7 +50,7 @@ impl BusyUsers {
         debts.get(&lane).is_some_and(|paid_off| *paid_off > busy_beyond)
     }
 
-    /// Counts a slow step.
+    /// Adds the CPU time of a slow poll to the user's debt.
     pub(super) fn charge(&self, lane: UserLane, cpu_time: Duration) {
         if cpu_time < SLOW_STEP_MIN {
             return;
@@ -62,7 +66,7 @@ impl BusyUsers {
     }
 }
 
-/// A reading of the thread's CPU clock.
+/// The thread's total CPU time, sampled at the instant `at`.
 #[derive(Clone, Copy)]
 struct CpuClockReading {
     at: Instant,
@@ -73,14 +77,15 @@ thread_local! {
     static LAST_READING: Cell<Option<CpuClockReading>> = const { Cell::new(None) };
 }
 
-/// Times a step. Elapsed time alone would blame a user whenever the machine is busy. The CPU clock
-/// costs a system call, so steps that follow each other closely share a reading.
+/// Measures the CPU time of one poll of a request's future. Elapsed time alone would blame a user
+/// whenever the machine is busy. Sampling the CPU clock costs a system call, so polls in quick
+/// succession share one sample.
 pub(super) struct StepClock {
     started: Instant,
     before: CpuClockReading,
 }
 
-/// The times of a step that took long.
+/// The elapsed time and the CPU time of a poll that took at least `SLOW_STEP_MIN`.
 pub(super) struct SlowStep {
     pub(super) elapsed: Duration,
     /// A lower bound of the step's CPU time.
@@ -97,7 +102,7 @@ impl StepClock {
         Self { started, before }
     }
 
-    /// `None` if the step was short.
+    /// Returns the measured times, or `None` if the poll took less than `SLOW_STEP_MIN`.
     pub(super) fn stop(self) -> Option<SlowStep> {
         let elapsed = self.started.elapsed();
         if elapsed < SLOW_STEP_MIN {

@@ -1,4 +1,5 @@
-//! The requests and response bodies that the CPU scheduler runs, and whom it charges for them.
+//! The jobs that the CPU scheduler runs: requests and response bodies. Each job names the user who
+//! is charged for its CPU time.
 
 use std::sync::Arc;
 
@@ -11,9 +12,10 @@ use crate::serving::request::{AuthorizedRequest, RequestContext};
 /// The client chooses the path, so a log line shows only this much of it.
 const PATH_BYTES_MAX: usize = 256;
 
-/// A request, or its response body.
+/// Work that the CPU scheduler runs: serving a request, or encoding its response body.
 pub(crate) trait CpuJob {
-    /// Its priority level and user; `None` until it is authenticated.
+    /// The priority level and user that are charged for the job's CPU time. `None` until the
+    /// request is authenticated.
     fn lane(&self) -> Option<UserLane>;
 
     /// Whether the job is a write that holds reservations, such as quota or a ClusterIP.

@@ -1,5 +1,6 @@
-//! Shares the CPU between requests. API Priority and Fairness gives a request seats; this gives it
-//! a thread. [`registry::internal::work`] explains steps and turns.
+//! Shares the CPU between requests. API Priority and Fairness gives a request seats; this module
+//! gives it time on a thread. A *step* is one poll of a request's future, and a *turn* is a CPU
+//! time slice for one long step. [`registry::internal::work`] has the details.
 //!
 //! A list, a `deletecollection` and a watch's initial events give up their turn between objects.
 //! Neither the work on one object nor the search for a selector's matches is interrupted. Responses
@@ -7,9 +8,10 @@
 //! its request gets no further turn unless it is committing a write. Without Priority and Fairness,
 //! all users form one level.
 //!
-//! The number of turns also bounds the memory of large writes. But a write holds its object without
-//! a turn while it waits for a webhook or etcd, and between slow policies. Only seats bound the
-//! number of those writes.
+//! Limiting the concurrent turns (CPU time slices) also limits how many large writes have their
+//! object in memory. There is an exception: a write keeps its object but has no turn while it waits
+//! for a webhook or etcd, and between slow admission policies. Only flow control's seats limit the
+//! number of such waiting writes.
 
 mod busy_users;
 mod jobs;
@@ -38,16 +40,17 @@ use crate::telemetry::metrics::StallCounter;
 /// The most cores that run long work at once. More would mostly raise the memory use of large
 /// writes.
 const CORES_MAX: Tunable = Tunable::new(8);
-/// A step that keeps a connection's thread for this long is a stall.
+/// A poll that blocks a connection's thread for this long is reported as a stall.
 const STALL_MIN: Duration = Duration::from_millis(100);
 
 /// Decides when, and on which thread, requests do CPU-heavy work. A *step* is one poll of a
 /// request's future, and a *turn* is the permission to run one long step.
 pub(crate) struct CpuScheduler {
-    /// The turns for filters and handlers.
+    /// The queue of CPU time slices for filters and handlers.
     request_turns: CpuTurns,
-    /// The turns for encoding and compressing responses. They are separate because a list or watch
-    /// needs a short step for each chunk, and would otherwise wait behind a large write each time.
+    /// The queue of CPU time slices for encoding and compressing responses. It is separate because
+    /// a list or watch needs a short slice for each chunk, and would otherwise wait behind a large
+    /// write each time.
     response_turns: CpuTurns,
     busy_users: BusyUsers,
     stalls: StallCounter,
@@ -84,8 +87,9 @@ impl CpuScheduler {
         self.run_in(&self.response_turns, job, future)
     }
 
-    /// Starts a future on the connection's thread. It takes `turns` once it has announced long work.
-    /// Dropping this future stops the work before its next step.
+    /// Polls `future` to completion, at first on the connection's thread. Once the future has
+    /// announced CPU-heavy work, each poll waits for a time slice from `turns`. Dropping the
+    /// returned future stops the work before its next poll.
     async fn run_in<F: Future>(
         &self,
         turns: &CpuTurns,
@@ -97,7 +101,8 @@ impl CpuScheduler {
         let mut ticket = None;
         loop {
             let is_long = needs_turns || self.is_busy(job);
-            // A write that holds reservations makes others wait, so it must not wait itself.
+            // A write that holds reservations, such as quota, blocks other writes, so it skips the
+            // queue.
             let must_queue = is_long && !job.is_committing();
             let mut turn = None;
             if must_queue {
@@ -106,8 +111,9 @@ impl CpuScheduler {
             }
             ticket = None;
             let place = if is_long { RunsOn::Turn } else { RunsOn::Connection };
-            // A turn lasts for one poll of the future. If that is pending, `step` waits without a
-            // turn until the future is woken, and the loop then takes a new one.
+            // A turn (CPU time slice) lasts for one poll of the future. If the poll returns
+            // `Pending`, `step` gives up the turn and waits until the future is woken. The loop
+            // then takes a new turn.
             let mut has_polled = false;
             let step = poll_fn(|context| {
                 if std::mem::replace(&mut has_polled, true) {
@@ -118,7 +124,9 @@ impl CpuScheduler {
                 needs_turns = step.needs_turns;
                 if let Some((turn, before)) = timed_turn {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
-                    // A request that now waits for its body needs no turns, and has parsed nothing yet.
+                    // `Begun` work gets precedence, because it may hold parsed objects. A request
+                    // that is waiting for its body (`needs_turns` is false) has parsed nothing yet,
+                    // so it stays `New`.
                     let has_begun = needs_turns && !job.is_many_writes();
                     progress = if has_begun { WorkProgress::Begun } else { WorkProgress::New };
                     let goes_on = step.has_yielded && polled.is_pending();
@@ -132,20 +140,22 @@ impl CpuScheduler {
         }
     }
 
-    /// Yields if the newly authenticated user is busy, so that the rest of the request waits for a
-    /// turn.
+    /// Yields if the newly authenticated user has recently used much CPU time, so that the rest of
+    /// the request has to queue for a time slice.
     pub(crate) async fn defer_if_busy(&self, job: &impl CpuJob) {
         if self.is_busy(job) {
             work::end_step().await;
         }
     }
 
-    /// Whether the user's short requests have lately taken so long that they need turns too.
+    /// Whether the user's supposedly cheap requests have recently used so much CPU time that they
+    /// must queue for time slices too.
     fn is_busy(&self, job: &impl CpuJob) -> bool {
         self.busy_users.are_any() && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
     }
 
-    /// Polls the future once, and checks that a step which was thought short has been short.
+    /// Polls the future once. If the poll was expected to be cheap but was slow, this charges the
+    /// user for it, and may report a stall.
     fn step<F: Future>(
         &self,
         job: &impl CpuJob,

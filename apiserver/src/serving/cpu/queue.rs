@@ -1,10 +1,11 @@
-//! Decides who gets the next turn. It is pure: `turns` owns the lock and the clock.
+//! Decides which waiter gets the next turn (CPU time slice). The logic is pure: the module `turns`
+//! owns the lock and the clock.
 //!
 //! 1. Among priority levels, and then among the users of that level, the one with the fewest running turns
 //!    goes first. Among equals, the one that has lately used the least CPU time does.
 //! 2. A user's work that has begun goes before that user's new work. Otherwise the order is that of arrival.
 //!
-//! A `deletecollection` that has begun gets no such precedence.
+//! Rule 2 does not apply to a `deletecollection`, which always queues as new work.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -14,15 +15,19 @@ use tokio::time::Instant;
 
 use super::usage::RecentCpuUsage;
 
-/// Extra turns, beyond one per core, for priority levels that have no running turn. A step cannot
-/// be interrupted, so such a level would otherwise wait for another level's long step.
+/// How many extra turns (CPU time slices), beyond one per core, may run for priority levels that
+/// have nothing running. A poll cannot be interrupted, so such a level would otherwise wait for
+/// another level's long poll.
 const SPARE_TURNS_OF_LEVELS: usize = 4;
-/// Extra turns for a user who has none, while other users of the same level hold all turns.
+/// How many extra turns (CPU time slices) may run for users who have nothing running, while other
+/// users of the same priority level hold all turns.
 const SPARE_TURNS_OF_USERS: usize = 1;
-/// How often the users and levels whose CPU time no longer counts are removed.
+/// How often the queue removes idle users and priority levels whose recent CPU usage has decayed to
+/// zero.
 const FORGET_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A user in a priority level.
+/// The key under which CPU time is accounted: the hashes of a priority level's name and a user
+/// name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct UserLane {
     level: u64,
@@ -40,7 +45,8 @@ impl UserLane {
     }
 }
 
-/// Whether work has had a turn already. If so, it may hold parsed objects, which should be freed soon.
+/// Whether a job has already had a CPU time slice. If so, it may hold parsed objects, so it goes
+/// before its user's new jobs to free that memory soon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum WorkProgress {
     New,
@@ -65,7 +71,8 @@ struct UserQueue<Waiter> {
     new: VecDeque<Waiter>,
 }
 
-/// The running turns, waiters and recent CPU time of a level or a user.
+/// The CPU accounting of a priority level or a user: running jobs, waiting jobs and recent CPU
+/// time.
 struct CpuShare {
     running: usize,
     waiting: usize,
@@ -77,7 +84,7 @@ impl CpuShare {
         Self { running: 0, waiting: 0, usage: RecentCpuUsage::none(now) }
     }
 
-    /// The sort key for the next turn; the lowest wins.
+    /// The sort key that decides who gets the next CPU time slice. The lowest key wins.
     fn rank(&self) -> (usize, RecentCpuUsage) {
         (self.running, self.usage)
     }
@@ -92,8 +99,8 @@ impl<Waiter> TurnQueue<Waiter> {
         Self { cores, running: 0, levels: BTreeMap::new(), last_forgotten: now }
     }
 
-    /// Starts a turn if the limits allow it. This is fair to waiters, because the limits allow none
-    /// of them to start.
+    /// Starts a CPU time slice if the concurrency limits allow it, and returns whether it did. This
+    /// does not jump the queue: any waiter that the limits allow has already been started.
     pub(super) fn try_start(&mut self, lane: UserLane, now: Instant) -> bool {
         let cores = self.cores;
         let running = self.running;
@@ -127,7 +134,8 @@ impl<Waiter> TurnQueue<Waiter> {
         self.levels.values().any(|level| level.share.waiting > 0)
     }
 
-    /// Ends a turn. Then call [`Self::start_next`] until it returns `None`.
+    /// Ends a CPU time slice, and charges `cpu_time` to its user and priority level. Afterwards,
+    /// call [`Self::start_next`] until it returns `None`.
     pub(super) fn finish(&mut self, lane: UserLane, cpu_time: Duration, now: Instant) {
         self.running -= 1;
         let (level, user) = self.entry(lane, now);
@@ -144,7 +152,7 @@ impl<Waiter> TurnQueue<Waiter> {
         }
     }
 
-    /// Starts the turn of the next waiter, if there is room for one.
+    /// Dequeues the next waiter and counts it as running, if the concurrency limits allow that.
     pub(super) fn start_next(&mut self, now: Instant) -> Option<(UserLane, Waiter)> {
         let waiting_levels = self.levels.iter().filter(|(_, level)| level.share.waiting > 0);
         let candidates = waiting_levels.filter_map(|(key, level)| {
@@ -163,7 +171,8 @@ impl<Waiter> TurnQueue<Waiter> {
         Some((lane, waiter))
     }
 
-    /// The share of a lane's level, and its user.
+    /// Returns the accounting of the lane's priority level and the queue of its user. Creates them
+    /// if they are missing.
     fn entry(&mut self, lane: UserLane, now: Instant) -> (&mut CpuShare, &mut UserQueue<Waiter>) {
         let new_level = || LevelQueue { share: CpuShare::new(now), users: BTreeMap::new() };
         let new_user = || UserQueue {
@@ -183,7 +192,8 @@ impl<Waiter> LevelQueue<Waiter> {
     }
 }
 
-/// A user gets a turn while fewer than this many are running.
+/// The concurrency limit that applies to one user: the user gets a CPU time slice only while fewer
+/// than this many slices are running in total.
 fn turns_max(cores: usize, running: usize, level: &CpuShare, turns_of_user: usize) -> usize {
     if level.running == 0 {
         cores + SPARE_TURNS_OF_USERS + SPARE_TURNS_OF_LEVELS
@@ -204,8 +214,8 @@ mod tests {
         UserLane { level, user }
     }
 
-    /// Simulates a minute in which each lane always has eight steps of so many milliseconds to do.
-    /// Returns how many seconds of turns each lane got.
+    /// Simulates a minute in which each lane always has eight jobs. `lanes` gives the duration of
+    /// each lane's jobs in milliseconds. Returns the CPU seconds that each lane got.
     fn seconds_of(cores: usize, lanes: &[(UserLane, u32)]) -> Vec<f64> {
         let start = Instant::now();
         let mut queue = TurnQueue::new(cores, start);

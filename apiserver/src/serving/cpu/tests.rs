@@ -1,4 +1,5 @@
-//! Isolation without a clock: while all turns are taken, long work must wait and short work must not.
+//! Tests CPU isolation without measuring time. While a test holds all turns (CPU time slices),
+//! expensive requests must wait and cheap requests must still be served.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -71,7 +72,8 @@ async fn assert_short_requests_pass(ready: &Ready, holder: &str) {
     assert_eq!(succeed(ready, request("user", "GET", "/livez", &Value::Null)).await, "ok");
 }
 
-/// Every verb, format and transform for the large object of a collection.
+/// Builds requests for the object named `large` and its collection, with every verb, media type and
+/// representation (whole, Table or metadata only).
 fn requests_for(collection: &str) -> Vec<Request<IncomingBody>> {
     let object = format!("{collection}/large");
     let mut requests = vec![

@@ -1,7 +1,7 @@
-//! Hands out turns, in the order that `queue` decides.
+//! Hands out turns (CPU time slices), in the order that the module `queue` decides.
 //!
-//! Contention: the queue is locked for one pass over the users who have had a turn in the last
-//! minutes.
+//! The queue's lock is held for at most one pass over the users who have had a time slice in the
+//! last few minutes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,25 +14,27 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::queue::{TurnQueue, UserLane, WorkProgress};
 
-/// How long a turn is reserved for a waiter. The waiter may never claim it, because a response body
-/// is not polled while its client reads nothing.
+/// How long a CPU time slice stays reserved for a waiter. The waiter may never claim it, because a
+/// response body is not polled while its client reads nothing.
 const OFFER_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub(super) struct CpuTurns(Arc<Mutex<TurnQueue<oneshot::Sender<OfferedTurn>>>>);
 
-/// A turn: the right to run one long step. Dropping it lets the next waiter run.
+/// A turn (CPU time slice): the permission to run one long poll of a future. Dropping it lets the
+/// next waiter run.
 pub(super) struct CpuPermit {
     turns: CpuTurns,
     lane: UserLane,
-    /// The CPU time that is charged to the user when the turn ends.
+    /// The CPU time that is charged to the user when this permit is dropped.
     cpu_time: Duration,
 }
 
-/// A place in the queue. Dropping it gives the place up.
+/// A place in the queue for a CPU time slice. Dropping the ticket gives up that place.
 pub(super) struct QueueTicket(oneshot::Receiver<OfferedTurn>);
 
-/// A turn on its way to a waiter. It is withdrawn after [`OFFER_MAX`].
+/// A CPU permit that was sent to a waiter. It is withdrawn if the waiter does not claim it within
+/// [`OFFER_MAX`].
 struct OfferedTurn {
     turn: Arc<Mutex<Option<CpuPermit>>>,
     _withdrawal: Option<AbortOnDropHandle<()>>,
@@ -43,7 +45,8 @@ impl CpuTurns {
         Self(Arc::new(Mutex::new(TurnQueue::new(cores, Instant::now()))))
     }
 
-    /// Waits for a turn, with the `ticket` that the previous one has left, if any. It is cancel-safe.
+    /// Waits for a CPU time slice. `ticket` is the place in the queue that `CpuPermit::end`
+    /// returned for the job's previous slice, if any. This is cancel-safe.
     pub(super) async fn take(
         &self,
         lane: UserLane,
@@ -63,7 +66,8 @@ impl CpuTurns {
         }
     }
 
-    /// Starts a turn and returns `None`, or returns a place in the queue.
+    /// Returns `None` if a CPU time slice could start at once. Otherwise enqueues the job and
+    /// returns its ticket.
     fn start_or_enqueue(&self, lane: UserLane, progress: WorkProgress) -> Option<QueueTicket> {
         let now = Instant::now();
         let mut queue = self.0.lock();
@@ -79,7 +83,7 @@ impl CpuTurns {
         CpuPermit { turns: self.clone(), lane, cpu_time: Duration::ZERO }
     }
 
-    /// Takes every turn, including the spare ones.
+    /// Takes every CPU permit, including the extra ones for idle users and priority levels.
     #[cfg(test)]
     pub(super) fn take_all(&self) -> Vec<CpuPermit> {
         let lanes = (0_u32..).map(|level| UserLane::of(&level.to_string(), ""));
@@ -89,10 +93,11 @@ impl CpuTurns {
 }
 
 impl CpuPermit {
-    /// Ends the turn, and charges its user.
+    /// Ends the time slice, and charges `cpu_time` to its user.
     ///
-    /// Work that `goes_on` at once joins the queue before the turn is passed on. It would otherwise lose each
-    /// turn to whoever waits, however little CPU time its own user has had.
+    /// `goes_on` is `Some` if the job needs another slice at once. The job then rejoins the queue
+    /// before this permit is released. Otherwise any waiter would always go first, however little
+    /// CPU time this job's user has had.
     pub(super) fn end(
         mut self,
         cpu_time: Duration,
@@ -125,7 +130,8 @@ impl Drop for CpuPermit {
         }
         drop(queue);
         for (lane, waiter) in started {
-            // If the waiter has just left, dropping the offer passes the turn on.
+            // If the waiter has just been dropped, dropping the offer passes the permit to the next
+            // waiter.
             drop(waiter.send(OfferedTurn::of(self.turns.turn(lane))));
         }
     }

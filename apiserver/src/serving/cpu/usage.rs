@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// CPU time counts half as much after this long. It is longer than the longest steps take.
+/// The half-life with which recorded CPU usage decays. It is longer than the longest polls take.
 const HALF_LIFE: Duration = Duration::from_secs(10);
 /// The floor of the decay: less CPU time than this counts as none.
 const USED_MIN: Duration = Duration::from_micros(100);
 
-/// Recent CPU time. Less use sorts first.
+/// CPU time that decays exponentially as it ages. Lower usage sorts first.
 ///
 /// It is kept as the time at which it will have decayed to [`USED_MIN`]. All usage decays at the same rate, so
 /// these times compare as the amounts do, and need no update while time passes.
@@ -38,7 +38,8 @@ impl RecentCpuUsage {
 mod tests {
     use super::*;
 
-    /// The usage after steps, each given as the second at which it ended and its milliseconds.
+    /// The usage after the given steps. Each step is a pair: the second at which it ended, and its
+    /// CPU time in milliseconds.
     fn after(start: Instant, steps: &[(u64, u64)]) -> RecentCpuUsage {
         let mut usage = RecentCpuUsage::none(start);
         for (second, milliseconds) in steps {

@@ -1,4 +1,5 @@
-//! The tracing span and the log line of each request. Both exist from `-v=2` on.
+//! The tracing span and the log line of each request. Both are enabled at verbosity `-v=2` or
+//! higher.
 
 use axum::body::Body;
 use http::Response;

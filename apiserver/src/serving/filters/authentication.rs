@@ -104,7 +104,8 @@ fn describe_token(
     annotations
 }
 
-/// Records the attempt, its duration, and how long a client's own certificate stays valid.
+/// Records the authentication metrics: the outcome, the duration, and the remaining lifetime of the
+/// client certificate, unless it is a front proxy's.
 fn record_metrics(
     server: &Server,
     received: &ReceivedRequest,
@@ -137,8 +138,8 @@ fn reject(
     for (key, value) in annotations {
         received.record.annotate(key, value);
     }
-    // A replica that has stopped following etcd may not know a new service account yet. It must not
-    // call the token wrong then, and answers that it is unavailable.
+    // A replica that is out of sync with etcd may not know a new service account yet. The token
+    // could be valid, so such a replica responds with 503 instead of 401.
     match server.health.following.check(&auth::User::anonymous(), &request.info) {
         Ok(()) => Status::unauthorized().into(),
         Err(unavailable) => unavailable.into(),
@@ -156,7 +157,7 @@ fn is_from_withheld_proxy(server: &Server, received: &ReceivedRequest, now: i64)
         && front_proxy.is_some_and(|proxy| proxy.username_headers.iter().any(names_user))
 }
 
-/// Tries the authenticators that need not wait.
+/// Tries the local authenticators, which need no network call.
 fn check_credentials(server: &Server, request: &RequestWithDeadline, now: i64) -> Authentication {
     let ReceivedRequest { connection, parts, .. } = &request.received;
     if let Some(user) = &connection.own_user {

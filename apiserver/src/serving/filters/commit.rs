@@ -10,10 +10,12 @@ use tokio::runtime::Handle;
 
 use crate::serving::request::RequestContext;
 
-/// How long an abandoned write may go on. After that the controllers repair what it leaked.
+/// How long a write may continue after its request has ended. If it is cut off, the controllers
+/// repair the reservations that it leaked.
 const ABANDONED_MAX: Duration = Duration::from_secs(30);
 
-/// A running write handler. Dropping it before its end may hand the handler to a task.
+/// Owns a running write handler. If the guard is dropped while the write is committing, it moves
+/// the handler to a background task.
 struct CommitGuard<T: 'static> {
     /// `None` once the handler has ended.
     handler: Option<BoxFuture<'static, T>>,

@@ -68,12 +68,13 @@ pub(super) fn waits_for_client(response: &Response<Body>) -> bool {
     is_unfinished(response) || response.body().size_hint().lower() > BUFFERED_BYTES
 }
 
-/// Whether the body is still being encoded while it is sent, as that of a large list is.
+/// Whether the body is encoded chunk by chunk while it is sent, for example for a large list.
 fn is_unfinished(response: &Response<Body>) -> bool {
     response.extensions().get::<UnfinishedBody>().is_some()
 }
 
-/// Records the response in the audit log; for a stream, also its end.
+/// Records the response in the audit log. For a streaming response, this also arranges for the end
+/// of the stream to be logged.
 async fn audit_response(
     trail: Trail,
     ending: Ending,
@@ -118,7 +119,7 @@ impl Drop for ClientLeftGuard<'_> {
         if endpoint.is_watch() {
             return;
         }
-        // Only a request with a deadline can be terminated.
+        // Long-running requests have no deadline, so the metrics never count them as terminated.
         let is_terminated = !endpoint.is_long_running();
         let mut response = response::write(record, Err(RequestFailure::TimedOut));
         record_metrics(self.server, record, self.since, is_terminated, &mut response);
@@ -138,8 +139,8 @@ fn record_metrics(
     let code = response.status().as_u16();
     let watching = record.watching.lock().take();
     let body_bytes = record.body_bytes.get().copied();
-    // kube-apiserver does not count the errors of its router, such as a 405. Once the body has been
-    // read, the code comes from a handler or a webhook instead, whatever it is.
+    // kube-apiserver's metrics do not count the errors of its router, such as a 405. If the body
+    // has been read, the request got past the router, so any status code is counted.
     let is_router_error =
         !is_terminated && body_bytes.is_none() && endpoint.is_unrouted(code, &record.accept);
     if is_router_error {
@@ -190,7 +191,7 @@ fn record_metrics(
     }
 }
 
-/// Records the metrics of an unfinished response when its body is dropped.
+/// Records the request metrics of a streamed response when its body is dropped.
 struct StreamMetricsGuard {
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,

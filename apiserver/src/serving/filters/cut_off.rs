@@ -42,7 +42,8 @@ pub(super) fn count_if_cut_off(
     endpoint: Arc<Endpoint>,
 ) -> Body {
     let counter = Arc::new(CutOffCounter { metrics, endpoint, is_settled: AtomicBool::new(false) });
-    // The body of a client that has stopped reading is not polled, so the deadline needs a task.
+    // The body is not polled once the client stops reading, so a separate task has to watch the
+    // deadline.
     let timer = deadline.map(|deadline| {
         let counter = Arc::downgrade(&counter);
         AbortOnDropHandle::new(tokio::spawn(async move {

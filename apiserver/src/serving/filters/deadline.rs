@@ -25,7 +25,8 @@ pub(super) fn set_deadline(
     received: ReceivedRequest,
 ) -> Result<(RequestWithDeadline, Option<InFlightToken>), RequestFailure> {
     let mut info = resolve(&received)?;
-    // Handlers read the selectors from the query, so they still apply.
+    // Without this gate, authorizers must not see the selectors. Lists and watches are still
+    // filtered, because handlers parse the selectors from the query.
     if !server.catalog.features().on(Gate::AuthorizeWithSelectors) {
         info.field_selector.clear();
         info.label_selector.clear();

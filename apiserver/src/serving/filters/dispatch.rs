@@ -17,8 +17,8 @@ use crate::serving::server::Server;
 use crate::telemetry::audit::AwaitedStep;
 use crate::telemetry::metrics::Endpoint;
 
-/// Calls the handler of the route. A request that is expected to need much CPU time, or whose user
-/// has lately used much, first waits for a turn on the CPU.
+/// Calls the handler of the route. The request first queues for a CPU time slice if it is expected
+/// to be expensive, or if its user has recently used much CPU time.
 pub(super) async fn dispatch(
     server: &Arc<Server>,
     request: AuthorizedRequest,
@@ -113,7 +113,8 @@ fn note_long_running(server: &Server, request: &AuthorizedRequest, endpoint: &Ar
     }
 }
 
-/// Runs the handler of a resource request, in the context through which the registry reports its waits.
+/// Runs the handler of a resource request inside the request's audit context, so that the registry
+/// can record there what the request waits for.
 async fn serve_objects(
     server: &Arc<Server>,
     request: AuthorizedRequest,

@@ -1,4 +1,5 @@
-//! Injects Faults into requests, with `--enable-rehearsal`. The watch handler injects its own.
+//! Injects the failures that Fault objects describe into requests, under `--enable-rehearsal`.
+//! Faults in a watch's event stream are injected by the watch handler.
 
 use std::sync::Arc;
 
@@ -29,7 +30,8 @@ pub(super) async fn before_flow_control(
     outcome(verdict.effect).map(drop)
 }
 
-/// Injects all other Faults: instead of the handler, before it, or after it.
+/// Runs the handler, and injects any Fault that matches the authorized request. A Fault can delay
+/// the handler, replace it, or replace its response.
 pub(super) async fn around_handler<
     Served: Future<Output = Result<HandlerReply, RequestFailure>>,
 >(
@@ -42,7 +44,8 @@ pub(super) async fn around_handler<
         faults.meet(Stage::Authorized, &caller(&request.parts, &info, &request.user)).await
     else {
         let served = serve(request).await;
-        // A write to a Fault is answered only once that Fault is in force.
+        // A request that writes a Fault object gets its response only after the change has taken
+        // effect.
         if info.api_group == rehearsal::GROUP {
             faults.settle().await;
         }
@@ -70,7 +73,8 @@ fn outcome(effect: Effect) -> Result<Option<HandlerReply>, RequestFailure> {
             Err(RequestFailure::Again { status, retry_after_seconds })
         }
         Effect::Disconnect => {
-            // Only the metrics and the audit log see this code.
+            // The client gets no response, so only the metrics and the audit log see this status
+            // code.
             let mut response = Response::new(Body::empty());
             *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
             response.extensions_mut().insert(AbortResponse);

@@ -30,7 +30,8 @@ pub(super) async fn apply_impersonation(
     if let Some(wanted) = &wanted {
         let Access { chain, impersonation, waiting, .. } = &server.access;
         let attributes = Attributes::of_request(user, &request.info);
-        // `impersonate` cannot wait, so `settle` runs it again once a webhook has answered its questions.
+        // `impersonate` is synchronous and cannot call an authorization webhook. `settle` makes the
+        // webhook calls that it needs, and then runs it again with the results.
         let check = async {
             let check = |authorizer: &Deferred<'_>| {
                 impersonate(authorizer, *impersonation, &attributes, wanted)
@@ -52,7 +53,7 @@ pub(super) async fn apply_impersonation(
         record.audit.took(Part::Impersonation, took);
     }
     server.metrics.requests.passed(Filter::Impersonation, took);
-    // This cannot fail, because nothing else sets the record's user.
+    // This cannot fail, because nothing else sets the user in the request context.
     let _first = record.user.set(Arc::clone(user));
     Ok(())
 }

@@ -52,14 +52,14 @@ use crate::serving::server::Server;
 use crate::telemetry::audit::{AwaitedStep, Part, REASON, REASON_OF_FAILURE, Trail};
 use crate::telemetry::metrics::{Endpoint, Filter, LabelInputs};
 
-// The name of earlier releases.
+// An alias for the name that earlier versions of this crate exported.
 #[doc(hidden)]
 pub use self::FilterChain as Service;
 
 /// The audit annotation for the authorizer's decision.
 const DECISION: &str = "authorization.k8s.io/decision";
 
-/// The server as a connection's request handler.
+/// Adapts the server to `RequestHandler`, so that connections can pass their requests to it.
 #[derive(Clone)]
 pub struct FilterChain(pub Arc<Server>);
 
@@ -99,8 +99,8 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         .await;
     unanswered.end();
 
-    // Encoding a large response must not block the connection's thread. So the encoding is announced
-    // as long work, and waits for a turn on the CPU.
+    // Encoding a large response must not block the connection's thread. So the encoding is declared
+    // as CPU-heavy work, and queues for a time slice.
     let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
     let completing = pin!(complete(server, &record, outcome, trail));
     let mut response = if is_long {
@@ -226,7 +226,8 @@ async fn run_filters(
     wait_for_changes(server, &authenticated, may_have_crd)
         .await
         .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
-    // Flow control must not count that wait as time in its queues.
+    // Restart the timer, so that the time spent in `wait_for_changes` is not counted as time in
+    // flow control's queues.
     phases.lap();
     let seats = wait_for_seats(server, &authenticated, endpoint, &mut phases).await?;
     // The check is repeated, because the user may now be an impersonated one, and the replica may have
@@ -246,7 +247,8 @@ async fn run_filters(
     }
 }
 
-/// Waits until the changes of rules and CRDs that concern a request are in force. It holds no seats meanwhile.
+/// Waits until the changed RBAC, admission and flow control objects and CRDs that concern the
+/// request have taken effect. The request holds no seats meanwhile.
 async fn wait_for_changes(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
@@ -259,8 +261,9 @@ async fn wait_for_changes(
     server.rules.wait(user, &request.info, give_up).await
 }
 
-/// Rejects the request if the rules for it may be outdated: because this replica has stopped
-/// following etcd, or because a manifest of `--load` that concerns the request is not applied yet.
+/// Rejects the request if it could be decided by outdated rules. That is the case if this replica
+/// is out of sync with etcd, or if a `--load` manifest that concerns the request is not applied
+/// yet.
 fn check_up_to_date(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
@@ -300,7 +303,7 @@ impl PhaseTimer {
     }
 }
 
-/// The route of a path, by the present CRDs and APIServices.
+/// Resolves a path to its route, using the current CRDs and APIServices.
 fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> RequestRoute {
     let served = server.catalog.peek();
     let mut route = route(&served.resources, path);
@@ -330,8 +333,8 @@ fn route_and_endpoint(
     (route, Arc::new(endpoint))
 }
 
-/// Makes the request metrics count the response, under this endpoint. kube-apiserver does not count
-/// every rejection, so this is called only for those that it does.
+/// Sets the request's metric labels. A response without labels is not counted. kube-apiserver's
+/// metrics omit some rejections, so this is not called for those rejections.
 fn set_endpoint(record: &RequestContext, endpoint: &Arc<Endpoint>) {
     // A second call changes nothing, because it passes the same endpoint.
     let _first = record.endpoint.set(Arc::clone(endpoint));

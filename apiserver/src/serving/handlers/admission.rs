@@ -7,7 +7,7 @@ use super::ResourceRequest;
 use super::options::sent_field_validation;
 use crate::serving::request::AuthorizedRequest;
 
-/// Adds the user and the options of a request to its target.
+/// Returns the admission attributes `target` with the request's user and options filled in.
 pub(super) fn with_user_and_options<'a>(
     request: &'a AuthorizedRequest,
     target: &Attributes<'a>,
@@ -22,7 +22,7 @@ pub(super) fn with_user_and_options<'a>(
 }
 
 impl ResourceRequest<'_> {
-    /// A POST of an object of `kind` to a subresource.
+    /// The admission attributes for a POST of an object of `kind` to a subresource.
     pub(super) fn attributes<'a>(
         &'a self,
         subresource: &'a str,

@@ -17,7 +17,8 @@ pub(super) struct WriteRecorder<'a> {
 }
 
 impl ResourceRequest<'_> {
-    /// Begins the record of a write for `stale-check`. `None` in a dry run, or if nothing is recorded.
+    /// Starts recording a write for the `stale-check` command. Returns `None` in a dry run, or
+    /// without `--record-writes`.
     pub(super) fn write_recorder(&self, name: &str, dry_run: bool) -> Option<WriteRecorder<'_>> {
         if dry_run {
             return None;
@@ -29,7 +30,8 @@ impl ResourceRequest<'_> {
 }
 
 impl WriteRecorder<'_> {
-    /// Notes a create, update or patch that has succeeded with this status code.
+    /// Records a create, update or patch that succeeded with this status code, unless it changed
+    /// nothing.
     pub(super) fn wrote(&self, code: u16, written: &Written) {
         if code == 201 {
             return self.note(Outcome::Created, written, Vec::new());

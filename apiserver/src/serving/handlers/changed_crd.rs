@@ -1,4 +1,4 @@
-//! Makes a request wait while its resource's CRD has changed and is not in force yet.
+//! Makes a request for a custom resource wait until a change of its CRD has taken effect.
 //!
 //! A request that got its seats before the change keeps them for a second. It then waits without
 //! them, and passes flow control again.
@@ -31,12 +31,13 @@ pub(crate) fn may_have_crd(info: &RequestInfo, route: &RequestRoute) -> bool {
     }
 }
 
-/// Whether the request writes one object. A `deletecollection` also lists.
+/// Whether the request writes exactly one object, which excludes `deletecollection`.
 pub(crate) fn is_single_write(info: &RequestInfo) -> bool {
     matches!(&*info.verb, "create" | "update" | "patch" | "delete")
 }
 
-/// Waits until all that the request needs of its CRD is in force.
+/// Waits until the CRD's latest change has taken effect. A write of one object waits only for the
+/// CRD's rules for writes, unless it asks for a Table.
 pub(crate) async fn wait(
     server: &Server,
     info: &RequestInfo,
@@ -65,7 +66,7 @@ pub(crate) async fn wait_with_seats(
     Box::pin(work::without_turns(wait_and_queue_again(server, request, give_up))).await
 }
 
-/// Gives the request's seats back for the rest of the wait.
+/// Releases the request's seats, waits for the CRD, and then queues for seats again.
 async fn wait_and_queue_again(
     server: &Server,
     request: &AuthorizedRequest,
@@ -90,8 +91,9 @@ async fn wait_and_queue_again(
     Ok(())
 }
 
-/// Whether a change of the CRD has stopped an attempt to write, and there is time for another. Otherwise the
-/// client gets the 429, which unlike a timeout says that the object was not written.
+/// Whether to retry a write: it failed because its CRD changed meanwhile, and enough time remains
+/// for another attempt. Otherwise the client gets the 429. That is better than a timeout, because
+/// it tells the client that nothing was written.
 pub(crate) fn should_repeat(request: &AuthorizedRequest, failure: &Status, began: Instant) -> bool {
     was_overtaken(failure, &request.info.api_group, &request.info.resource)
         && request.remaining().is_some_and(|remaining| remaining > 2 * began.elapsed())

@@ -1,5 +1,5 @@
-//! ComponentStatuses: the health of control plane components. The only one reported is the server's
-//! own store.
+//! ComponentStatuses: the health of control plane components. The only component reported is the
+//! server's storage backend.
 
 use std::sync::{Arc, LazyLock};
 
@@ -104,7 +104,7 @@ pub(super) async fn serve(
     }
 }
 
-/// The ComponentStatus of the store.
+/// The ComponentStatus of the storage backend.
 fn store(failure: Option<&str>) -> Value {
     let condition = match failure {
         None => json!({ "type": "Healthy", "status": "True", "message": "ok" }),

@@ -20,8 +20,8 @@ const SHORT_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 const SLOW_GROUPS: [&str; 3] =
     ["apiextensions.k8s.io", "admissionregistration.k8s.io", "rbac.authorization.k8s.io"];
 
-/// The work of a request on stored objects. Its body is added when it has been read, and the
-/// objects of a get, a list or a watch as they are encoded.
+/// Estimates the CPU cost of a request before its handler runs. Two costs are added later: decoding
+/// the body, once it is read, and encoding the objects of a get, list or watch.
 pub(crate) fn expected_cost(
     served: &Served,
     request: &AuthorizedRequest,
@@ -65,7 +65,7 @@ pub(crate) fn expected_cost(
             | ReviewKind::LocalSubjectAccess(_),
         )) => CpuCost::NONE,
         RequestRoute::Other if is_short_path(&request.info.path) => CpuCost::NONE,
-        // These handlers ask for a turn themselves, if their document is not built yet.
+        // These handlers queue for a CPU time slice themselves if their document is not cached yet.
         RequestRoute::GroupVersion { .. } => CpuCost::NONE,
         RequestRoute::Other if is_cached_document(&request.info.path) => CpuCost::NONE,
         _ => CpuCost::LONG,

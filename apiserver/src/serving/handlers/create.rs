@@ -49,7 +49,8 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
 }
 
 impl ResourceRequest<'_> {
-    /// Tells `--log-creates` and the log that this request has created an object.
+    /// Records a created object in the `--log-creates` file, and warns if it is a workload that
+    /// will get no pods.
     pub(super) fn log_create(&self, options: &WriteQuery) {
         if options.dry_run {
             return;

@@ -70,7 +70,8 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
             call.presenter(accepted)?.object(200, &object)
         }
         Deleted::Waiting(object) => {
-            // Only the deprecated `orphanDependents=false` gets a 202 for a pending deletion.
+            // A pending deletion gets a 202 only if the request set the deprecated
+            // `orphanDependents=false`.
             let code = if options.orphans_asked == Some(false) { 202 } else { 200 };
             let object =
                 conversion::one_as_served(&call.server.registry, &call.resource, object).await?;
@@ -87,7 +88,8 @@ pub(super) async fn delete_collection(
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
     call.drop_limit_if_cached(&mut list_options);
-    // kube-apiserver lists with a limit here, so all pages have one resource version.
+    // kube-apiserver always lists with a limit here. Setting one gives the same semantics: a
+    // requested resource version is matched exactly.
     list_options.limit.get_or_insert(usize::MAX);
     call.complete_selectors(&mut list_options).await?;
     let mut page = call.page(&list_options).await?;
@@ -162,7 +164,8 @@ async fn delete_listed(
     }
 }
 
-/// The pauses of a `deletecollection` for slow watchers, which must not make it time out.
+/// Limits how long a `deletecollection` pauses to let slow watchers catch up, so that the pauses do
+/// not make it time out.
 struct PauseBudget {
     start: Instant,
     /// The time from the start to the request's deadline.
@@ -175,8 +178,8 @@ impl PauseBudget {
         Self { start: Instant::now(), available, sum: Duration::ZERO }
     }
 
-    /// How much longer the request may pause. All pauses together get half of the time that the
-    /// deletions are not expected to need.
+    /// How much longer the request may pause. The time for all deletions is extrapolated from the
+    /// first `done`. Pauses may use half of the time that would then be left before the deadline.
     fn allowed(&self, done: usize, total: usize) -> Duration {
         let worked = self.start.elapsed().saturating_sub(self.sum);
         let all_work = worked.mul_f64(total as f64 / done.max(1) as f64);

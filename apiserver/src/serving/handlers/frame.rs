@@ -16,13 +16,15 @@ pub(super) fn content_type(media_type: MediaType) -> &'static str {
 /// How events are delimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum EventFraming {
-    /// In one byte stream: by a newline in JSON, by a length prefix in protobuf.
+    /// The events form one byte stream. Each ends with a newline in JSON, or has a length prefix in
+    /// protobuf.
     Stream,
-    /// By WebSocket messages. JSON keeps its trailing newline, as in kube-apiserver.
+    /// Each event is one WebSocket message. JSON keeps its trailing newline, as in kube-apiserver.
     Messages,
 }
 
-/// Encodes an event for an object in JSON. Returns `None` if protobuf cannot represent the object.
+/// Encodes a watch event in `media_type`. `object` is given as JSON. Returns `None` if protobuf is
+/// requested but cannot represent the object.
 pub(super) fn write(
     media_type: MediaType,
     framing: EventFraming,
@@ -63,7 +65,7 @@ pub(super) fn push_message(
     }
     codec::internal::push_watch_event(out, event_type, kind, message);
     if framing == EventFraming::Stream {
-        // A stored object has far less than 4 GiB.
+        // The cast cannot overflow, because a stored object is far smaller than 4 GiB.
         let length = (out.len() - start - 4) as u32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }

@@ -8,7 +8,8 @@ use super::ResourceRequest;
 
 static LOGGED: Once = Once::new();
 
-/// Call this when a request has created an object.
+/// Logs a warning, once per process, if the object just created is a workload for which no
+/// controller will create pods.
 pub(super) fn warn(call: &ResourceRequest<'_>) {
     let kind = &call.resource.kind;
     let is_workload = matches!(

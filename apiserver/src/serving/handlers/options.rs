@@ -21,7 +21,8 @@ pub(crate) struct WriteQuery {
     pub field_manager: String,
     /// How unknown and duplicate fields are handled.
     pub field_validation: FieldValidation,
-    /// An apply takes fields from other managers.
+    /// Whether a server-side apply takes over conflicting fields from other managers instead of
+    /// failing.
     pub force: bool,
 }
 
@@ -135,7 +136,8 @@ pub(crate) struct ListOptions {
     pub labels: LabelSelector,
     /// The field selector.
     pub fields: FieldSelector,
-    /// The shard selector. It depends on a gate, so `ResourceRequest::complete_selectors` sets it.
+    /// The shard selector. It depends on a feature gate, so `ResourceRequest::complete_selectors`
+    /// sets it after the other options are parsed.
     pub shards: Option<Box<ShardSelector>>,
     /// The resource version as it was given.
     pub resource_version: String,
@@ -290,7 +292,8 @@ fn watch_option_errors(
     errors
 }
 
-/// Rejects a streaming list, which makes clients fall back to a plain one.
+/// Rejects `sendInitialEvents`, for when the WatchList gate is off. Clients then fall back to a
+/// plain list.
 pub(super) fn forbid_watch_list(query: &Query) -> Result<(), Status> {
     let detail =
         "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";

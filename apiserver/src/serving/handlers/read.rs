@@ -176,8 +176,8 @@ impl ResourceRequest<'_> {
         Ok(ListPage { entries, meta })
     }
 
-    /// Like [`Self::page_of_cached`], for a list that only the backend has. It reads in steps that double, so that a
-    /// page does not pay for all the objects after it.
+    /// Like [`Self::page_of_cached`], for a revision that must be read from the storage backend. It
+    /// reads batches of doubling size, to avoid reading all the objects after the page.
     async fn page_of_stored(
         &self,
         list: StoredList<'_, impl Decoder<Object = Object>>,
@@ -232,8 +232,8 @@ impl ResourceRequest<'_> {
         Ok((PageEntries::Picked(entries.into()), candidates.len() - rest.len()))
     }
 
-    /// Like [`Self::pick`], for selectors that must see the converted objects. It converts in steps
-    /// that double, so that a page does not pay for all the objects after it.
+    /// Like [`Self::pick`], for selectors that must see the converted objects. It converts batches
+    /// of doubling size, to avoid converting all the objects after the page.
     async fn convert_and_pick(
         &self,
         candidates: &[ObjectEntry],
@@ -315,7 +315,8 @@ impl ResourceRequest<'_> {
         self.page_of_cached(list.map_err(|error| errors::read(&error))?, None, options).await
     }
 
-    /// kube-apiserver's watch cache ignores the limit with `resourceVersion=0`. It holds no Events.
+    /// Ignores `limit` if `resourceVersion=0`, as kube-apiserver does when it lists from its watch
+    /// cache. Events keep the limit, because kube-apiserver does not cache them.
     pub(super) fn drop_limit_if_cached(&self, options: &mut ListOptions) {
         let is_event = self.resource.described.plural == "events"
             && matches!(&*self.resource.kind.group, "" | "events.k8s.io");

@@ -161,7 +161,8 @@ pub(crate) fn route(resources: &Resources, path: &str) -> RequestRoute {
     }
 }
 
-/// The route of a path, or an unknown one if it leads to a disabled core resource or review.
+/// Returns `route` unchanged, unless its group or resource is disabled. In that case, returns the
+/// route for an unknown path.
 pub(crate) fn unless_disabled(
     resources: &Resources,
     path: &str,

@@ -38,7 +38,8 @@ impl ResourceRequest<'_> {
         Ok(())
     }
 
-    /// The selector that a list in this form shows in its `shardInfo`.
+    /// The shard selector to report in the list's `shardInfo`. `None` if there is none, or if the
+    /// requested representation omits it.
     pub(super) fn shown_shards(
         &self,
         options: &ListOptions,
@@ -73,7 +74,8 @@ impl ResourceRequest<'_> {
             Some(name) if self.names_are_unique() => self.resource.key(&self.namespace, name),
             _ => self.resource.key_prefix_in(&self.namespace),
         };
-        // Most selective first: the name, then fields such as the node, labels, the namespace.
+        // Order the values from most to least selective: the name, fields such as `spec.nodeName`,
+        // labels, and last the namespace.
         let mut values = Vec::from_iter(name.map(|name| field(NAME, name)));
         if !depends_on_version(options, &self.resource) {
             let fields = options.fields.requirements().filter_map(|(name, value)| {
@@ -117,16 +119,19 @@ pub(super) fn check_supported(options: &ListOptions, resource: &Resource) -> Res
     fields.try_for_each(|field| resource.fields.check(field).map_err(Status::bad_request))
 }
 
-/// Whether an object can match in the requested version but not as it is cached, or the reverse.
+/// Whether the selectors could give a different result on the cached object than on the object
+/// converted to the requested version.
 pub(super) fn depends_on_version(options: &ListOptions, resource: &Resource) -> bool {
-    // With a conversion webhook the cache applies no defaults, so fields can differ even in the only version.
+    // If the CRD has a conversion webhook, cached objects are not defaulted. So their fields can
+    // differ from the served fields even if the CRD has only one version.
     let labels_may_differ = has_several_versions(resource) && !options.labels.is_empty();
     resource.reviewed.is_some() && (labels_may_differ || needs_whole(options.fields.fields()))
 }
 
 /// Whether the selectors match an object.
 pub(super) fn selects(options: &ListOptions, resource: &Resource, object: &Object) -> bool {
-    // Only converted objects need to be parsed.
+    // Parse the object lazily. Only converted objects need that, because they lack the cached
+    // values of selectable fields.
     let whole = OnceCell::new();
     let metadata = &object.metadata;
     options.shards.as_ref().is_none_or(|shards| shards.matches(&metadata.uid, &metadata.namespace))

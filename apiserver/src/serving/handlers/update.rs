@@ -71,7 +71,8 @@ async fn put(
     update_or_create(context, propose, may_create.then_some(create)).await
 }
 
-/// An update to `object`, with the managedFields of an update to `as_sent` if that is given.
+/// Wraps `object` as the result of an update. If `as_sent` (the object with the client's spelling
+/// of quantities) is given, managedFields are computed from it.
 pub(super) fn tracked_as_sent(
     context: &WriteContext<'_>,
     live: &Value,

@@ -1,10 +1,11 @@
-//! Whether a replica follows the shared store, and what it still serves while it does not.
+//! Detects when this replica is out of sync with the shared etcd (a *stall*), and decides which
+//! requests it may still serve then.
 //!
 //! Roles, bindings, service accounts and bootstrap tokens are read from the caches. A replica that
 //! misses changes cannot know that another one has revoked them.
 //!
-//! Unknown credentials then get 503 instead of 401, because their service account may be new. A
-//! replica that lacks an encryption key serves neither objects nor metrics, even to
+//! During a stall, unknown credentials get 503 instead of 401, because their service account may be
+//! new. A replica that lacks an encryption key serves neither objects nor metrics, even to
 //! `system:masters`.
 
 use std::sync::{Arc, OnceLock, Weak};
@@ -22,27 +23,31 @@ use tasks::next_tick;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The time between polls while all is well. A failure of the store cuts it short.
+/// The time between status polls while the replica is in sync. A failure of the storage backend
+/// triggers a poll at once.
 const HEALTHY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between polls during a stall, and while the caches are behind.
 const STALLED_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a watch continues after a stall begins. After a restore of etcd, this lets the cache
 /// end the watch with a 410 first.
 const WATCH_GRACE: Duration = Duration::from_millis(100);
-/// How long the caches may be behind the replica's copy of the store.
+/// How long the watch caches may lag behind the storage backend before the replica counts as out of
+/// sync.
 const LAG_MAX: Duration = Duration::from_secs(5);
 /// How many healthy polls end a stall: one learns the store's revision, one sees the caches reach
 /// it, and one gives the authorizers time to apply the changes.
 const CURRENT_POLLS_MIN: u32 = 3;
-/// These paths and their subpaths reveal no stored data, and load balancers need them.
+/// The paths, with their subpaths, that are served even while the replica is out of sync. They
+/// reveal no stored data, and load balancers need them.
 const ALWAYS_SERVED: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 
-/// Why the store's changes do not reach this replica.
+/// Why this replica is out of sync with etcd.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ReplicaStall {
     /// etcd is unavailable or slow, perhaps for all replicas.
     Behind(String),
-    /// Changes wait behind a value that cannot be decrypted, while other replicas go on.
+    /// This replica cannot decrypt a value, and so cannot apply any later change. Other replicas
+    /// may keep writing.
     Unreadable(String),
 }
 
@@ -87,8 +92,8 @@ struct PollResult {
 }
 
 impl PollResult {
-    /// A stall if the last poll is too long ago: a paused process misses changes without seeing a
-    /// failure.
+    /// Returns a stall if the last poll was more than `LAG_MAX` ago. The process was then probably
+    /// suspended, and has missed changes without seeing an error.
     fn pause(&self, now: SystemTime) -> Option<ReplicaStall> {
         let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
         was_paused
@@ -96,13 +101,14 @@ impl PollResult {
     }
 }
 
-/// Tracks whether this replica keeps up with a shared store. Without a shared store it never
-/// stalls.
+/// Tracks whether this replica is in sync with etcd. With a backend that is not shared between
+/// replicas, it always is.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaSync(OnceLock<watch::Receiver<PollResult>>);
 
 impl ReplicaSync {
-    /// Observes a shared store until it is closed. `followed` is any store of objects on `backend`.
+    /// Spawns a task that polls a shared backend's status until the backend is dropped. `followed`
+    /// is the `ObjectStore` of any resource; its cache shows how far the watch caches have come.
     pub(crate) fn observe(
         &self,
         raw: &Arc<dyn Backend>,
@@ -155,7 +161,7 @@ impl ReplicaSync {
         polled.stall.clone().or_else(|| polled.pause(SystemClock.now()))
     }
 
-    /// Why the replica does not follow, if it does not.
+    /// The reason why the replica is out of sync with etcd, or `None` if it is in sync.
     pub(super) fn failure(&self) -> Option<String> {
         self.stall().map(|stall| stall.why().to_owned())
     }
@@ -192,7 +198,7 @@ impl ReplicaSync {
 /// Decides from periodic samples when a stall begins and ends.
 struct StallDetector {
     stall: Option<ReplicaStall>,
-    /// The revision that the caches are to reach next, and since when.
+    /// The revision that the caches must reach next, and the time at which the wait for it began.
     awaited: (Revision, Instant),
     current_polls: u32,
 }

@@ -20,7 +20,8 @@ struct CheckResults {
 pub(crate) struct HealthIndicators(Mutex<BTreeMap<(&'static str, &'static str), CheckResults>>);
 
 impl HealthIndicators {
-    /// Records a check's result from a request for a whole endpoint.
+    /// Records the result of one check. This is called for requests such as `/readyz`, but not for
+    /// single checks such as `/readyz/etcd`.
     pub(crate) fn note(&self, check: &'static str, endpoint: HealthEndpoint, passed: bool) {
         let mut all = self.0.lock();
         let results = all.entry((check, endpoint.name())).or_default();

@@ -12,7 +12,7 @@ use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::HandlerReply;
 use validation::text::go_quote;
 
-// The name of earlier releases.
+// An alias for the name that earlier versions of this crate exported.
 #[doc(hidden)]
 pub use self::HealthChecks as Health;
 
@@ -117,7 +117,7 @@ impl HealthChecks {
         self.bootstrapped.store(true, Ordering::Relaxed);
     }
 
-    /// Records whether a manifest of `--load` is not applied.
+    /// Records whether any `--load` manifest has not been applied yet.
     pub(crate) fn set_lacks_manifests(&self, lacks: bool) {
         self.lacks_manifests.store(lacks, Ordering::Relaxed);
     }
@@ -146,9 +146,9 @@ impl HealthChecks {
                 let storage = sources.storage.status();
                 storage.failure.or(storage.full.then(|| "the disk is full".to_owned()))
             }
-            // Missing manifests fail this existing check, so that the list of checks stays
-            // kube-apiserver's. `/healthz` fails because envtest waits for it. `/livez` passes
-            // because a restart would not help.
+            // Unapplied `--load` manifests are reported under this check, because adding a new
+            // check would make the list differ from kube-apiserver's. `/healthz` fails because
+            // envtest waits for it. `/livez` passes because a restart would not help.
             "poststarthook/bootstrap-controller" if endpoint != HealthEndpoint::Livez => {
                 let lacks_manifests = self.lacks_manifests.load(Ordering::Relaxed);
                 lacks_manifests.then(|| "a manifest of --load is not applied".to_owned())

@@ -1,4 +1,5 @@
-//! Paths below `/apis` and `/openapi/v3` that may be an aggregated API server's.
+//! Serves the paths below `/apis` and `/openapi/v3` that involve aggregated API servers: merges
+//! their discovery and forwards their requests.
 
 use std::cmp::Reverse;
 use std::slice::IterMut;
@@ -38,7 +39,7 @@ const DISCOVERY_MAX: Duration = Duration::from_secs(5);
 /// How often a webhook call polls for the first availability check of its aggregated server.
 const FIRST_CHECK_POLL: Duration = Duration::from_millis(10);
 
-/// `/apis`, with the aggregated groups.
+/// The APIGroupList for `/apis`, including the groups of aggregated API servers.
 pub(super) fn groups(server: &Server) -> Value {
     let mut groups = server.served().documents.groups();
     let listing = server.aggregator.listing();
@@ -48,7 +49,7 @@ pub(super) fn groups(server: &Server) -> Value {
     groups
 }
 
-/// `/apis` as aggregated discovery, with the aggregated groups.
+/// The APIGroupDiscoveryList for `/apis`, including the groups of aggregated API servers.
 pub(super) fn all_groups(server: &Server) -> Aggregated {
     let listing = server.aggregator.listing();
     let mut groups: Value =
@@ -59,7 +60,8 @@ pub(super) fn all_groups(server: &Server) -> Aggregated {
     Aggregated::new(&groups)
 }
 
-/// `/apis/GROUP`; `None` if the server's own document is all there is, or there is no such group.
+/// The APIGroup for `/apis/GROUP`, including the versions of aggregated API servers. `None` if
+/// there are no such servers, or if the group does not exist.
 pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
     if server.aggregator.listing().is_empty() {
         return None;
@@ -71,7 +73,8 @@ pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
     )
 }
 
-/// Takes the versions that other servers have taken over out of a discovery document's groups.
+/// Removes from `groups` the local versions that an APIService assigns to an aggregated server.
+/// `name_at` is the JSON pointer to a group's name.
 fn remove_taken_over(
     server: &Server,
     listing: &Listing,
@@ -86,7 +89,8 @@ fn remove_taken_over(
     }
 }
 
-/// Orders the versions of CRDs and of other servers within a group by their APIServices' priorities.
+/// Sorts versions by the `versionPriority` of their APIServices, in each group that has a version
+/// from an aggregated server.
 fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>, name_at: &str) {
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -120,14 +124,16 @@ pub(crate) fn is_taken_over(server: &Server, route: &RequestRoute, path: &str) -
     }
 }
 
-/// Whether discovery has another server's entry for a version, in place of a CRD's.
+/// Whether an aggregated server in `listing` serves this group version. Its discovery entry then
+/// replaces any CRD's entry.
 fn takes_over(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
     !listing.is_empty()
         && serving::api_service_of(&server.catalog.peek(), group, version)
             .is_some_and(|name| listing.remote(&name).is_some())
 }
 
-/// Replaces the documents of CRDs in `/openapi/v3` by those of the servers that have their versions.
+/// Adds the aggregated servers' documents to the `/openapi/v3` index. They replace any CRD's
+/// document for the same group version.
 pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
     if let Some(paths) = index["paths"].as_object_mut() {
         paths.retain(|key, _| owner(server, key).is_none());
@@ -143,15 +149,17 @@ pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
     }
 }
 
-/// The APIService of another server whose `apis/GROUP/VERSION` this path begins with.
+/// For a path that begins with `apis/GROUP/VERSION`, returns the name of the APIService that
+/// assigns that group version to an aggregated server.
 fn owner(server: &Server, path: &str) -> Option<String> {
     let mut segments = path.strip_prefix("apis/")?.split('/');
     let (group, version) = segments.next().zip(segments.next())?;
     serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
-/// The server of an APIService. If the stored APIService is `Available`, this waits until its
-/// server has been checked since our start and since the APIService's last change.
+/// Returns the aggregated server of an APIService. If the stored APIService is `Available`, this
+/// first waits for an availability check that is newer than this server's start and than the
+/// APIService's last change.
 async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote>> {
     let was_available = || {
         let stored = stored(server, api_service).unwrap_or_default();
@@ -170,7 +178,8 @@ async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote
     }
 }
 
-/// Passes a request on. It keeps its seats until the response has ended.
+/// Proxies a request to an aggregated server. Except for watches and upgrades, the request keeps
+/// its seats until the response has ended.
 pub(super) async fn forward(
     server: &Server,
     mut request: AuthorizedRequest,
@@ -181,7 +190,8 @@ pub(super) async fn forward(
             "a path with the segment \".\" or \"..\" is not passed on to an aggregated API server";
         return Err(Status::bad_request(why).into());
     }
-    // A client can retry after a 503, but a webhook whose failures are ignored would be skipped.
+    // Only this server's own webhook calls wait for the first availability check. A client can
+    // retry after a 503, but a webhook with `failurePolicy: Ignore` would be skipped.
     let remote = match request.connection.own_user {
         Some(_) => checked_remote(server, api_service).await,
         None => server.aggregator.listing().remote(api_service).cloned(),
@@ -192,7 +202,8 @@ pub(super) async fn forward(
         Arc::make_mut(&mut request.user).uid.clear();
     }
     let registered_watch = if request.info.verb == "watch" {
-        // When its initial events end is not known here, and they are the other server's work.
+        // Release the watch's seats at once. This server cannot tell when the initial events end,
+        // and the aggregated server does the work for them.
         drop(request.record.take_seats());
         server.flow_control.register_watch(&request.info, &FieldSelector::default())
     } else {
@@ -224,7 +235,8 @@ pub(super) async fn forward(
     if deadline.is_some() {
         head.extensions.insert(UnfinishedBody);
     }
-    // No other request may wait behind this body on an HTTP/2 connection.
+    // Keep the backend connection checked out until the body ends, so that no other request is
+    // blocked behind this body on the same HTTP/2 connection.
     let loan = head.extensions.remove::<Arc<Loan>>();
     let body = BodyDataStream::new(body).inspect(move |_| {
         let _kept_with_the_body = (&loan, &registered_watch);
@@ -238,7 +250,8 @@ pub(super) async fn forward(
     Ok(HandlerReply::Raw(Box::new(http::Response::from_parts(head, body))))
 }
 
-/// Passes on a request for an upgrade. The stream has neither seats nor a deadline.
+/// Proxies a protocol upgrade to an aggregated server. The upgraded stream has neither seats nor a
+/// deadline.
 async fn upgrade(
     server: &Server,
     mut request: AuthorizedRequest,

@@ -26,7 +26,7 @@ const AGGREGATED_YAML: &str =
 const AGGREGATED_PROTOBUF: &str =
     "application/vnd.kubernetes.protobuf;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/// `/version`
+/// The document served at `/version`, for the emulated Kubernetes version.
 pub(super) fn version(release: Release) -> Value {
     let [minor, compatible] = release.minor_labels();
     json!({

@@ -115,7 +115,8 @@ fn health_metrics(
     Ok(metrics(server, request, server.health.indicators.text(server.metrics.start_seconds())))
 }
 
-/// A path without a route: the document of an aggregated group, or else 404.
+/// Serves a path that matches no route: responds with the discovery document if the path names an
+/// aggregated group, and otherwise with 404.
 fn unrouted(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
     let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
     match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
@@ -161,7 +162,7 @@ pub(crate) fn group(
     )
 }
 
-/// The document of a group version.
+/// Serves the discovery document of a group version.
 pub(crate) async fn group_version(
     server: &Arc<Server>,
     request: &AuthorizedRequest,
@@ -191,7 +192,8 @@ fn document_reply(
     }
 }
 
-/// [`document_reply`] for one of the server's own documents, which is written only for its first request.
+/// Like [`document_reply`], but builds and serializes the document only once, and caches it in
+/// `own`.
 async fn cached_document_reply(
     own: &Documents,
     path: String,

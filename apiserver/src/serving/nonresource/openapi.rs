@@ -58,7 +58,7 @@ pub(super) async fn v2(
     Ok(vary(response, &VARIES_BY))
 }
 
-/// `/openapi/v3`
+/// Serves `/openapi/v3`, the index of the OpenAPI documents of all group versions.
 pub(super) async fn v3_index(
     server: &Server,
     request: &AuthorizedRequest,

@@ -26,7 +26,8 @@ use crate::serving::server::Server;
 /// Paths that kube-apiserver also serves with any number of trailing slashes.
 const SLASH_TOLERANT: [&str; 4] =
     ["/api", "/version", "/openid/v1/jwks", "/.well-known/openid-configuration"];
-/// No route is this long. Routing on a prefix keeps the encoded path within the limit of a [`Uri`].
+/// Paths are truncated to this length for routing, so that the percent-encoded path fits into a
+/// [`Uri`]. Every route pattern is shorter.
 const ROUTED_BYTES_MAX: usize = 128;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_');
 
@@ -131,7 +132,7 @@ fn tail(request: &AuthorizedRequest, segments: usize) -> &str {
     request.info.path.splitn(segments + 2, '/').nth(segments + 1).unwrap_or_default()
 }
 
-/// Makes an axum handler of a function that does not wait.
+/// Wraps a synchronous function as an axum handler.
 fn handler(
     handle: impl Fn(&Server, &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> + Clone,
 ) -> impl Fn(RoutedRequest) -> Ready<()> + Clone {

@@ -1,4 +1,5 @@
-//! The only way from [`SeatedRequest`] to [`AuthorizedRequest`].
+//! Authorizes a request. This is the only way to turn a [`SeatedRequest`] into an
+//! [`AuthorizedRequest`].
 
 use auth::authorize::{Attributes, Authorizer, Forbidden, Verdict, decide};
 
@@ -17,7 +18,8 @@ pub(crate) enum NotAuthorized {
 }
 
 impl SeatedRequest {
-    /// Asks the authorizer. `observe` sees the verdict, whichever it is, for metrics and audit.
+    /// Runs the authorizer. `observe` is called with the verdict, also for a denial, to record
+    /// metrics and audit annotations.
     pub(crate) async fn authorize(
         self,
         authorizer: &dyn Authorizer,

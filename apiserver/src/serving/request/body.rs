@@ -26,7 +26,8 @@ pub struct RequestBody {
     shared: Option<Arc<OnceLock<Bytes>>>,
 }
 
-/// The formats in which a small body can stand for a large object.
+/// Distinguishes the formats in which a small body can expand to a large object: YAML through
+/// aliases, and JSON Patch through `copy`.
 #[derive(Clone, Copy)]
 enum BodyFormat {
     Yaml,
@@ -59,7 +60,8 @@ impl RequestBody {
         Self { incoming, record, format, shared: None }
     }
 
-    /// A second body, which has the content of this one once this one is read.
+    /// Returns a second handle for retrying the request. Once `self` has been read, that handle
+    /// yields the same bytes.
     pub(super) fn share(&mut self) -> Self {
         Self {
             incoming: in_memory(Bytes::new()),
@@ -74,7 +76,7 @@ impl RequestBody {
         self.shared.as_ref()?.get().cloned()
     }
 
-    /// The body as a stream of any length, to be passed on.
+    /// Returns the body as a stream without a size limit, for proxying to a backend.
     pub(crate) fn unread(self) -> CheckedBody<IncomingBody> {
         self.received().map_or(self.incoming, in_memory)
     }
@@ -84,7 +86,8 @@ fn in_memory(content: Bytes) -> CheckedBody<IncomingBody> {
     CheckedBody::new(IncomingBody::whole(content), http::Version::default())
 }
 
-/// Reads a whole body, records its size, and announces the work of decoding it.
+/// Reads a whole body, records its size, and reports the estimated cost of decoding it to the CPU
+/// scheduler.
 ///
 /// # Errors
 ///

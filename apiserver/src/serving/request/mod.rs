@@ -35,7 +35,7 @@ pub(crate) use spare::ReplayableRequest;
 pub use https::header_text;
 pub use seats::FlowControlOutcome;
 
-// The names of earlier releases.
+// Aliases for the names that earlier versions of this crate exported.
 #[doc(hidden)]
 pub use self::{
     AuthenticatedRequest as Acting, AuthenticatedRequest as Authenticated,
@@ -49,7 +49,8 @@ pub struct ReceivedRequest {
     pub record: Arc<RequestContext>,
     /// The connection that it arrived on.
     pub connection: Arc<ConnectionInfo>,
-    /// Boxed, so that each phase does not store and copy it.
+    /// The method, URI and headers. They are boxed to keep the request small, because it is moved
+    /// from filter to filter.
     pub(crate) parts: Box<Parts>,
     pub(crate) query: Query,
     pub(crate) body: RequestBody,
@@ -62,7 +63,8 @@ impl ReceivedRequest {
     pub fn new(request: Request<IncomingBody>, connection: Arc<ConnectionInfo>) -> Self {
         let at = Instant::now();
         let (parts, body) = request.into_parts();
-        // The first filter rejects a query with too many parameters.
+        // A query with too many parameters is left unparsed here. The first filter then rejects the
+        // request.
         let raw = parts.uri.query().filter(|raw| !query::has_too_many_parameters(raw));
         let query = Query::parse(raw.unwrap_or_default());
         let record = Arc::new(RequestContext::new(&parts, &query, at));
@@ -115,7 +117,7 @@ pub struct AuthorizedRequest {
     pub record: Arc<RequestContext>,
     /// The method, URI and headers.
     pub parts: Box<Parts>,
-    /// Its query.
+    /// The parsed query parameters.
     pub query: Query,
     /// The verb and the resource or path.
     pub info: Arc<RequestInfo>,
@@ -145,7 +147,7 @@ impl AuthorizedRequest {
     ///
     /// # Errors
     ///
-    /// 406
+    /// 406 if the client accepts none of the offered representations.
     pub fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
         negotiate(&self.record.accept, offer)
             .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))
@@ -171,7 +173,7 @@ impl AuthorizedRequest {
 /// The audit annotation that names the Fault which fired for a request.
 pub(crate) const FAULT_ANNOTATION: &str = "rehearsal.apiserver.test/fault";
 
-/// A request as Faults see it.
+/// Collects the request attributes that the rules of Fault objects are matched against.
 pub(crate) fn caller(
     parts: &Parts,
     info: &Arc<RequestInfo>,
@@ -185,7 +187,7 @@ pub(crate) fn caller(
     }
 }
 
-/// All `Accept` headers in one.
+/// Joins the values of all `Accept` headers with commas.
 fn accept_header(headers: &HeaderMap) -> String {
     let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     values.fold(String::new(), |mut all, value| {

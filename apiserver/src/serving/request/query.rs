@@ -3,7 +3,8 @@
 pub use api::internal::Query;
 pub use api::strconv::{parse_int, parse_uint};
 
-/// The most parameters in a query. Two bytes of a URL can become about 60 bytes of memory.
+/// The maximum number of query parameters. It bounds memory use: a parameter of two bytes takes
+/// about 60 bytes once parsed.
 pub(crate) const PARAMETERS_MAX: usize = 1000;
 
 pub(crate) fn has_too_many_parameters(raw: &str) -> bool {

@@ -18,7 +18,8 @@ use crate::telemetry::audit::{Notes, Trail};
 use crate::telemetry::metrics::{Endpoint, Watching};
 use codec::accept::{self, Accepted};
 
-/// A longer `Audit-ID` is replaced, because every response repeats it.
+/// The maximum length of a client's `Audit-ID`, which the response echoes. A longer ID is replaced
+/// by a generated one.
 const AUDIT_ID_BYTES_MAX: usize = 1024;
 /// The limit on the total size of warnings; above it, each is truncated.
 const WARNINGS_BYTES_MAX: usize = 4096;
@@ -43,34 +44,36 @@ pub struct RequestContext {
     pub watching: Mutex<Option<Watching>>,
     /// The data for the request's audit events.
     pub audit: Arc<Notes>,
-    /// The audit context of an upgraded connection, which logs its end.
+    /// For an upgraded connection, the guard that writes the final audit event when the connection
+    /// ends.
     pub trail: Mutex<Option<Trail>>,
     /// The verb and the resource or path, once known.
     pub(crate) info: OnceLock<Arc<RequestInfo>>,
     /// When the request arrived.
     pub(crate) received: Instant,
     pub(super) warnings: Mutex<Vec<String>>,
-    /// All `Accept` headers in one.
+    /// The values of all `Accept` headers, joined with commas.
     pub accept: String,
     accept_encoding: String,
     pretty: bool,
     is_patch: bool,
-    /// How many `UncancellableWrite` guards its write holds.
+    /// How many `UncancellableWrite` guards the request's handler currently holds.
     committing_guards: AtomicI32,
-    /// Whether it has passed authorization.
+    /// Whether the request has passed authorization.
     pub(crate) is_authorized: AtomicBool,
-    /// Whether its connection or stream broke within the body.
+    /// Whether the connection or HTTP/2 stream broke while the request body was being read.
     pub(crate) is_body_cut_off: AtomicBool,
 }
 
 impl RequestContext {
-    /// Whether its write must go on if the request ends.
+    /// Whether the request is committing a write that must finish even after a timeout or a
+    /// disconnect.
     pub(crate) fn is_committing(&self) -> bool {
         self.committing_guards.load(Ordering::Relaxed) > 0
     }
 
-    /// The context of a new request: what its headers say about the response, and empty slots that the
-    /// filters and the handler fill in.
+    /// Creates the context of a new request. The response preferences come from the headers and the
+    /// query. The filters and the handler fill in the other fields later.
     pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
         let audit_id = match header_text(&parts.headers, &AUDIT_ID) {
             given if (1..=AUDIT_ID_BYTES_MAX).contains(&given.len()) => given.to_owned(),

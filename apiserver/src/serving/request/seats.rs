@@ -1,8 +1,8 @@
-//! What API Priority and Fairness keeps on a request.
+//! The flow control state of a request: its classification and its seats.
 //!
-//! Seats are dropped with the response: for a large one when the client has read it, and for a
-//! watch after its initial events. A write keeps them a little longer, for the work of notifying
-//! watchers.
+//! Seats are normally released when the response is built. A large response keeps them until the
+//! client has read it, and a watch until its initial events are sent. A write keeps them a little
+//! longer, to account for notifying watchers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::connections::classified_headers::ClassifiedHeaders;
 /// The result of flow control for a request, whether it got seats or was rejected.
 #[derive(Debug)]
 pub struct FlowControlOutcome {
-    /// How it was classified.
+    /// The request's FlowSchema and priority level.
     pub classification: Classification,
     /// The initial response headers, which report the classification.
     pub headers: Arc<ClassifiedHeaders>,

@@ -1,7 +1,8 @@
 //! Compresses a body, whole or chunk by chunk, into one gzip member (RFC 1952).
 //!
-//! Some data does not shrink, such as Helm's releases, which are compressed already. Trying costs
-//! ten times as much as sending, so after a few such pieces the next ones are stored as they are.
+//! Some data does not shrink, such as Helm's release Secrets, which are compressed already. Trying
+//! to compress costs ten times as much as sending. So after a few incompressible pieces, the next
+//! pieces are sent uncompressed, in deflate's "stored" blocks.
 
 use std::io::{self, Write as _};
 
@@ -10,22 +11,26 @@ use flate2::write::DeflateEncoder;
 use flate2::{Compression, Crc};
 use tuning::Tunable;
 
-/// The magic number, the method deflate, no flags, no time, fastest compression, unknown system.
+/// The gzip header: magic number, method deflate, no flags, no timestamp, fastest compression,
+/// unknown operating system.
 const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 4, 255];
-/// An empty stored block that is marked as the last (RFC 1951, 3.2.4).
+/// Ends the deflate stream: an empty uncompressed block with the final-block bit set (RFC 1951,
+/// 3.2.4).
 const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
-/// How much is compressed or stored at a time. It must fit into a stored block, which has under 64 KiB.
+/// The body is processed in pieces of this size. A piece must fit into one uncompressed deflate
+/// block, which holds less than 64 KiB.
 const PIECE_BYTES: Tunable = Tunable::new(16 * 1024).at_least(4096);
 /// Compression pauses after this many pieces in a row have shrunk by less than a tenth. The first two
 /// fill the encoder's window of 32 KiB, so only the third shows that nothing repeats within it.
 const MISSES_BEFORE_PAUSE: usize = 3;
-/// The pieces of a pause are stored even if they would shrink, so the first pause is short.
+/// How many pieces are sent uncompressed when compression first pauses. The number is small,
+/// because these pieces might have been compressible.
 const FIRST_PAUSE_PIECES: usize = 4;
 const LATER_PAUSE_PIECES: usize = 64;
 
 /// Compresses a body that is in memory as a whole.
 pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
-    // With room for a body that does not shrink.
+    // Reserve enough capacity even for an incompressible body.
     let mut out = Vec::with_capacity(body.len() + body.len() / 16);
     let mut gzip = GzipEncoder::default();
     gzip.push(body, &mut out).ok()?;
@@ -68,7 +73,8 @@ impl GzipEncoder {
         let new = || DeflateEncoder::new(Vec::new(), Compression::fast());
         let deflate = self.deflate.get_or_insert_with(new);
         deflate.write_all(piece)?;
-        // This ends the block at a whole byte, so that any block can follow.
+        // Flushing aligns the output to a byte boundary, so that an uncompressed block or a new
+        // encoder's output can come next.
         deflate.flush()?;
         let compressed_bytes = deflate.get_ref().len();
         out.append(deflate.get_mut());
@@ -90,7 +96,7 @@ impl GzipEncoder {
         Ok(())
     }
 
-    /// Appends the end, after at least one chunk.
+    /// Appends the final block and the gzip trailer. `push` must have been called at least once.
     pub(super) fn finish(&self, out: &mut Vec<u8>) {
         out.extend(LAST_BLOCK);
         out.extend(self.checksum.sum().to_le_bytes());
@@ -133,7 +139,8 @@ mod tests {
         decoded
     }
 
-    /// Checks that the chunks decode as one member, and returns the indexes of those that were deflated.
+    /// Compresses the chunks and checks that they decompress correctly. Returns the indexes of the
+    /// chunks that were compressed, and not copied verbatim.
     fn deflated_chunks(chunks: &[Vec<u8>]) -> Vec<usize> {
         let mut gzip = GzipEncoder::default();
         let mut out = Vec::new();

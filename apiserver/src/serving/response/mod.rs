@@ -25,7 +25,7 @@ use registry::internal::kept;
 use registry::internal::work::CpuCost;
 pub(crate) use streamed::{BodyDeadline, ChunkSource, UnfinishedBody, stream_if_large};
 
-// The names of earlier releases.
+// Aliases for the names that earlier versions of this crate exported.
 #[doc(hidden)]
 pub use self::{HandlerReply as Reply, RequestFailure as Failure};
 
@@ -57,9 +57,9 @@ pub enum HandlerReply {
     Protobuf {
         /// The HTTP status code.
         code: u16,
-        /// The envelope.
+        /// The encoded body, including Kubernetes' protobuf envelope.
         body: Bytes,
-        /// The same as JSON text, if the audit log records it.
+        /// The same object or list as JSON, if the audit log records response bodies.
         audited: Option<Bytes>,
     },
     /// A success Status.
@@ -89,7 +89,7 @@ impl HandlerReply {
         Self::Text { code, text: text.into(), content_type, nosniff: true }
     }
 
-    /// A document that is always JSON.
+    /// A 200 response with `value` as its body.
     #[must_use]
     pub fn document(value: &Value, accepted: Accepted) -> Self {
         Self::Json { code: 200, text: json::to_vec(value).into(), accepted }
@@ -101,7 +101,8 @@ impl HandlerReply {
         Self::text(404, "404 page not found\n")
     }
 
-    /// The response for a path that no part of the server takes.
+    /// The 404 for a path that nothing serves: a Status or plain text, depending on the emulated
+    /// Kubernetes version.
     pub(crate) fn unknown_path(features: &features::Features) -> Self {
         if !features.has(features::Change::NotFoundStatus) {
             return Self::not_found();
@@ -114,9 +115,9 @@ impl HandlerReply {
 /// A failed or rejected request.
 #[derive(Debug)]
 pub enum RequestFailure {
-    /// A Status.
+    /// An error that is sent as a Status object.
     Status(Box<Status>),
-    /// A Status, sent with `nosniff`.
+    /// An error that is sent as a Status object, with `X-Content-Type-Options: nosniff`.
     Forbidden(Box<Status>),
     /// Plain text.
     Text {
@@ -130,7 +131,8 @@ pub enum RequestFailure {
         /// The text.
         text: String,
     },
-    /// The deadline passed. kube-apiserver responds outside content negotiation and flow control.
+    /// The deadline passed. As in kube-apiserver, the 504 ignores `Accept` and has no flow control
+    /// headers.
     TimedOut,
     /// The path is malformed. In kube-apiserver, Go's HTTP server rejects such requests.
     Malformed,
@@ -154,8 +156,9 @@ pub enum RequestFailure {
 }
 
 impl RequestFailure {
-    /// Truncates strings that may echo client input, which escaping can enlarge many times. Any
-    /// client can keep an early rejection buffered by not reading it.
+    /// Truncates strings that may echo client input, which escaping can enlarge many times. This
+    /// bounds memory use: even an unauthenticated client can keep a rejection buffered by not
+    /// reading it.
     pub(crate) fn truncated(mut self) -> Self {
         let truncate =
             |text: &mut String| text.truncate(text.floor_char_boundary(REJECTION_BYTES_MAX));
@@ -190,7 +193,7 @@ impl From<Status> for RequestFailure {
     }
 }
 
-/// The work of [`write`], and of the request's audit event.
+/// Estimates the CPU cost of [`write`] and of encoding the request's audit event.
 pub(crate) fn cost(
     record: &RequestContext,
     outcome: &Result<HandlerReply, RequestFailure>,
@@ -324,7 +327,7 @@ pub(crate) fn in_media_type(
 ) -> (&'static str, Bytes) {
     match accepted.media_type {
         MediaType::Yaml => {
-            // JSON is YAML too.
+            // If the text cannot be parsed, it is sent unchanged, because JSON is also valid YAML.
             let value = api::json::parse(&text);
             (MediaType::Yaml.name(), value.map_or(text, |value| yaml::to_vec(&value).into()))
         }
@@ -346,7 +349,8 @@ pub(crate) fn in_media_type(
             {
                 return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
             }
-            // Text that nothing shares gets its newline in place.
+            // Append the newline in place if the buffer has no other owner, and copy the buffer
+            // otherwise.
             let mut out = text.try_into_mut().unwrap_or_else(|shared| {
                 let mut copy = BytesMut::with_capacity(shared.len() + 1);
                 copy.extend_from_slice(&shared);
@@ -370,7 +374,7 @@ pub fn compressed(
     gzipped_or_plain(record, code, content_type, body, gzipped)
 }
 
-/// [`compressed`] for the document at `path`, which is compressed only for its first request.
+/// Like [`compressed`], but compresses the document at `path` only once, and caches the result.
 pub(crate) async fn compressed_and_cached(
     documents: &Documents,
     path: &str,
@@ -443,7 +447,8 @@ pub(crate) fn for_metrics_scrape(
 
 /// A body that holds `guard` until it has been sent or is dropped.
 pub(crate) fn with_guard<G: Send + Unpin + 'static>(body: Body, guard: G) -> Body {
-    // Unlike `map_frame`, this passes on the body's size.
+    // `map_err` serves only to capture the guard. Unlike `map_frame`, it preserves the body's size
+    // hint.
     Body::new(body.map_err(move |error| {
         let _held = &guard;
         error

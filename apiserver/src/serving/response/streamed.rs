@@ -18,7 +18,7 @@ use crate::connections::LargeBody;
 use crate::serving::cpu::{CpuScheduler, StreamJob};
 use crate::serving::request::AuthorizedRequest;
 
-/// A chunk ends with the object that takes it beyond this size.
+/// The target size of a chunk. Whole objects are appended until the chunk exceeds it.
 const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
 /// Extra capacity, so that the last object of a chunk seldom makes its buffer grow.
 const SPARE_BYTES: usize = 32 * 1024;
@@ -27,7 +27,8 @@ const SPARE_BYTES: usize = 32 * 1024;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UnfinishedBody;
 
-/// Marks a response whose body must be polled to its end, which has to happen before this deadline.
+/// A response extension with the deadline for sending a streamed body. If the body is not read to
+/// its end by then, the metrics count the request as terminated.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BodyDeadline(pub(crate) Option<Instant>);
 
@@ -53,8 +54,8 @@ pub(crate) async fn stream_if_large(
     let record = &request.record;
     let mut first =
         Vec::with_capacity(source.expected_bytes().min(CHUNK_BYTES.get() + SPARE_BYTES));
-    // HTTP/1.0 marks the end of a stream only by closing, and a part of a YAML list is valid YAML. So
-    // only a length tells such a client that it has all items.
+    // HTTP/1.0 ends a stream only by closing the connection, and a truncated YAML list is still
+    // valid YAML. So such a client needs `Content-Length` to know that it has all items.
     let needs_length =
         request.parts.version == Version::HTTP_10 && content_type == MediaType::Yaml.name();
     let first_bytes = if needs_length {
@@ -90,7 +91,7 @@ pub(crate) async fn stream_if_large(
 
 struct ChunkSender<S> {
     source: S,
-    /// What is encoded and not sent yet.
+    /// The bytes that are encoded but not sent yet.
     chunk: Vec<u8>,
     gzip: Option<GzipEncoder>,
     /// The request loses its seats at this deadline, so encoding must stop too.

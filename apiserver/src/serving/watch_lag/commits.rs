@@ -1,4 +1,4 @@
-//! When the recent revisions were committed. The caller supplies the time.
+//! Remembers when recent revisions were committed. The caller supplies the current time.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use tokio::time::Instant;
 /// Times are rounded up by at most this, which bounds the number of entries.
 const RESOLUTION: Duration = Duration::from_millis(1);
 
-/// The commits of the last [`Lag::MAX`].
+/// The commit times of the revisions that are at most [`Lag::MAX`] old.
 pub(super) struct CommitTimes {
-    /// Revisions up to this one are older than any lag.
+    /// Revisions up to this one were committed too long ago to need any delay.
     old: Revision,
-    /// Each entry says that all revisions up to its own were committed by its time. Both values
-    /// ascend.
+    /// An entry `(revision, time)` means that all revisions up to `revision` were committed by
+    /// `time`. Both values ascend.
     recent: VecDeque<(Revision, Instant)>,
 }
 
@@ -24,7 +24,8 @@ impl CommitTimes {
         Self { old, recent: VecDeque::new() }
     }
 
-    /// Records that the store has reached a revision, unless that is known.
+    /// Records that `revision` was committed by `now`, unless it already has a time. Also drops
+    /// expired entries.
     pub(super) fn note(&mut self, revision: Revision, now: Instant) {
         match self.recent.back_mut() {
             _ if revision <= self.old => {}
@@ -40,9 +41,10 @@ impl CommitTimes {
         }
     }
 
-    /// When a revision was committed; `None` if that is longer ago than any lag.
+    /// When a revision was committed; `None` if it is too old to need any delay.
     pub(super) fn time_of(&mut self, revision: Revision, now: Instant) -> Option<Instant> {
-        // A watch may get a change before the task that follows the store does.
+        // Record the revision first, because a watch may see it before the background task that
+        // records commit times does.
         self.note(revision, now);
         if revision <= self.old {
             return None;

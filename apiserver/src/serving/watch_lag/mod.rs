@@ -1,7 +1,7 @@
-//! `--watch-lag`: when a change is due at the watches of clients.
+//! Implements `--watch-lag`: computes when each change may be sent to clients' watches.
 //!
-//! Only the watch handler asks. The server's own controllers, admission and authorization read the
-//! caches, which do not lag.
+//! Only the watch handler applies the delay. The server's own controllers, admission and
+//! authorization read the caches, which do not lag.
 
 mod commits;
 mod names;
@@ -32,10 +32,11 @@ pub(crate) struct WatchLag {
     lags: Lags,
     catalog: Arc<Catalog>,
     commits: Arc<Mutex<CommitTimes>>,
-    /// `None` unless the flag has an item `owned=…`.
+    /// Tracks which resources have objects with a controller owner. `None` unless `--watch-lag`
+    /// contains `owned=…`.
     ownerships: Option<OwnershipTrackers>,
     record: Option<Arc<WriteRecord>>,
-    /// The names in `lags` that no served resource has had yet.
+    /// The resource names in `--watch-lag` that have not matched any served resource so far.
     unknown: Mutex<BTreeSet<String>>,
 }
 
@@ -51,7 +52,8 @@ pub(crate) struct ResourceLag {
 }
 
 impl ResourceLag {
-    /// When a change may be sent. If that is later, the change is recorded as held.
+    /// Returns the time at which a change may be sent. If that is in the future, the delay is also
+    /// recorded for `--record-writes`.
     pub(crate) fn hold(&self, change: &Event<Object>) -> Instant {
         // The watch may see the first owned object before the tracker's task does, so it checks
         // too.
@@ -75,7 +77,8 @@ impl ResourceLag {
 }
 
 impl WatchLag {
-    /// Follows the commits until `stop`; `None` without the flag.
+    /// Spawns a task that records commit times until `stop` is cancelled. Returns `None` without
+    /// `--watch-lag`.
     pub(crate) fn start(
         lags: &Lags,
         catalog: &Arc<Catalog>,
@@ -85,7 +88,8 @@ impl WatchLag {
         if lags.0.is_empty() {
             return None;
         }
-        // Each cache reports the progress of the whole store.
+        // Any resource's cache will do, because each one reports the revision of the whole storage
+        // backend.
         let store =
             Arc::clone(catalog.peek().stores.iter().find(|store| can_lag(&store.resource))?);
         let mut reached = store.cache.progress();
@@ -110,8 +114,9 @@ impl WatchLag {
             while store.cache.wait_for(Revision(reached.0 + 1)).await.is_ok() {
                 reached = store.cache.progress();
                 following.commits.lock().note(reached, Instant::now());
-                // Names are checked now, because a CRD may be deleted before shutdown. The write of
-                // a new CRD's status wakes this loop once the CRD is served.
+                // Match the flag's resource names whenever the catalog changes, because a CRD may
+                // be gone again when the warnings are logged at shutdown. The write of a new CRD's
+                // status wakes this loop once the CRD is served.
                 let now = following.catalog.now();
                 if served.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &now)) {
                     following.follow_owners(&now);

@@ -1,4 +1,4 @@
-//! Which item of `--watch-lag` applies to a resource.
+//! Finds which entry in the comma-separated value of `--watch-lag` applies to a resource.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ pub(super) fn delay(
     let specificity = |resources: &Lagging| match resources {
         Lagging::All => Some(0),
         Lagging::BuiltIn => resource.is_typed().then_some(1),
-        // Earlier releases read `owned` as a resource name, so a resource with that name takes
-        // precedence.
+        // Earlier versions of this server treated `owned` as a resource name, so a resource with
+        // that name takes precedence over the keyword.
         Lagging::Owned if served.iter().any(|other| is_name_of(Lagging::OWNED, other)) => {
             named(Lagging::OWNED)
         }

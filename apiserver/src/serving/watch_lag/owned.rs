@@ -1,4 +1,5 @@
-//! Which resources have had an object with a controller owner, for the item `owned`.
+//! Tracks which resources have had an object with a controller owner reference, for
+//! `--watch-lag=owned=…`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,8 +35,8 @@ impl OwnershipTracker {
         if is_owned { None } else { Some(subscription.events) }
     }
 
-    /// Follows all changes until an object has a controller owner. Clients' watches could miss that
-    /// object because of their selectors.
+    /// Watches all changes of the resource until an object has a controller owner. Clients' watches
+    /// could miss that object because of their selectors.
     async fn follow(self: Arc<Self>, mut changes: Option<Receiver<Arc<Event<Object>>>>) {
         while let Some(channel) = &mut changes {
             changes = match channel.recv().await {
@@ -58,7 +59,7 @@ impl OwnershipTrackers {
         Self { known: Mutex::default(), stop }
     }
 
-    /// The tracker of a store, which the first call starts.
+    /// Returns the tracker for the resource in `store`, and starts it on the first call.
     pub(super) fn of(&self, store: &Arc<ObjectStore>) -> Arc<OwnershipTracker> {
         let mut known = self.known.lock();
         let prefix = store.resource.key_prefix();

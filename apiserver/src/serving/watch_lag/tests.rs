@@ -22,13 +22,13 @@ const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 struct LaggingServer {
     ready: Ready,
     shutdown: Shutdown,
-    /// Times are given in tenths of a second after this.
+    /// The origin of the tests' times, which are in tenths of a second.
     start: Instant,
 }
 
-/// What a watch got until it ended.
+/// The events that a watch received before it ended.
 struct WatchTranscript {
-    /// Each as `TIME TYPE NAME`, and last `TIME end` or `TIME reset`.
+    /// One `TIME TYPE NAME` string per event, followed by `TIME end` or `TIME reset`.
     events: Vec<String>,
     /// The resourceVersion of the last event.
     version: String,
@@ -56,7 +56,7 @@ impl LaggingServer {
         text
     }
 
-    /// Returns the resourceVersion.
+    /// Creates an object, and returns its resourceVersion.
     async fn create(&self, path: &str, name: &str) -> String {
         let mut object = json!({ "metadata": { "name": name } });
         if path == WIDGETS {
@@ -425,7 +425,8 @@ async fn only_a_name_that_was_never_served_gets_a_warning() {
 
 #[tokio::test(start_paused = true)]
 async fn neither_controllers_nor_authorization_nor_a_shutdown_wait_for_the_lag() {
-    // The user's first request needs the binding that the start has just made.
+    // The watch by `user` is allowed by a role binding that was created at startup, so it would be
+    // forbidden if authorization lagged.
     let server = LaggingServer::new("--watch-lag=10s").await;
     let watch = server.watch("user", CONFIG_MAPS, "").await;
     server.create(CONFIG_MAPS, "a").await;

@@ -29,7 +29,8 @@ const FIELD_MANAGER: &str = "kube-apiserver";
 /// The maximum number of attempts if the pod changes during its eviction.
 const CONFLICT_TRIES: u32 = 20;
 
-/// The other version of an Eviction that is still accepted. It has the same fields.
+/// Returns the `policy/v1beta1` kind if `kind` is an Eviction. That version is still accepted, and
+/// has the same fields.
 pub(super) fn older_version(kind: &GroupVersionKind) -> Option<GroupVersionKind> {
     (kind.kind == "Eviction").then(|| GroupVersionKind::new("policy", "v1beta1", "Eviction"))
 }
@@ -41,7 +42,8 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
         call.read_input(&kind, WriteVerb::Create).await?;
     call.check_body_namespace(&object)?;
     unstored::clear_system_fields(&mut object);
-    // For admission, only the query makes a dry run.
+    // Admission sees a dry run only if the query asks for it; `deleteOptions.dryRun` in the body
+    // does not count here.
     let request = call.attributes("eviction", &kind, query.dry_run);
     let manager = call.request.field_manager(&query.field_manager);
     let manager = unstored::is_shown(&request).then_some(&*manager);
@@ -62,7 +64,8 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     evicted.map(|version| success_reply(&call, &version, accepted))
 }
 
-/// The options in an Eviction. `dry_run` is that of the request.
+/// Reads the `deleteOptions` of an Eviction. `dry_run` is whether the request's query asks for a
+/// dry run.
 fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Status> {
     const UNSAFE: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
     let given = eviction.member("deleteOptions");
@@ -84,8 +87,9 @@ fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Stat
     Ok(options)
 }
 
-/// Makes up to four writes: to the budget, the pod's condition, its deletionTimestamp, its removal.
-/// Returns the resource version of the last.
+/// Evicts the pod in up to four writes: it updates the PodDisruptionBudget, adds the pod's
+/// condition, sets its deletionTimestamp, and removes it. Returns the resource version of the last
+/// write.
 async fn charge_and_delete(
     call: &ResourceRequest<'_>,
     options: &DeleteOptions,
@@ -124,20 +128,22 @@ enum BudgetEffect {
     None,
     /// The pod is not ready, and the named budget allows its eviction without a charge.
     SparedBy(String),
-    /// The budget was charged, or there is none.
+    /// One allowed disruption was deducted from the budget. Holds `None` if nothing was stored, for
+    /// example because the pod has no budget.
     Counted(Option<Box<BudgetCharge>>),
 }
 
-/// A stored charge to a budget.
+/// A disruption that was deducted from a PodDisruptionBudget, with the data needed to undo that.
 struct BudgetCharge {
     budgets: Arc<ObjectStore>,
-    /// The budget as the charge left it.
+    /// The stored PodDisruptionBudget after the deduction.
     budget: ObjectEntry,
     status_before: Value,
 }
 
 impl BudgetCharge {
-    /// Gives the disruption back, unless the pod's deletion has begun or the budget has changed.
+    /// Restores the budget's previous status once etcd is available again, unless the pod's
+    /// deletion has begun or the budget has changed.
     fn refund_after_outage(self: Box<Self>, pods: &Arc<ObjectStore>, pod: ObjectEntry) {
         let budgets = Arc::clone(&self.budgets);
         let pods = Arc::clone(pods);
@@ -168,7 +174,8 @@ impl BudgetCharge {
 }
 
 impl ResourceRequest<'_> {
-    /// Charges the pod's PodDisruptionBudget, if any.
+    /// Deducts one allowed disruption from the pod's PodDisruptionBudget, if the eviction counts
+    /// against one.
     async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<BudgetEffect, Status> {
         if !eviction::disrupts(pod) {
             return Ok(BudgetEffect::None);
@@ -252,7 +259,7 @@ impl ResourceRequest<'_> {
         Ok(pod.metadata.resource_version.clone())
     }
 
-    /// Adds the condition, and returns the pod's new resource version.
+    /// Adds the `DisruptionTarget` condition, and returns the pod's new resource version.
     async fn mark_evicted(&self, expected: Option<&str>) -> Result<String, Status> {
         let registry = &self.server.registry;
         let pod = (&*self.namespace, &*self.name);
@@ -270,7 +277,8 @@ impl ResourceRequest<'_> {
                 metadata::set(&mut object, "resourceVersion", expected.into());
             }
             eviction::mark(&mut object, &now);
-            // The condition gets no field manager.
+            // `applied: true` skips the managedFields update, so no field manager owns the
+            // condition.
             Ok(UpdatedObject { object, applied: true, uid: None })
         };
         let written = context.update(propose).await?;
@@ -278,7 +286,8 @@ impl ResourceRequest<'_> {
     }
 }
 
-/// kube-apiserver lists the budgets as its own client, and passes on that client's error.
+/// The error for an eviction while the PodDisruptionBudget API is disabled. It reads like a
+/// client's error, because kube-apiserver lists the budgets through a loopback client.
 fn budgets_disabled() -> Status {
     let cause = Cause {
         reason: "UnexpectedServerResponse".to_owned(),

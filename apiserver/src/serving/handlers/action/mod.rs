@@ -23,7 +23,7 @@ pub(crate) use connect::ConnectSubresource;
 use registry::resources::GroupVersionKind;
 pub(crate) use scale::rescale;
 
-/// The operation of such a subresource.
+/// The operation of a subresource whose kind differs from its parent object's kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SubresourceAction {
     /// Reads or writes the replica count.

@@ -127,7 +127,8 @@ async fn apply(
     respond(call, write(call, &options, propose).await?, accepted)
 }
 
-/// Admits and stores what `propose` makes of the live Scale, and returns the new one.
+/// Calls `propose` with the current Scale, runs admission on the result and stores it. Retries
+/// after a conflict, and returns the new Scale.
 async fn write(
     call: &ResourceRequest<'_>,
     options: &WriteQuery,
@@ -217,8 +218,9 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
     errors::invalid_as(kind, context.name, &found)
 }
 
-/// Mutates and validates the Scale, and returns its new parent. Admission never sees a parent.
-/// `before` is the old Scale with its managedFields, which only mutating admission sees.
+/// Runs admission and validation on the Scale, and returns the updated parent object, such as a
+/// Deployment. Admission sees only the Scale, never the parent. `before` is the old Scale with its
+/// managedFields, which only mutating admission sees.
 async fn admit(
     context: &WriteContext<'_>,
     scale: &mut Value,
@@ -254,7 +256,8 @@ async fn admit(
     }
     validate(context, scale, live)?;
     let parent = convert::after_write(context.resource, live, scale, managers)?;
-    // Made from the parent, so that a client cannot invent the status.
+    // Rebuild the Scale from the parent, so that validating admission sees the real status and not
+    // a status that the client sent.
     let result = scale_of(context.resource, &parent);
     let version = |scale| metadata::text(scale, "resourceVersion").parse::<u64>().unwrap_or(0);
     if ![0, version(&old)].contains(&version(&result)) {

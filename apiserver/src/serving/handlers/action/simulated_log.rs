@@ -1,7 +1,8 @@
-//! The log of a simulated pod, which is one of its annotations.
+//! Serves the log of a simulated pod. The log's text comes from an annotation on the pod.
 //!
-//! For `--since` and `--timestamps`, existing text is as old as the container, and a followed line
-//! has the time of its arrival. `--previous` gives the same text if the container has crashed.
+//! For `--since` and `--timestamps`, existing lines are dated at the container's start. Lines that
+//! are added during `--follow` are dated when they arrive. `--previous` gives the same text if the
+//! container has crashed.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,7 +22,8 @@ use tuning::Tunable;
 use super::super::ResourceRequest;
 use crate::serving::server::Server;
 
-/// Timestamps can make a log thirty times as long, so it is sent in parts.
+/// The number of lines per response chunk. The log is streamed, because timestamps can make it
+/// thirty times as long.
 const CHUNK_LINES: Tunable = Tunable::new(256);
 
 pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Status> {
@@ -71,7 +73,7 @@ pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Sta
     Ok(Body::from_stream(chunks))
 }
 
-/// The Unix second of the oldest line that is wanted.
+/// The Unix time from `sinceSeconds` or `sinceTime`. Older lines are left out.
 fn since(call: &ResourceRequest<'_>) -> Option<i64> {
     let query = &call.request.query;
     match query.text("sinceSeconds").parse::<i64>() {
@@ -95,7 +97,7 @@ struct SimulatedLog {
     server: Arc<Server>,
     pods: Arc<Resource>,
     container: String,
-    /// The pod's changes, while the log is followed.
+    /// The subscription to the pod's changes for `follow=true`. `None` if no more lines can come.
     changes: Option<Subscription<Object>>,
     text: String,
     /// How many bytes of the text are sent or skipped.
@@ -108,7 +110,8 @@ struct SimulatedLog {
 }
 
 impl SimulatedLog {
-    /// Skips the rest of the text, which was `written` at one time, if the request excludes it.
+    /// Skips all unsent text if the request wants only stderr, or only lines newer than `written`,
+    /// the time of that text.
     fn skip_unwanted(&mut self, written: Timestamp) {
         if self.wants_only_stderr || self.since.is_some_and(|since| written.unix_seconds() < since)
         {
@@ -136,7 +139,8 @@ impl SimulatedLog {
         Some(chunk)
     }
 
-    /// `None` once the container or the server has stopped.
+    /// Waits for the pod's next change, and reloads the log text. Returns `None` once the container
+    /// or the server has stopped.
     async fn await_change(&mut self) -> Option<()> {
         let change = self.changes.as_mut()?.events.recv();
         let change = self.server.stop.run_until_cancelled(change).await??;

@@ -26,7 +26,8 @@ const KIND: GroupResource<'static> =
 const SECONDS_DEFAULT: i64 = 3600;
 const SECONDS_MIN: i64 = 600;
 const SECONDS_MAX: i64 = 1 << 32;
-/// The lifetime in the token volume that admission adds to pods, which identifies those tokens.
+/// The `expirationSeconds` of the token volume that admission adds to pods. This unusual value
+/// identifies the requests for such mounted tokens.
 const SECONDS_OF_MOUNTED: i64 = 3607;
 const SECONDS_EXTENDED: i64 = 365 * 86_400;
 
@@ -35,7 +36,8 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     let SubresourceInput { mut object, options, accepted } =
         call.read_input(&kind, WriteVerb::Create).await?;
     call.check_body_namespace(&object)?;
-    // Admission sees the default, and the client's field manager owns it.
+    // Set the default lifetime first, so that admission sees it and the client's field manager owns
+    // the field.
     object["spec"]["expirationSeconds"] = json!(lifetime(&object["spec"]));
     // This read also brings the caches up to date for admission. Its error is returned later,
     // because admission errors take precedence.
@@ -55,7 +57,8 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     Ok(object_reply(201, &object, accepted))
 }
 
-/// Fills in all but the token, so that validating admission sees what will be issued.
+/// Fills in every field of the TokenRequest except the token, so that validating admission sees
+/// what will be issued.
 fn complete(call: &ResourceRequest<'_>, request: &mut Value, uid: &str, now: Timestamp) {
     let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
@@ -75,7 +78,7 @@ fn complete(call: &ResourceRequest<'_>, request: &mut Value, uid: &str, now: Tim
     request["status"] = json!({ "token": "", "expirationTimestamp": null });
 }
 
-/// Signs the token of an admitted request, and puts it into the status.
+/// Signs the token for a TokenRequest that has passed admission, and puts it into the status.
 fn issue(
     call: &ResourceRequest<'_>,
     request: &mut Value,
@@ -134,7 +137,8 @@ fn check_given_uid(call: &ResourceRequest<'_>, request: &Value, uid: &str) -> Re
     Err(Status::conflict(KIND, &call.name, &why))
 }
 
-/// Only a token for a webhook may have attestations, and `ResourceRequest::bound` rejects such a token.
+/// Rejects attestations, unless the token is bound to a webhook configuration. Such a binding is
+/// not supported, and is rejected later when `boundObjectRef` is resolved.
 fn check_attestations(spec: &Value) -> Result<(), Status> {
     let is_for_webhook =
         spec.member("boundObjectRef").text("kind").ends_with("WebhookConfiguration");
@@ -246,7 +250,8 @@ impl ResourceRequest<'_> {
         }))
     }
 
-    /// Returns a pod's node, with no UID if it does not exist. The pod must use this account.
+    /// Returns a reference to the pod's node, with an empty UID if the Node does not exist. Fails
+    /// if the pod runs as a different service account.
     fn node_of_bound_pod(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
         let pod = pod.item_value();
         if pod["spec"]["serviceAccountName"] != *self.name {

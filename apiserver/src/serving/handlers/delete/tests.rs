@@ -23,7 +23,8 @@ async fn apply_crd(ready: &Ready, edit: impl FnOnce(&mut Value)) {
     sleep(Duration::from_secs(1)).await;
 }
 
-/// A server with widgets in the namespace `n`, which the namespace `owner` owns.
+/// Starts a server with `count` widgets in the namespace `n`. Each widget has an owner reference to
+/// the Namespace named `owner`.
 async fn with_widgets(count: usize) -> Ready {
     let flags = "--controllers=garbage-collector --feature-gates=ShardedListAndWatch=true";
     let ready = start(flags, Shutdown::default()).await;
@@ -81,7 +82,7 @@ async fn until(holds: impl Fn() -> bool) {
 #[tokio::test(start_paused = true)]
 async fn a_stalled_watcher_does_not_delay_the_collector_in_another_namespace() {
     let ready = with_widgets(1000).await;
-    // The collector goes by uid, so this widget comes last.
+    // The garbage collector deletes dependents in UID order, so the widget `z0` comes last.
     let namespace = json!({ "metadata": { "name": "z" } });
     succeed(&ready, request("admin", "POST", "/api/v1/namespaces", &namespace)).await;
     add_widgets(&ready, "z", "owner", 1).await;
@@ -165,7 +166,8 @@ async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
     run_until_left(9).await;
     let change = |crd: &mut Value| crd["spec"]["versions"][1]["served"] = json!(false);
     apply_crd(&ready, change).await;
-    // As if the new cache were being filled until the controller's next pass.
+    // Mark the CRD as not yet in effect, as if its new cache were still being filled. This lasts
+    // until the CRD controller runs again.
     set_in_force(&ready.server.catalog, BTreeMap::new());
     assert!(timeout(Duration::from_secs(5), run_until_left(8)).await.is_err());
     assert!(!has_seats());

@@ -12,7 +12,8 @@ const COLLECTOR_FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 
 static LOGGED: LogLimit = LogLimit::new();
 
-/// Whether a garbage collector runs. That can take parsing a Lease, so a request finds it out only once.
+/// Caches for one request whether a garbage collector runs, because finding out can require parsing
+/// a Lease.
 #[derive(Default)]
 pub(super) struct HasCollector(Option<bool>);
 
@@ -30,7 +31,7 @@ pub(super) fn warn(
     };
     let settings = &call.server.settings;
     let enabled = &settings.config.controllers;
-    // A real cluster has a controller manager even if that holds no Lease.
+    // In cluster mode, assume that a kube-controller-manager runs, even if it holds no Lease.
     let has_collector = *known.0.get_or_insert_with(|| {
         (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
             || settings.cluster_mode.is_some()

@@ -29,7 +29,8 @@ pub(in crate::serving::handlers) struct ObjectPatcher<'a> {
     pub raw: &'static [RawMember],
     /// The kind that the result must have; `None` if validation checks it.
     pub kind: Option<&'a GroupVersionKind>,
-    /// Whether a result without an `apiVersion` loses all its fields.
+    /// If true, a patched document without an `apiVersion` is decoded as an empty object, and its
+    /// fields are reported as unknown.
     pub needs_version: bool,
     pub decode: &'a (dyn Fn(Value) -> Result<DecodedObject, String> + Sync),
 }
@@ -40,7 +41,8 @@ impl ObjectPatcher<'_> {
         &self,
         live: &Value,
     ) -> Result<DecodedObject, Status> {
-        // managedFields are half of a typical object, and an update without them keeps the live ones.
+        // Avoid copying managedFields unless the patch may touch them, because they are half of a
+        // typical object. An update without managedFields keeps the stored entries.
         let target = if self.patch_type == PatchType::Json || names_managed_fields(self.patch) {
             live.clone()
         } else {
@@ -66,8 +68,8 @@ impl ObjectPatcher<'_> {
         }
     }
 
-    /// The patched `object` with its quantities spelled as the client sent them, which
-    /// managedFields compare. `None` if no spelling differs.
+    /// Returns the patched `object` with its quantities spelled as the client sent them (`0.5`, not
+    /// `500m`), for computing managedFields. `None` if no spelling differs.
     pub(super) fn as_sent(&self, live: &Value, object: &Value) -> Option<Value> {
         with_sent_quantities(self.type_def, object, || Some(self.merged(live.clone()).ok()?.value))
     }
@@ -87,7 +89,8 @@ impl ObjectPatcher<'_> {
         Ok(patched)
     }
 
-    /// The patched document for error messages. For a strategic merge patch, they show the patch.
+    /// The text that error messages quote: the patched document or, for a strategic merge patch,
+    /// the patch itself.
     fn shown(&self, live: &Value) -> String {
         if self.patch_type == PatchType::Strategic {
             let patch = self.patch.clone().into_value();
@@ -121,7 +124,8 @@ impl ObjectPatcher<'_> {
     }
 }
 
-/// Whether a merge patch may depend on the live managedFields, also by a directive.
+/// Whether the patch's `metadata` contains `managedFields` or a directive such as `$patch`. If so,
+/// the result may depend on the stored managedFields.
 fn names_managed_fields(patch: &Tree) -> bool {
     match patch.member("metadata") {
         Some(Tree::Object(fields)) => {

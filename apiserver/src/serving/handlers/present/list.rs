@@ -1,8 +1,8 @@
 //! Encodes a list one item at a time.
 //!
-//! Metadata is copied from the stored text. A Table row parses only the fields that its cells read,
-//! and an object keeps those fields if they are small. If the columns of a large
-//! custom resource search most of it, it keeps the cells instead.
+//! Metadata is copied from the stored JSON. For a Table row, only the fields that its cells read
+//! are parsed, and they are cached on the object if they are small. If the columns read most of a
+//! large custom resource, the computed cells are cached instead.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -24,13 +24,15 @@ use crate::serving::cpu::CpuScheduler;
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, ChunkSource, HandlerReply};
 
-/// A placeholder for the items while the rest of the list is encoded. Its last occurrence is the
-/// right one: only the list's kind and metadata can follow, and they cannot contain it.
+/// Stands in for the items while the rest of the list is encoded. The text is then split at the
+/// placeholder's last occurrence. That is safe because only the list's kind and metadata can follow
+/// the items, and they cannot contain this string.
 const PLACEHOLDER: &str = "items.go.here";
-/// What follows a line break within the items of indented JSON.
+/// The line break and indentation for the lines of an item in a pretty-printed JSON list.
 const ITEM_INDENT: &str = "\n    ";
-/// A protobuf list starts with its length, so its items are encoded before the first one is sent.
-/// This much of them is kept, and the rest is encoded again.
+/// How many bytes of encoded protobuf items are buffered. A protobuf list starts with its length,
+/// so all items are encoded once to measure it. Items beyond this limit are encoded again when they
+/// are sent.
 const KEPT_MESSAGE_BYTES_MAX: Tunable = Tunable::new(6 << 20);
 
 /// How the items are written.
@@ -87,11 +89,12 @@ struct ListEncoder {
     entries: PageEntries,
     /// How many entries have been written.
     written: usize,
-    /// What precedes the items; empty once it is written.
+    /// The encoded bytes before the first item; empty once they are written.
     head: Vec<u8>,
-    /// What follows the items; `None` once it is written.
+    /// The encoded bytes after the last item; `None` once they are written.
     tail: Option<Vec<u8>>,
-    /// The encoded protobuf messages of the next entries; `None` where the object caches its own.
+    /// The buffered protobuf messages of the next entries. An element is `None` if the message is
+    /// already cached on the object.
     kept_messages: VecDeque<Option<Vec<u8>>>,
 }
 
@@ -176,7 +179,8 @@ impl ObjectPresenter<'_> {
         }
     }
 
-    /// Sorts the entries of a Table that has an order of its own. Ties stay in name order.
+    /// Sorts the entries if the response is a Table and the kind defines a sort key for its rows.
+    /// Ties stay in name order.
     async fn in_row_order(&self, entries: PageEntries) -> PageEntries {
         let is_table = matches!(self.form.accepted.transform, Transform::Table(_));
         if !is_table {
@@ -202,7 +206,8 @@ impl ObjectPresenter<'_> {
         GroupVersionKind::new(group, version, &self.resource.described.list_kind)
     }
 
-    /// The length of all items in protobuf. The first messages are put into `kept`.
+    /// Returns the total length of the items in protobuf. Buffers their messages in `kept`, up to
+    /// `KEPT_MESSAGE_BYTES_MAX`.
     async fn measure_messages(
         &self,
         entries: &[ObjectEntry],
@@ -224,7 +229,7 @@ impl ObjectPresenter<'_> {
         bytes
     }
 
-    /// The list with the given items.
+    /// Builds the List, Table or PartialObjectMetadataList that contains `items`.
     fn envelope(&self, meta: &ListMeta, items: Vec<Value>) -> Value {
         let kind = &self.resource.described.list_kind;
         let api_version = self.resource.api_version();
@@ -300,7 +305,8 @@ impl ObjectPresenter<'_> {
                 let item = text::to_vec_pretty(&value());
                 out.extend(String::from_utf8_lossy(&item).replace('\n', ITEM_INDENT).into_bytes());
             }
-            // The items of a top-level key are not indented, so each is written as a list of one.
+            // YAML does not indent a sequence under a top-level key, so each item can be encoded as
+            // a one-element list and appended.
             ListSyntax::Yaml => out.extend(yaml::to_vec(&Value::Array(vec![value()]))),
             ListSyntax::Protobuf => {
                 ListEnvelope::push_item(out, &self.message(object).unwrap_or_default());

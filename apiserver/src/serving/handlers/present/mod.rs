@@ -121,7 +121,7 @@ impl<'a> ObjectPresenter<'a> {
         Ok(Self { resource, form: ResponseForm { accepted, include_object, now, is_audited } })
     }
 
-    /// The approximate length of an object in this form.
+    /// The approximate size in bytes of an object in the requested representation.
     pub(super) fn size(&self, object: &Object) -> usize {
         match (self.form.accepted.transform, self.form.include_object) {
             (Transform::None, _) | (Transform::Table(_), IncludeObject::Object) => {
@@ -132,7 +132,7 @@ impl<'a> ObjectPresenter<'a> {
         }
     }
 
-    /// The work of rendering an object.
+    /// The estimated CPU cost of rendering an object.
     pub(super) fn cost(&self, object: &Object) -> CpuCost {
         let Accepted { media_type, transform, .. } = self.form.accepted;
         let size = self.size(object);
@@ -143,7 +143,8 @@ impl<'a> ObjectPresenter<'a> {
             && !matches!(transform, Transform::Table(_))
             && let Some(bytes) = kept_message_len(object)
         {
-            // The message or its metadata is copied in one piece, which is quicker than joining text.
+            // The cached protobuf message, or its metadata, is copied in one piece. That is cheaper
+            // than assembling JSON, so the cost is halved.
             return CpuCost::copying(bytes.min(size) / 2);
         }
         let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
@@ -181,7 +182,8 @@ impl<'a> ObjectPresenter<'a> {
                 } else {
                     json!({ "resourceVersion": resource_version })
                 };
-                // The row takes the place of the last value in the Table.
+                // Encode the Table with `null` as its only row, cut that off the end, and append
+                // the real row.
                 out = text::to_vec(&self.table(version, &metadata, &[Value::Null], columns));
                 out.truncate(out.len() - "null]}".len());
                 self.push_item_json(object, &mut out);
@@ -199,13 +201,14 @@ impl<'a> ObjectPresenter<'a> {
         Ok(out)
     }
 
-    /// One object in its protobuf envelope; `None` unless the client asked for protobuf and this
-    /// form of the object has one.
+    /// Encodes one object in its protobuf envelope. `None` if the client did not ask for protobuf,
+    /// or if the requested representation has no protobuf encoding.
     fn object_protobuf(&self, object: &Object) -> Option<Vec<u8>> {
         Some(protobuf::seal(&*self.protobuf_kind()?, &self.message(object)?))
     }
 
-    /// The kind of a single object's envelope, if the client asked for protobuf and this form has one.
+    /// The kind to name in the protobuf envelope of a single object. `None` unless the client asked
+    /// for the object or its PartialObjectMetadata in protobuf.
     pub(super) fn protobuf_kind(&self) -> Option<Cow<'a, GroupVersionKind>> {
         let kind = match (self.form.accepted.media_type, self.form.accepted.transform) {
             (MediaType::Protobuf, Transform::None) => Cow::Borrowed(&self.resource.kind),
@@ -232,7 +235,7 @@ impl<'a> ObjectPresenter<'a> {
         Some(message)
     }
 
-    /// Appends what a list has for an object: the object itself, its row, or its metadata.
+    /// Appends an object as a list item in JSON: the object itself, its Table row, or its metadata.
     fn push_item_json(&self, object: &Object, out: &mut Vec<u8>) {
         let start = out.len();
         let from_text = match self.form.accepted.transform {
@@ -264,7 +267,7 @@ impl<'a> ObjectPresenter<'a> {
         })
     }
 
-    /// An object with at least the fields that its row reads.
+    /// Parses only the fields that the object's Table row needs, or the whole object as a fallback.
     fn row_fields(&self, object: &Object) -> Value {
         parts::row_fields(object, self.resource).unwrap_or_else(|| object.value(self.resource))
     }
@@ -352,7 +355,7 @@ impl<'a> ObjectPresenter<'a> {
         })
     }
 
-    /// A bookmark: an object of nothing but a resource version.
+    /// Renders the object of a BOOKMARK event: an empty object with a resource version.
     pub(super) fn bookmark(&self, revision: u64, ends_initial_events: bool) -> Vec<u8> {
         let mut value = self.resource.zero();
         let mut metadata = json!({ "resourceVersion": revision.to_string() });
@@ -394,7 +397,8 @@ impl super::ResourceRequest<'_> {
         respond_with_list(&self.server.cpu, &self.request, &self.resource, form, page).await
     }
 
-    /// The representation of the response, chosen before anything is changed.
+    /// Negotiates the response's representation from `Accept`. Handlers call this before they
+    /// write, so that a 406 has no side effects.
     pub(super) fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
         if self.resource.is_typed() {
             return self.request.negotiate(offer);

@@ -1,4 +1,4 @@
-//! The fast ways to render objects must give the same bytes as the plain ones.
+//! Checks that the optimized rendering paths give the same bytes as parsing the whole object.
 
 use std::io::Read as _;
 use std::sync::Arc;
@@ -24,12 +24,13 @@ use super::*;
 use crate::connections::{LargeBody, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
 
-/// Words that Tables look for, and one that needs escapes.
+/// Strings for generated objects: values that affect Table cells, and a last word that needs JSON
+/// escaping.
 const WORDS: &str = "a b True False Ready Initialized PodScheduled SchedulingGated Always Running \
     Succeeded Failed Completed Complete Established InternalIP <&\"\u{2028}>";
 const TIMES: [&str; 2] = ["2026-01-02T03:04:05Z", "2025-06-07T08:09:10Z"];
 
-/// Makes values of a type from a fixed seed.
+/// Generates pseudo-random values of a type, with a constant seed.
 struct ObjectGenerator(TestRng);
 
 impl ObjectGenerator {
@@ -77,7 +78,7 @@ impl ObjectGenerator {
         }
     }
 
-    /// An object with metadata that can be stored.
+    /// Generates an object whose metadata is complete enough for it to be stored.
     fn stored(&mut self, resource: &Resource, name: &str) -> Value {
         let mut object = self.object(resource.type_def(), 0);
         object["metadata"] = self.object(ObjectMeta::type_def().unwrap(), 1);
@@ -103,7 +104,7 @@ fn presenter(
 fn assert_forms_agree(resource: &Resource, object: &Object) {
     let table = Transform::Table(MetaVersion::V1);
     let metadata = Transform::PartialObjectMetadata(MetaVersion::V1);
-    // All Tables but the first can use the row's kept fields.
+    // Rendering the first Table caches the row's fields, so the later Tables exercise that cache.
     for (transform, include_object) in [
         (table, IncludeObject::Metadata),
         (table, IncludeObject::None),
@@ -117,7 +118,8 @@ fn assert_forms_agree(resource: &Resource, object: &Object) {
         assert_eq!(String::from_utf8(fast), String::from_utf8(plain), "{resource:?}");
     }
     let presenter = presenter(resource, metadata, IncludeObject::Metadata);
-    // The second time, the metadata is taken from the object's own message.
+    // The first call encodes the metadata from JSON. After `object.message` has cached the protobuf
+    // encoding, the second call takes the metadata from there.
     let from_text = presenter.message(object).unwrap().into_owned();
     drop(object.message(resource));
     assert_eq!(*presenter.message(object).unwrap(), from_text);
@@ -167,7 +169,8 @@ async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
     let store = opener.open(&widgets.stored).await.unwrap();
     check_generated(&store, &widgets.served, 40).await;
 
-    // The columns search most of this object, so it keeps its cells instead of those fields.
+    // The printer columns read most of this object, so its computed cells are cached instead of its
+    // parsed fields.
     let labels = json!({ "a": "first", "b": "x".repeat(50_000) });
     let large = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
         "metadata": { "name": "large", "labels": labels }, "spec": { "size": 3 } });
@@ -248,7 +251,8 @@ async fn a_list_in_chunks_equals_the_list_encoded_as_a_whole() {
                 count
             );
 
-            // Ages follow the wall clock, so a Table is compared with its own content.
+            // The Age column can change between requests, so each Table response is compared with a
+            // re-encoding of itself.
             let query = format!("{limit}&pretty=true");
             let pretty = succeed(&ready, get(&query, as_type(MediaType::Json), "")).await;
             if is_table {
@@ -299,7 +303,8 @@ async fn a_list_keeps_its_seats_and_is_counted_when_its_last_chunk_is_sent() {
     let body = response.into_body().collect().await.unwrap().to_bytes();
     assert_eq!((executing(), sent()), (0.0, body.len() as f64));
 
-    // A shutdown waits for a list, and its deadline ends it with an error.
+    // A shutdown waits for a list that the client does not read. At the request's deadline, the
+    // list's body ends with an error.
     let path = format!("{SECRETS}?timeout=5s");
     let unread = send(&ready, request("user", "GET", &path, &Value::Null)).await;
     assert!(unread.extensions().get::<LargeBody>().is_some());

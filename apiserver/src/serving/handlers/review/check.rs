@@ -178,7 +178,8 @@ pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
     object[name].as_str().unwrap_or_default()
 }
 
-/// The attributes as a bad value, with the field names of kube-apiserver's internal type.
+/// Formats `nonResourceAttributes` as the invalid value in a field error, with the field names of
+/// kube-apiserver's internal type.
 fn shown(attributes: Option<&Value>) -> Shown {
     match attributes {
         None => Shown::json(&Value::Null),

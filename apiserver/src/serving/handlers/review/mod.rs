@@ -35,17 +35,17 @@ const VERSION: &str = "v1";
 /// The kind of a review.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ReviewKind {
-    /// SelfSubjectReview
+    /// A SelfSubjectReview, which returns the caller's user information.
     SelfSubject,
-    /// TokenReview
+    /// A TokenReview, which authenticates a token.
     Token,
-    /// SelfSubjectAccessReview
+    /// A SelfSubjectAccessReview, which checks a permission of the caller.
     SelfSubjectAccess,
-    /// SubjectAccessReview
+    /// A SubjectAccessReview, which checks a permission of any user.
     SubjectAccess,
-    /// LocalSubjectAccessReview, with its namespace
+    /// A LocalSubjectAccessReview, with the namespace from its URL.
     LocalSubjectAccess(String),
-    /// SelfSubjectRulesReview
+    /// A SelfSubjectRulesReview, which lists the caller's permissions in a namespace.
     SelfSubjectRules,
 }
 
@@ -190,7 +190,8 @@ fn normalize_metadata(review: &ReviewKind, object: &mut Value) -> Result<(), Sta
     Ok(())
 }
 
-/// Validates a review, between the mutating and the validating webhooks if those are to see it.
+/// Validates a review. If admission webhooks apply to it, the mutating webhooks run before the
+/// validation, and the validating webhooks after it.
 async fn admit(
     server: &Server,
     request: &AuthorizedRequest,

@@ -10,7 +10,7 @@ use validation::label_selector::LabelSelector;
 
 use super::check::{given, text};
 
-/// A review's selectors as a query has them, which is how authorizers take them.
+/// A review's selectors in query string syntax, such as `a=b,c!=d`, which authorizers expect.
 pub(super) struct SelectorStrings {
     pub(super) fields: String,
     pub(super) labels: String,
@@ -33,7 +33,8 @@ pub(super) fn written(resource: &Value) -> SelectorStrings {
 
 fn field_term(requirement: &Value) -> Option<String> {
     let key = text(requirement, "key");
-    // A key cannot be escaped, and must not be read as an operator or as several terms.
+    // Selector syntax has no escaping for keys. So skip a key that would be parsed as an operator
+    // or as several terms.
     if !is_valid_field_requirement(requirement) || key.contains([',', '=', '!', '\\']) {
         return None;
     }
@@ -43,7 +44,8 @@ fn field_term(requirement: &Value) -> Option<String> {
     Some(format!("{key}{operator}{value}"))
 }
 
-/// Validation has ensured that keys and values need no escapes.
+/// Formats one label requirement in selector syntax. Validation has ensured that its key and values
+/// need no escaping.
 fn label_term(requirement: &Value) -> Option<String> {
     let key = text(requirement, "key");
     let values = BTreeSet::from_iter(requirement.items("values").iter().filter_map(Value::as_str));

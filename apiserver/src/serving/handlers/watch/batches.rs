@@ -1,5 +1,5 @@
-//! Encodes events that go out together. The watches of a thread mostly send the same events one
-//! after the other, so they share the bytes.
+//! Encodes batches of watch events. The watches on one thread mostly send the same events one after
+//! the other, so recent batches are cached and their bytes are shared.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -19,16 +19,16 @@ use super::{EventFraming, WatchContext};
 /// than the bytes in it.
 pub(super) const BATCH_BYTES: Tunable = Tunable::new(64 * 1024);
 
-/// How many batches a thread remembers. The changes of one commit can fill several.
+/// How many encoded batches each thread caches. The changes of one commit can fill several batches.
 const RECENT_MAX: Tunable = Tunable::new(4);
 
 thread_local! {
-    /// The newest is first.
+    /// The batches that this thread encoded most recently, newest first.
     static RECENT: RefCell<VecDeque<EncodedBatch>> = const { RefCell::new(VecDeque::new()) };
 }
 
-/// Encoded events, with all that their bytes depend on. Objects are compared by address. A `Weak` keeps
-/// that address from being reused, without keeping the object in memory.
+/// A cached batch of encoded events, with the inputs that form its cache key. Objects are compared
+/// by address. A `Weak` keeps that address from being reused, without keeping the object in memory.
 struct EncodedBatch {
     resource: Weak<Resource>,
     accepted: Accepted,
@@ -63,7 +63,8 @@ pub(super) fn encode(
     expected_bytes: usize,
 ) -> Bytes {
     let encoding = watch.encoding;
-    // A Table cannot be shared, because its ages depend on the time and only the first one has columns.
+    // Watches cannot share encoded Tables: the Age cells depend on the time, and only the first
+    // event of each watch has column definitions.
     let can_share = !matches!(encoding.accepted.transform, Transform::Table(_))
         && encoding.framing == EventFraming::Stream;
     if can_share && let Some(bytes) = reuse(watch, events) {
@@ -84,7 +85,7 @@ pub(super) fn encode(
         }
     }
     let bytes = Bytes::from(out);
-    // Bookmarks and errors belong to one watch, so only a batch of nothing but objects is remembered.
+    // Bookmarks and errors are specific to one watch, so a batch that contains any is not cached.
     let has_only_objects = encoded.len() == events.len();
     if can_share && has_only_objects && bytes.len() <= BATCH_BYTES.get() {
         let resource = Arc::downgrade(&watch.resource);
@@ -101,7 +102,8 @@ pub(super) fn encode(
     bytes
 }
 
-/// The bytes that another watch on this thread has just encoded for the same events, which then count as sent.
+/// Returns the cached bytes if another watch on this thread has just encoded the same events. In
+/// that case, also counts the events as sent in the metrics.
 fn reuse(watch: &WatchContext, events: &[PendingEvent]) -> Option<Bytes> {
     RECENT.with_borrow(|recent| {
         let batch = recent.iter().find(|batch| batch.matches(watch, events))?;

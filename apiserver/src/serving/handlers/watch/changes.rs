@@ -16,7 +16,8 @@ type ObjectChange = Arc<Event<Object>>;
 /// A watch's changes, in order.
 pub(super) struct ChangeQueue {
     channel: Receiver<ObjectChange>,
-    /// `None` if the watch does not lag.
+    /// The changes that `--watch-lag` is delaying. `None` if that flag does not apply to this
+    /// watch.
     held: Option<Box<DelayedChanges>>,
 }
 
@@ -46,7 +47,8 @@ impl ChangeQueue {
         Self { channel, held }
     }
 
-    /// The next change, if it is there and due.
+    /// Returns the next change without waiting. `None` if there is no change, or if it is still
+    /// delayed.
     pub(super) fn try_next(&mut self) -> Option<ObjectChange> {
         match &mut self.held {
             None => self.channel.try_recv().ok(),
@@ -54,8 +56,8 @@ impl ChangeQueue {
         }
     }
 
-    /// The next change; `None` after the last one of a watch that the cache has ended. It is
-    /// cancel-safe.
+    /// Waits for the next change. Returns `None` once the cache has ended the watch and all changes
+    /// are delivered. This is cancel-safe.
     pub(super) async fn next(&mut self) -> Option<ObjectChange> {
         match &mut self.held {
             None => self.channel.recv().await,
@@ -63,7 +65,8 @@ impl ChangeQueue {
         }
     }
 
-    /// The revision before the first change that is held back, if one is.
+    /// The revision just before the first change that `--watch-lag` is delaying. `None` if no
+    /// change is delayed.
     pub(super) fn before_held(&self) -> Option<Revision> {
         let (_, first) = self.held.as_ref()?.changes.front()?;
         Some(Revision(first.revision().0.saturating_sub(1)))
@@ -73,7 +76,8 @@ impl ChangeQueue {
     /// `None` if changes are still waiting in the channel. `progress` is the cache's revision, which the
     /// caller must read before this call.
     pub(super) fn complete_up_to(&self, progress: Revision) -> Option<Revision> {
-        // A closed channel may hide events that were never sent.
+        // If the cache has closed the channel, later changes were never put into it, so being empty
+        // proves nothing.
         let is_complete = self.channel.is_empty() && !self.channel.is_closed();
         self.before_held().or(is_complete.then_some(progress))
     }

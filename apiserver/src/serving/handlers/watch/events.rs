@@ -48,7 +48,7 @@ impl PendingEvent {
         self.object().map_or(0, |object| presenter.size(object)) + EVENT_BYTES
     }
 
-    /// The work of encoding it.
+    /// The estimated CPU cost of encoding the event.
     pub(super) fn cost(&self, presenter: &ObjectPresenter<'_>) -> CpuCost {
         self.object().map_or(CpuCost::NONE, |object| presenter.cost(object))
     }
@@ -72,8 +72,8 @@ impl WatchContext {
             let change = conversion::event_as_served(&server.registry, resource, change).await?;
             return Ok(self.selected_event(&change));
         }
-        // Only the name, namespace and uid are selected, and those are the same in every version. So the
-        // previous state needs no call to a conversion webhook.
+        // Here the selectors use only the name, namespace and UID, which are the same in every
+        // version. So the object's previous state need not be sent to a conversion webhook.
         match self.selected_event(&change) {
             Some(PendingEvent::Object(event_type, entry))
                 if conversion::is_needed(resource, std::slice::from_ref(&entry)) =>
@@ -128,7 +128,8 @@ impl WatchContext {
         }
     }
 
-    /// What turns an object into the form that the client asked for, such as a Table.
+    /// Returns the presenter that renders objects as the client asked for them, for example as a
+    /// Table.
     pub(super) fn presenter(&self) -> ObjectPresenter<'_> {
         let form = present::ResponseForm {
             accepted: self.encoding.accepted,
@@ -142,7 +143,7 @@ impl WatchContext {
     /// Appends an object's event in the requested form, unless that cannot represent the object.
     fn push_object(&mut self, event_type: &str, object: &Object, out: &mut Vec<u8>) {
         let presenter = self.presenter();
-        // An object keeps its protobuf message, so that all watches share one encoding.
+        // The protobuf message is cached on the object, so it is encoded only once for all watches.
         if let Some(kind) = presenter.protobuf_kind()
             && let Some(message) = presenter.message(object)
         {

@@ -26,7 +26,8 @@ pub(super) async fn register(call: &ResourceRequest<'_>) -> Option<Box<OpenWatch
     Some(Box::new(watch))
 }
 
-/// Like [`WatchStream::next`], but obeys the Faults before each step. `AbortResponse` resets the connection.
+/// Like [`WatchStream::next`], but checks before each step whether a Fault stalls or ends the
+/// watch. Returning `AbortResponse` resets the connection.
 pub(super) async fn next(
     stream: &mut WatchStream,
     faults: &mut OpenWatch,

@@ -102,7 +102,8 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     let filter = call.watch_filter(&options);
     let watch = WatchContext::new(&call, options, encoding);
     let faults = faults::register(&call).await;
-    // The stream outlives this request, and takes its turns on the CPU as this user and priority level.
+    // The stream outlives this request. `job` keeps the user and priority level that are charged
+    // for its CPU time.
     let job = StreamJob::of(&call.request);
     let events = watch.start(filter, start, seats, faults, job).await?;
     let media_type = accepted.media_type;
@@ -163,7 +164,7 @@ struct WatchContext {
     _running: InFlightToken,
     /// Counts the events sent.
     metrics: WatchMetrics,
-    /// When its request arrived.
+    /// When the watch request arrived.
     received: Instant,
     /// The label `scope` of the metric that times the initial events of a streaming list.
     scope: &'static str,

@@ -31,15 +31,16 @@ const PENDING_ROOM: usize = 4;
 /// How many changes are taken from the cache for one batch.
 const BATCH_EVENTS: Tunable = Tunable::new(32);
 
-/// A watch's source of changes, and its position in them.
+/// A watch's queue of changes, and the revision that the watch has reached.
 pub(super) struct WatchCursor {
     pub(super) changes: ChangeQueue,
     /// Changes up to this revision are not sent, because the client has them already.
     pub(super) skip_up_to: Revision,
-    /// The revision up to which changes have been queued or skipped, and at least the requested one.
-    /// No bookmark is below it.
+    /// The revision up to which changes have been queued or skipped. It is never below the revision
+    /// that the client requested, and bookmarks never report a lower one.
     pub(super) position: Revision,
-    /// The cache's reset count when the watch began.
+    /// How often the cache had dropped its history when the watch began. If that count changes, the
+    /// client must list again.
     pub(super) resets: u64,
     pub(super) next_bookmark: Option<Instant>,
 }
@@ -66,7 +67,8 @@ pub(super) enum WatchInput {
     /// Events wait to be sent.
     Pending,
     Change(Arc<Event<Object>>),
-    /// The cache ended the watch, because it was too slow or its resource changed.
+    /// The cache ended the watch, because the client read too slowly or the resource's definition
+    /// changed.
     Unsubscribed,
     /// The cache has dropped its history after this revision, so the client must list again.
     HistoryLost(Revision),
@@ -82,7 +84,7 @@ pub(super) enum EventBatching {
 
 /// What a watch waits for besides changes.
 pub(super) enum WatchAlarm {
-    /// The watch has timed out, or this replica has stopped following etcd.
+    /// The watch has timed out, or this replica is out of sync with etcd.
     End,
     /// A bookmark is due.
     Bookmark,
@@ -128,8 +130,8 @@ pub(super) struct WatchStream {
 }
 
 impl WatchStream {
-    /// A stream that begins with the `pending` events, and holds `seats` until those are sent.
-    /// Without a subscription it has only an error to send.
+    /// Creates a stream that begins with the `pending` events, and holds `seats` until they are
+    /// sent. `cursor` is `None` if subscribing failed, and `pending` then contains only the error.
     pub(super) fn new(
         watch: WatchContext,
         pending: VecDeque<PendingEvent>,
@@ -173,7 +175,8 @@ impl WatchStream {
         })
     }
 
-    /// Acts on an input, and returns a chunk if that gives one. It is not cancel-safe.
+    /// Handles one input, and returns the response chunk that it produced, if any. This is not
+    /// cancel-safe.
     pub(super) async fn step(
         &mut self,
         input: WatchInput,
@@ -252,7 +255,8 @@ impl WatchStream {
     /// Encodes the next batch of pending events; `None` if none of them can be encoded.
     async fn batch(&mut self, batching: EventBatching) -> Option<Bytes> {
         let BatchPlan { count, bytes, cost } = self.plan_batch(batching);
-        // Yield, or a fast reader would occupy the thread until it has all initial events.
+        // Yield to other tasks. Otherwise a client that reads fast would monopolize the thread
+        // until it has all initial events.
         if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
             self.bytes_in_a_row = 0;
             work::end_step().await;
@@ -275,8 +279,8 @@ impl WatchStream {
         if out.is_empty() { None } else { Some(out) }
     }
 
-    /// Queues the event of a change, and those of the changes that are already waiting behind it, up
-    /// to the size of a batch. A change that cannot be converted ends the watch with an error.
+    /// Queues the events for `first` and for further changes that are ready, up to the size of a
+    /// batch. A change that cannot be converted ends the watch with an error.
     async fn queue_changes(&mut self, first: Arc<Event<Object>>) {
         let mut next = Some(first);
         while let Some(change) = next

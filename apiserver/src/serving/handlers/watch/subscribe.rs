@@ -21,7 +21,8 @@ use crate::connections::AbortResponse;
 use crate::serving::cpu::StreamJob;
 use crate::serving::request::seats::HeldSeats;
 
-/// A new store has used at most this many revisions when its caches are opened.
+/// The highest revision that a newly created storage backend can have reached by the time its watch
+/// caches start.
 const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
 
 impl WatchContext {
@@ -100,10 +101,12 @@ impl WatchContext {
         Ok((subscription, resets))
     }
 
-    /// The revision to watch from, which is `asked` except for the first revisions of a new store.
+    /// Returns the revision to subscribe from. It differs from `asked` only if `asked` is one of
+    /// the storage backend's first few revisions.
     ///
-    /// Some clients watch from resourceVersion 1, which works on a new kube-apiserver. Our caches begin a
-    /// few revisions later, so those are skipped if they had no object of the resource.
+    /// Some clients watch from resourceVersion 1, which works on a new kube-apiserver. The history
+    /// of our caches starts a few revisions later. To avoid a 410, this skips the early revisions
+    /// at which the resource had no objects.
     async fn first_revision_needed(&self, asked: Revision) -> Revision {
         let cache = &self.store.cache;
         let last = REVISIONS_BEFORE_CACHES_MAX.min(cache.progress());
@@ -118,8 +121,8 @@ impl WatchContext {
         needed
     }
 
-    /// Queues what the watch sends first: the existing objects if it wants them, and the changes since
-    /// the requested revision. Returns the state with which it follows later changes.
+    /// Queues the watch's first events: the existing objects if it wants them, and the changes
+    /// since the requested revision. Returns the cursor for receiving later changes.
     async fn queue_first_events(
         &self,
         Subscription { initial, mut backlog, events, revision }: Subscription<Object>,

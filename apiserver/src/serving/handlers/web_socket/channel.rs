@@ -102,7 +102,8 @@ where
     IO: AsyncRead + AsyncWrite + Unpin,
 {
     let frame = CloseFrame { code, reason: Utf8Bytes::default() };
-    // Fails if the client closed first; reading on then flushes the library's close frame.
+    // Ignore the error, which occurs if the client closed first. The reads below then flush the
+    // library's own close frame.
     let _said = socket.close(Some(frame)).await;
     while let Some(Ok(_)) = socket.next().await {}
     let _gone = socket.get_mut().shutdown().await;

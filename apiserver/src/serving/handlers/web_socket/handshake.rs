@@ -32,7 +32,8 @@ pub(super) enum HandshakeError {
     /// `Origin` is missing or not a URL. kube-apiserver sends only the status code.
     #[error("")]
     Origin,
-    /// The client offers several subprotocols. A watch defines none, and echoes a single one.
+    /// The client offers several subprotocols. Watches define no subprotocol, so the server can
+    /// only echo the offer, which must be a single name.
     #[error("")]
     SeveralProtocols,
     /// The connection cannot be upgraded, as with HTTP/1.0.
@@ -41,7 +42,8 @@ pub(super) enum HandshakeError {
 }
 
 impl WebSocketHandshake {
-    /// Reads the headers in kube-apiserver's order.
+    /// Validates the handshake headers in the same order as kube-apiserver, so that the same error
+    /// is reported first.
     pub(super) fn read(headers: &HeaderMap, upgradable: bool) -> Result<Self, HandshakeError> {
         if !upgradable {
             return Err(HandshakeError::NotUpgradable);

@@ -18,7 +18,8 @@ pub(super) use channel::MessageType;
 
 use crate::serving::request::AuthorizedRequest;
 
-/// The status code in the metrics of a WebSocket watch, for which kube-apiserver writes none.
+/// The `code` label in the request metrics of a WebSocket watch. It is 0 because kube-apiserver
+/// records no status code for such a watch.
 const COUNTED_CODE: u16 = 0;
 
 /// Responds to the handshake and, if it is valid, sends the events on the upgraded connection.
@@ -44,7 +45,8 @@ pub(super) fn answer(
         if let Ok(upgraded) = upgrade.await {
             channel::send(TokioIo::new(upgraded), events, message_type, send_max).await;
         }
-        // Dropping the record reports the end of the watch to the metrics and the audit log.
+        // Dropping the request context reports the end of the watch to the metrics and the audit
+        // log.
         drop(record);
     });
     handshake.response()

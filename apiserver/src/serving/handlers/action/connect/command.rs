@@ -14,7 +14,8 @@ use crate::serving::response::{HandlerReply, RequestFailure};
 const STREAMS: [(&str, &str); 4] =
     [("stdin", "input"), ("stdout", "output"), ("stderr", "error"), ("tty", "tty")];
 
-/// The kubelet gets only `options`, which admission has seen, and nothing else of the query.
+/// Forwards the upgrade request to the kubelet. The forwarded query is built only from `options`,
+/// which admission has checked, and not from the client's raw query.
 pub(super) async fn serve(
     call: &mut ResourceRequest<'_>,
     connect: ConnectSubresource,

@@ -71,7 +71,8 @@ fn since_time(query: &Query) -> Option<String> {
     Timestamp::from_object(query.text("sinceTime")).ok().map(|time| time.to_string())
 }
 
-/// The other options that a kubelet knows. They have been validated.
+/// The log options, except `sinceTime`, that are forwarded to the kubelet. They have already been
+/// validated.
 fn parameters(query: &Query) -> Vec<(&str, &str)> {
     let flags = ["follow", "previous", "timestamps"].into_iter();
     let flags = flags.filter(|name| query.flag(name) == Some(true)).map(|name| (name, "true"));
@@ -128,12 +129,13 @@ fn refusal(code: u16, text: &str, pod: &str) -> Status {
     Status::relayed(code, reason, format!("{message} ( pods/log {pod})")).with_details(details)
 }
 
-/// Sends the log as messages, of which the first is empty.
+/// Sends the log as WebSocket messages, starting with an empty message.
 fn over_web_socket(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
     let offered = request.header(&SEC_WEBSOCKET_PROTOCOL).split(',').map(str::trim);
     let chosen =
         offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|known| *known == name)).next();
-    // The handshake of a watch requires an origin and echoes any protocol; that of a log does neither.
+    // The shared handshake code is written for watches: it requires an `Origin` and echoes any
+    // subprotocol. Neither applies to logs, so both headers are overwritten first.
     let headers = &mut request.parts.headers;
     headers.insert(ORIGIN, HeaderValue::from_static("/"));
     headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(chosen.unwrap_or_default()));

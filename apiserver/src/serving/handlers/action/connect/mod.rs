@@ -1,5 +1,6 @@
-//! The `exec`, `attach`, `portforward`, `log` and `proxy` subresources. Nothing is dialled without
-//! `--kubelet-client-certificate`, nor in a simulation: a test's invented addresses can be real hosts.
+//! The `exec`, `attach`, `portforward`, `log` and `proxy` subresources. The server connects to a
+//! backend only if `--kubelet-client-certificate` is set and nodes are not simulated, because the
+//! addresses that a test makes up could belong to real hosts.
 
 mod command;
 mod log;
@@ -29,15 +30,15 @@ const NO_CONNECTIONS: &str = "this server connects to no nodes";
 /// The target of a connect request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectSubresource {
-    /// A command in a container.
+    /// Runs a command in a container.
     Exec,
-    /// A container's own process.
+    /// Attaches to a container's main process.
     Attach,
-    /// Ports of a pod.
+    /// Forwards connections to ports of a pod.
     PortForward,
     /// A container's log.
     Log,
-    /// A pod's, service's or node's server.
+    /// Proxies HTTP requests to a pod, a Service or a node.
     Proxy,
 }
 
@@ -147,7 +148,7 @@ pub(super) async fn serve(
     let server = call.server;
     let serving = async {
         if connect == ConnectSubresource::Proxy {
-            // A backend may take as long as its client waits.
+            // Proxied requests have no timeout: they last as long as the client is willing to wait.
             return Box::pin(proxy::serve(call, options.text("path"))).await;
         }
         let serving = Box::pin(connect_to_pod(call, connect, &options));
@@ -158,7 +159,8 @@ pub(super) async fn serve(
     served.unwrap_or_else(|| Err(Status::service_unavailable("apiserver is shutting down").into()))
 }
 
-/// The request's options, as admission has left them.
+/// Builds the request's options object, and returns it after admission has run on it. Log options
+/// are only validated.
 async fn admitted_options(
     call: &ResourceRequest<'_>,
     connect: ConnectSubresource,
@@ -206,7 +208,8 @@ async fn check_may_create(call: &ResourceRequest<'_>) -> Result<(), RequestFailu
     })
 }
 
-/// The settings for kubelets, if anything may be dialled.
+/// The settings for connecting to kubelets. `None` if they are not configured or nodes are
+/// simulated, in which case the server must not connect to any node or pod.
 fn kubelet_flags<'a>(call: &ResourceRequest<'a>) -> Option<&'a KubeletFlags> {
     if call.server.catalog.is_simulated() {
         return None;
@@ -239,7 +242,8 @@ async fn connect_to_pod(
             let text = super::simulated_log::of(&call, pod)?;
             return Ok(log::reply(&mut call.request, text));
         }
-        // For a log, kube-apiserver reports the missing node as a pod.
+        // If the node does not exist, kube-apiserver's error for a log request says that a pod with
+        // the node's name was not found.
         (node, _) => {
             KubeletAddress::find(&call, node).map_err(|status| match (status.code, connect) {
                 (404, ConnectSubresource::Log) => {
@@ -263,7 +267,7 @@ async fn connect_to_pod(
     }
 }
 
-/// The request for a backend, without the client's credentials and claims.
+/// Builds the request to a backend, without the client's credentials and identity headers.
 fn outgoing(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, Status> {
     let mut headers = request.parts.headers.clone();
     relay::internal::remove_from_request(&mut headers);

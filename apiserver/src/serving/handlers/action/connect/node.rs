@@ -13,12 +13,12 @@ use settings::files::outgoing;
 use super::ResourceRequest;
 
 const NODES: GroupResource<'static> = GroupResource { group: "", resource: "nodes" };
-/// The address types that count without the `--kubelet-*` flags.
+/// The node address types in order of preference, used if the `--kubelet-*` flags are not set.
 const ADDRESS_TYPES: [&str; 5] =
     ["Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP"];
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(30);
 
-/// Where a node says that its kubelet listens.
+/// The host and port of a kubelet, from its Node's status.
 pub(super) struct KubeletAddress {
     pub(super) host: String,
     port: Option<i64>,
@@ -55,7 +55,8 @@ impl KubeletAddress {
         self.port.unwrap_or(flags.port)
     }
 
-    /// The kubelet, with this server's certificate. The files are read each time, since they rotate.
+    /// Builds the settings for connecting to the kubelet with this server's client certificate. The
+    /// certificate files are read on each call, because they can be rotated.
     pub(super) async fn kubelet(self, flags: &KubeletFlags) -> Result<Backend, Status> {
         let failed = |why: String| Status::other(format!("error dialing backend: {why}"));
         let port = self.port(flags);

@@ -1,4 +1,4 @@
-//! `proxy` of pods, Services and nodes.
+//! The `proxy` subresource of pods, Services and nodes.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use super::{
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
-/// `name`, `name:port` or `scheme:name:port`.
+/// The parsed name segment of a proxy URL: `name`, `name:port` or `scheme:name:port`.
 #[derive(Debug, PartialEq, Eq)]
 struct ProxyTarget<'a> {
     is_https: bool,
@@ -48,7 +48,8 @@ impl<'a> ProxyTarget<'a> {
             .ok_or_else(|| Status::bad_request(format!("invalid {kind} request {}", go_quote(id))))
     }
 
-    /// A backend that is not a kubelet: it is not verified, and does not see this server's certificate.
+    /// Builds the settings for connecting to a backend other than a kubelet. The backend's
+    /// certificate is not verified, and this server presents no client certificate.
     fn backend(
         &self,
         call: &ResourceRequest<'_>,
@@ -72,15 +73,15 @@ impl<'a> ProxyTarget<'a> {
     }
 }
 
-/// The request's decoded path, up to `/proxy` and after it.
+/// Splits the request's decoded path into the part that ends with `/proxy` and the rest.
 pub(super) fn split_path<'a>(call: &'a ResourceRequest<'_>) -> (&'a str, &'a str) {
     let path = call.request.info.path.as_str();
     let segments = if call.resource.described.namespaced { 7 } else { 5 };
     path.split_at(path.match_indices('/').nth(segments).map_or(path.len(), |(at, _)| at))
 }
 
-/// The path with a leading slash and without empty segments. Many backends take `//a` for `/a`, so
-/// admission must too.
+/// Normalizes a path to have a leading slash and no empty segments. Many backends treat `//a` as
+/// `/a`, so admission must see `/a` too.
 pub(super) fn clean(path: &str) -> String {
     let segments = path.split('/').filter(|segment| !segment.is_empty());
     let end = path.ends_with('/').then_some("/");
@@ -117,7 +118,8 @@ async fn forward(
     let prefix = escape_path(prefix);
     if path.is_empty() && upgrading.is_none() && matches!(parts.method, Method::GET | Method::HEAD)
     {
-        // The backend's relative links need the slash.
+        // Redirect to `proxy/`: relative links in the backend's pages resolve correctly only with
+        // the trailing slash.
         return Ok(redirect_to(&format!("{prefix}/{query}")));
     }
     let path = escape_path(if path.is_empty() { "/" } else { path });
@@ -289,7 +291,8 @@ mod tests {
         assert_eq!(["a", "https:a:"].map(|id| port(&Value::Null, id)), [Some(80), Some(443)]);
     }
 
-    /// CVE-2020-8555
+    /// Guards against server-side request forgery through a forged endpoint address (compare
+    /// CVE-2020-8555).
     #[test]
     fn an_endpoint_counts_only_with_the_address_of_a_pod_in_its_namespace() {
         let pod = |name: &str| {

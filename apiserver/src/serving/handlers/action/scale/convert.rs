@@ -9,10 +9,11 @@ use registry::objects::metadata;
 use registry::resources::Resource;
 use serde_json::{Value, json};
 
-/// The replicas that a write finds in a custom resource without any. They do not default to 0.
+/// The sentinel for `spec.replicas` in a Scale whose custom resource lacks its replicas field. A
+/// missing count must not default to 0.
 const UNSET: i64 = i32::MIN as i64;
 
-/// The Scale that a write starts from.
+/// Builds the object's current Scale, with managedFields, to which an update or patch is applied.
 pub(super) fn before_write(resource: &Resource, object: &Value, managers: &ScaleParent) -> Value {
     let mut scale = scale_of(resource, object);
     if missing_replicas(resource, object).is_some() {
@@ -22,7 +23,8 @@ pub(super) fn before_write(resource: &Resource, object: &Value, managers: &Scale
     scale
 }
 
-/// The object with the replicas of a written Scale, and their managers.
+/// Returns a copy of `live` with the replica count from `scale`, and with managedFields updated to
+/// match.
 pub(super) fn after_write(
     resource: &Resource,
     live: &Value,
@@ -57,7 +59,8 @@ pub(super) fn after_write(
     Ok(object)
 }
 
-/// Missing parents of the replicas field are created, but `null` and other values are not replaced.
+/// Fails if an ancestor of the replicas field exists but is not an object, for example if it is
+/// `null`. Missing ancestors are fine, because they are created.
 fn check_parents(mut value: &Value, path: &[String]) -> Result<(), Status> {
     for depth in 1..path.len() {
         let Some(parent) = value.get(&path[depth - 1]) else { break };
@@ -165,6 +168,6 @@ fn selector(resource: &Resource, selector: &Value) -> String {
     } else {
         format_selector(selector)
     };
-    // Stored selectors have passed validation.
+    // Formatting cannot fail, because stored selectors have passed validation.
     formatted.unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! Tracks the managers of a Scale.
+//! Maintains the managedFields of a Scale.
 
 use std::sync::Arc;
 

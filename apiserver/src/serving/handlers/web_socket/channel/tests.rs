@@ -99,7 +99,8 @@ async fn an_oversized_client_message_closes_the_socket() {
     let socket = begin(MessageType::Text).await;
     let (mut sink, mut stream) = socket.client.split();
     let sending = tokio::spawn(async move {
-        // The server need not read to the end.
+        // Sending may fail, because the server can close the socket before it has read the whole
+        // message.
         drop(sink.send(Message::text("x".repeat(CLIENT_MESSAGE_BYTES_MAX + 1))).await);
         sink
     });
