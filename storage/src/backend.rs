@@ -147,12 +147,13 @@ impl Change {
     }
 }
 
-/// Serializes changes of different keys that depend on each other, across replicas.
+/// A named optimistic lock that works across replicas. It serializes changes of different keys that
+/// depend on each other, such as two Services that want the same node port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fence {
     /// The resource that the changes compete for, such as node ports.
     pub name: &'static str,
-    /// The revision of the state that the change was decided on.
+    /// The revision of the data that the caller read before it decided to make the change.
     pub seen: Revision,
 }
 
@@ -163,7 +164,7 @@ pub struct Fence {
 pub struct Guard {
     /// The key, which need not exist.
     pub key: Key,
-    /// The revision of the state that the change was decided on.
+    /// The revision of the data that the caller read before it decided to make the change.
     pub seen: Revision,
 }
 
@@ -211,8 +212,8 @@ impl Event {
         self.current.modified
     }
 
-    /// The size of the larger of the event's two values. The other is usually shared with another
-    /// event.
+    /// The size of the current or the previous value, whichever is larger. Only one is counted,
+    /// because consecutive events of a key usually share a value in memory.
     pub(crate) fn bytes(&self) -> usize {
         let previous_bytes = self.previous.as_ref().map_or(0, |previous| previous.value.len());
         self.current.value.len().max(previous_bytes)
@@ -313,7 +314,7 @@ impl Watch {
         Self { backlog: backlog.into_iter(), live, too_slow }
     }
 
-    /// The next event, if it is already there.
+    /// Returns the next event without waiting, or `None` if no event is buffered.
     pub(crate) fn try_next(&mut self) -> Option<Arc<Event>> {
         self.backlog.next().or_else(|| self.live.try_recv().ok())
     }
@@ -369,8 +370,9 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         )
     }
 
-    /// The change of a key at a revision, sharing its memory with the store. `None` if the change
-    /// is compacted, or the store does not keep old versions as differences.
+    /// Returns the change made to a key at a revision, without copying its values out of the store.
+    /// Returns `None` if the change is compacted, or if the store does not keep old versions as
+    /// diffs.
     #[doc(hidden)]
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None
@@ -401,8 +403,8 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
     /// The store's current size and health.
     fn status(&self) -> Status;
 
-    /// Completes once a shared store has a [`Status::failure`]. A store that is shared must
-    /// implement this, and the future must not keep it open.
+    /// Completes once the store reports a [`Status::failure`]. A store that several replicas share
+    /// must implement this. The returned future must not keep the store open.
     fn failing(&self) -> BoxFuture<'static, ()> {
         Box::pin(std::future::pending())
     }
@@ -412,7 +414,8 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         false
     }
 
-    /// Whether a key's value is stored in an outdated form, so that writing it again changes it.
+    /// Whether a key's value is stored in an outdated form, such as under an old encryption key.
+    /// Writing the same value again would then update the stored form.
     fn is_stale<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, bool> {
         Box::pin(std::future::ready(false))
     }

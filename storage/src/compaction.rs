@@ -40,7 +40,8 @@ pub fn compact_each(
 async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revision> {
     let backend = backend.upgrade()?;
     if let Err(error) = mark(&*backend, up_to).await {
-        // A full store can still be compacted, and a failed one fails below too.
+        // Carry on: a full store can still be compacted, and for a broken store `compact` fails
+        // below.
         tracing::debug!(%error, "the compaction mark could not be written");
     }
     let current = backend.status().revision;

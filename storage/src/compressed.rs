@@ -1,7 +1,8 @@
 //! The compressed form of a value that etcd has rejected as too large.
 //!
-//! JSON can be six times as long as the protobuf that kube-apiserver stores. Deflate wins that back even
-//! for random data, which LZ4 does not. A value is compressed before it is encrypted.
+//! JSON can be six times as long as the protobuf that kube-apiserver stores. Deflate makes up for
+//! that overhead even if the content is random, whereas LZ4 does not. A value is compressed before
+//! it is encrypted.
 
 use std::io::Read as _;
 
@@ -14,11 +15,13 @@ use crate::Options;
 use crate::backend::Error;
 use crate::sled::tools::Contents;
 
-/// The prefix of a compressed value. An earlier release must fail on it instead of serving an empty
-/// object, so it looks like the name of an unknown encryption key, which that release prints in its
-/// error. The last byte is not UTF-8, so the release also rejects the value after decrypting it.
+/// The prefix of a compressed value. Older versions of this server must fail on such a value
+/// instead of serving an empty object. So the prefix looks like the name of an unknown encryption
+/// key, which they print in their error. The last byte is not UTF-8, so they also reject the value
+/// after decrypting it.
 const MARK: &[u8] = b"k8s:enc:zlib:v1:upgrade to 0.1.9 or later:\xff";
-/// A value that shrinks more than this is padded, so that etcd's quota still bounds the memory of replicas.
+/// The maximum compression ratio. A value that shrinks further is padded, so that etcd's quota
+/// still bounds the memory that replicas need for the decompressed values.
 const RATIO_MAX: usize = 8;
 
 /// Whether a value, after any decryption, is in the compressed form.
@@ -31,7 +34,7 @@ pub fn is_compressed(stored: &[u8]) -> bool {
 ///
 /// # Errors
 ///
-/// [`Error::TooLarge`] if the other backends would not take the value either.
+/// [`Error::TooLarge`] if the value exceeds the default size limit of the sled and memory backends.
 pub fn compress(value: &[u8]) -> Result<Bytes, Error> {
     let limit_bytes = Options::default().value_bytes_max;
     if value.len() > limit_bytes {
@@ -62,8 +65,8 @@ pub fn decompress(key: &str, stored: Bytes) -> Result<Bytes, Error> {
     Err(Error::Corrupt(format!("{key} cannot be decompressed: {why}")))
 }
 
-/// Decompresses exported values, so that every release and tool can read them. A damaged value
-/// stays as it is, so that it does not prevent a backup.
+/// Decompresses exported values, so that other tools and older versions of this server can read
+/// them. A damaged value stays as it is, so that it does not prevent a backup.
 pub fn decompress_all(contents: &mut Contents) {
     for entry in &mut contents.entries {
         if let Ok(value) = decompress(entry.key.as_str(), entry.value.clone()) {

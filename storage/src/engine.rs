@@ -1,6 +1,6 @@
 //! The part that all backends share: the locked index and its watchers.
 //!
-//! Every request needs the index's lock, so work that grows with the store takes it in steps.
+//! Every request needs the index's lock, so long operations work in steps and unlock it in between.
 //!
 //! Contention: the index is locked for at most 512 keys or changes at a time.
 
@@ -55,7 +55,7 @@ pub(crate) struct StoreEngine {
     options: Options,
     /// [`HISTORY_BYTES_MAX`], unless a test has lowered it.
     pub(crate) history_bytes_max: AtomicU64,
-    /// How far a watcher may fall behind.
+    /// How many bytes of unread events a watcher may have before it is dropped.
     watch_bytes_max: usize,
     watchers: Mutex<Vec<StoreWatcher>>,
     failure: ReadOnlyCause,
@@ -95,7 +95,8 @@ impl StoreEngine {
         }
     }
 
-    /// An engine for a copy of etcd. Other replicas do not wait for its watchers.
+    /// Creates an engine for an in-memory copy of etcd. Watch buffers get a byte limit here,
+    /// because other replicas keep writing however far this replica's watchers lag.
     pub(crate) fn following(index: Index) -> Self {
         let watch_bytes_max = HISTORY_BYTES_MAX as usize;
         Self { watch_bytes_max, ..Self::new(index, Options::default()) }
@@ -131,7 +132,8 @@ impl StoreEngine {
         self.index.read().shared_change(key, revision)
     }
 
-    /// Counts in steps, so that writes go on meanwhile.
+    /// Counts the keys under `prefix`, starting at `from`. The index is unlocked between steps, so
+    /// that writes can proceed.
     pub(crate) fn count_keys(
         &self,
         prefix: &str,
@@ -187,7 +189,7 @@ impl StoreEngine {
     pub(crate) fn apply(&self, change: &Change) -> Result<Committed, Error> {
         let mut index = self.index.write();
         let (committed, event) = index.apply(change)?;
-        // Under the index's lock, so that a new watch misses nothing and sees nothing twice.
+        // Notify under the index's lock, so that a new watch misses nothing and sees nothing twice.
         self.notify(&Arc::new(event));
         self.bound_history(index);
         Ok(committed)
@@ -200,8 +202,8 @@ impl StoreEngine {
         self.bound_history(index);
     }
 
-    /// Drops the oldest versions if the history has become too large. A watch that is open has its
-    /// events already.
+    /// Drops the oldest versions if the history has become too large. Open watches are unaffected,
+    /// because the events were already sent to them.
     fn bound_history(&self, index: RwLockWriteGuard<'_, Index>) {
         let bytes_max = self.history_bytes_max.load(Ordering::Relaxed);
         let mut fits = index.history_bytes() <= bytes_max;
@@ -255,7 +257,8 @@ impl StoreEngine {
 
     pub(crate) fn watch(&self, prefix: &str, mut after: Revision) -> Result<Watch, Error> {
         let mut backlog = Vec::new();
-        // The last step's lock is kept, so that the watcher misses nothing.
+        // Keep the read lock of the last step until the watcher is registered, so that it misses no
+        // change.
         let _index = loop {
             let index = self.index.read();
             self.check_not_suspended()?;
@@ -276,7 +279,7 @@ impl StoreEngine {
         Ok(Watch::new(backlog, live, too_slow))
     }
 
-    /// Compacts in steps, between which the thread's other tasks run.
+    /// Compacts the history in small steps, and yields to other tasks after each step.
     pub(crate) async fn compact(&self, up_to: Revision) -> Result<(), Error> {
         while !self.index.write().compact_step(up_to, STEP.get())? {
             tokio::task::yield_now().await;
@@ -367,7 +370,8 @@ impl StoreEngine {
     }
 }
 
-/// How many keys or changes are read under one lock. Unpacking an old version takes longer than sharing it.
+/// Returns how many keys or changes to read before unlocking the index. The number is lower if old
+/// versions are stored as diffs, because rebuilding them takes time.
 fn read_step(index: &Index) -> usize {
     if index.packs_history { STEP.get().div_ceil(8) } else { STEP.get() }
 }

@@ -1,4 +1,4 @@
-//! Why a store is read-only, in a form that can be awaited.
+//! Holds the reason why a store is read-only, and lets tasks wait until there is such a reason.
 
 use tokio::sync::watch;
 

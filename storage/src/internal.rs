@@ -29,8 +29,8 @@ pub fn etcd_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, crate::Error
     Box::pin(crate::etcd::database_bytes(settings))
 }
 
-/// A change with this fence may use the space that a full store keeps for deletions. Not for a
-/// shared store, which would take it for a real fence.
+/// A change with this fence may use the space that a full store keeps for deletions. It is only a
+/// marker. Do not pass it to the etcd backend, which would treat it as a real fence.
 pub const RESERVE: crate::Fence = crate::Fence { name: "reserve", seen: crate::Revision(0) };
 
 /// Whether opening the prefix would create a store in it. Writes nothing.
@@ -42,7 +42,8 @@ pub fn is_empty_prefix(settings: &Settings) -> BoxFuture<'_, Result<bool, OpenEr
     Box::pin(async { Ok(crate::etcd::is_empty(settings).await?) })
 }
 
-/// [`Etcd::open`], with an error that tells its causes apart.
+/// Like [`Etcd::open`], but the error type distinguishes an unavailable etcd from a prefix that
+/// another program uses.
 ///
 /// # Errors
 ///

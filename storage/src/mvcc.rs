@@ -48,13 +48,14 @@ pub struct Index {
     revision: Revision,
     /// The oldest revision that can be read.
     compacted: Revision,
-    /// The revision of the last compaction that was asked for. Trimming does not move it.
+    /// The revision of the last explicit compaction. Unlike `compacted`, it does not advance when
+    /// history is dropped to fit the size limit.
     expired: Revision,
     live_keys: usize,
     bytes: u64,
     /// The part of `bytes` that overwritten versions and deletions take.
     history_bytes: u64,
-    /// Whether overwritten versions are kept as differences.
+    /// Whether overwritten versions are kept as diffs against the next version.
     pub(crate) packs_history: bool,
 }
 
@@ -100,12 +101,13 @@ impl Index {
         self.compacted
     }
 
-    /// The revision up to which history is compacted for its age, and not for its size.
+    /// The revision of the last explicit compaction, ignoring history dropped to fit the size
+    /// limit.
     pub(crate) fn expired(&self) -> Revision {
         self.expired
     }
 
-    /// The size of what a compaction up to the current revision would free.
+    /// How many bytes a compaction up to the current revision would free.
     pub(crate) fn history_bytes(&self) -> u64 {
         self.history_bytes
     }
@@ -231,8 +233,8 @@ impl Index {
         Ok(read)
     }
 
-    /// Adds to `read` the entries of up to `keys_max` keys, deleted ones included. Returns the rest
-    /// of the page, if there is one.
+    /// Visits up to `keys_max` keys, counting deleted keys too, and appends those that exist to
+    /// `read`. Returns the part of `page` that is still to be read, if any.
     pub(crate) fn range_step(
         &self,
         prefix: &str,
@@ -255,7 +257,8 @@ impl Index {
         Ok(None)
     }
 
-    /// Like [`Self::range_step`], but only counts, so it unpacks no value. Returns the next key.
+    /// Like [`Self::range_step`], but only counts, so no value is rebuilt from a diff. Returns the
+    /// key to continue from.
     pub(crate) fn count_step(
         &self,
         prefix: &str,
@@ -398,7 +401,8 @@ impl Index {
     }
 }
 
-/// The size that a version counts for: its key, its value and an estimated overhead.
+/// The size charged against the store's limits for one version: its key, its value and an estimated
+/// overhead.
 pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
     const OVERHEAD_BYTES: u64 = 64;
     key.as_str().len() as u64 + value.map_or(0, |value| value.len() as u64) + OVERHEAD_BYTES

@@ -22,7 +22,7 @@ pub(crate) fn disk_space(file: &File) -> io::Result<DiskSpace> {
     })
 }
 
-/// The user whose permissions the process has.
+/// The effective user ID of the process.
 pub(crate) fn user_id() -> u32 {
     rustix::process::geteuid().as_raw()
 }

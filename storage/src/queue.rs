@@ -14,7 +14,8 @@ pub(crate) struct EventSender<T> {
     bytes_max: usize,
     /// How many events have been sent.
     sent: usize,
-    /// The number and size of each large event that may still be in the channel, oldest first.
+    /// The sequence number and size of each large event that may still be in the channel, oldest
+    /// first.
     large: VecDeque<(usize, usize)>,
     large_bytes: usize,
 }
@@ -25,7 +26,8 @@ impl<T> EventSender<T> {
         (Self { sender, bytes_max, sent: 0, large: VecDeque::new(), large_bytes: 0 }, receiver)
     }
 
-    /// Sends an event, unless the channel is full or closed. An empty channel takes any size.
+    /// Sends an event, unless the channel is full or closed. An empty channel accepts an event of
+    /// any size.
     pub(crate) fn try_send(&mut self, event: T, bytes: usize) -> bool {
         if bytes >= WEIGHED_BYTES_MIN {
             self.forget_received();
@@ -77,7 +79,7 @@ mod tests {
     fn only_unread_events_count_towards_the_limit() {
         let (mut queue, mut receiver) = EventSender::new(100, 3 * MEGABYTE);
         assert!(queue.try_send((), MEGABYTE) && queue.try_send((), MEGABYTE));
-        // This receiver is always behind, but does not fall back any further.
+        // The receiver stays two events behind, so the unread bytes never exceed the limit.
         for bytes in [MEGABYTE, 1, MEGABYTE].repeat(100) {
             assert!(queue.try_send((), bytes));
             receiver.try_recv().unwrap();

@@ -19,7 +19,7 @@ use crate::internal::SharedChange;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
 const READ_AHEAD: Tunable = Tunable::new(64);
-/// After a watch has decoded this much, the thread's other tasks run.
+/// A watch yields to other tasks after decoding this many bytes.
 const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(1 << 20);
 /// The interval at which a watch retries an unreadable value.
 const RETRY: Duration = Duration::from_secs(1);
@@ -48,7 +48,8 @@ pub struct Transformed {
 #[derive(Debug)]
 struct ValueReader {
     transformer: Arc<dyn Transformer>,
-    /// The error of the value that cannot be read. A new watch clears it.
+    /// Holds the error while a value cannot be decoded, which makes the store read-only. A new
+    /// watch clears it.
     stalled: ReadOnlyCause,
 }
 
@@ -117,10 +118,11 @@ impl Transformed {
                 Ok(Committed { revision, previous: self.reader.read_previous(previous.as_ref()) })
             }
             Err(Error::KeyExists(found)) => Err(Error::KeyExists(self.reader.read(&found)?.into())),
-            // A conflict on a fence or a guard has no value.
+            // Decode the conflicting value only if there is one. A conflict on a `Fence` or `Guard`
+            // has none.
             Err(Error::Conflict(found)) if !found.value.is_empty() => {
-                // Another replica may have an encryption key that this one lacks. The feed is about
-                // to stall on this value.
+                // Another replica may have an encryption key that this one lacks. Report that as
+                // `ReadOnly`, because the caches' watch is about to stall on the same value.
                 let found =
                     self.reader.read(&found).map_err(|why| Error::ReadOnly(why.to_string()));
                 Err(Error::Conflict(found?.into()))
@@ -146,7 +148,8 @@ impl Backend for Transformed {
         })
     }
 
-    /// The inner store's versions are in the stored form, which a cache cannot decode.
+    /// Always returns `None`: the inner store's versions are still transformed (encrypted), so a
+    /// cache could not decode them.
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None
     }
@@ -170,7 +173,8 @@ impl Backend for Transformed {
             let Snapshot { revision, value } = self.inner.range(prefix, at, page).await?;
             match value.iter().map(|stored| self.reader.read(stored)).collect::<Result<_, _>>() {
                 Ok(value) => Ok(Snapshot { revision, value }),
-                // This can follow a restore of etcd. The caches retry until it works.
+                // A current value is unreadable, as can happen after a restore of etcd. Report
+                // `ReadOnly`, so that the caches retry until it can be read.
                 Err(error) if revision == self.inner.status().revision => {
                     self.reader.stalled.set(&error.to_string());
                     tokio::time::sleep(RETRY).await;

@@ -41,7 +41,7 @@ fn value(step: u64) -> Vec<u8> {
     value
 }
 
-/// The step that stored a value. Panics if the value is not that of any step.
+/// Returns the number of the step that wrote `value`. Panics if the value is damaged.
 fn step_of(value: &[u8]) -> u64 {
     let (step, _) = value.split_first_chunk().expect("a value has a step");
     let step = u64::from_be_bytes(*step);
@@ -106,7 +106,7 @@ fn first_step(revision: Revision) -> u64 {
     revision.0 + 1
 }
 
-/// The state of a key: its last change's revision and step, if it exists.
+/// The revision and step number of a key's last change, or `None` if the key does not exist.
 type KeyState = Option<(u64, u64)>;
 
 /// The state that the child has acknowledged.

@@ -31,7 +31,7 @@ impl Decoder for RefCountDecoder {
 
 struct CachedStore {
     store: Arc<Memory>,
-    /// The cache of number `n` has the prefix `/n/`.
+    /// The cache at index `n` holds the keys under `/n/`.
     caches: Vec<Arc<Cache<RefCountDecoder>>>,
     decoder: RefCountDecoder,
 }
@@ -64,7 +64,7 @@ impl CachedStore {
     fn assert_past_is_bounded(&self) {
         let decoded = Arc::strong_count(&self.decoder.0) - 1 - self.caches.len();
         let live: usize = self.caches.iter().map(|cache| cache.size().0).sum();
-        // Besides its events, a history has the object that the first one replaced.
+        // Allow one extra object per cache: the oldest event also holds the version it replaced.
         let past = decoded.saturating_sub(live + self.caches.len()) * MEGABYTE;
         assert!(past as u64 <= ALL_HISTORY_BYTES_MAX + CHECKED_BYTES, "{past}");
     }

@@ -1,7 +1,8 @@
 //! The task that feeds a backend's changes to all caches.
 //!
-//! Contention: one task feeds all caches. In one step it decrypts and applies a group of 1 MiB, or
-//! decodes one object of another replica. After a restore of etcd it fills all caches again.
+//! Contention: one task feeds all caches. Without yielding, it decrypts and applies about 1 MiB of
+//! changes, or decodes one object that another replica wrote. After a restore of etcd it fills all
+//! caches again.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -24,7 +25,7 @@ use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch,
 const JOINS_MAX: Tunable = Tunable::new(16);
 /// The maximum number of waiting changes that are applied together.
 const GROUP_MAX: Tunable = Tunable::new(32);
-/// A group also ends at this size, and the thread's other tasks run before the next.
+/// A group of changes is closed once it reaches this size. The feed then yields to other tasks.
 const GROUP_BYTES_MAX: Tunable = Tunable::new(1 << 20);
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
@@ -37,7 +38,8 @@ trait AnyCache: Send + Sync {
     fn apply(&self, events: &[Arc<Event>], fresh_since: Revision);
     /// Replaces the contents with the stored state at a revision.
     fn replace(&self, stored: &[KeyValue], revision: Revision);
-    /// Serves nothing until [`Self::replace`].
+    /// Marks the contents as invalid and ends all watches. Reads wait or fail until
+    /// [`Self::replace`] is called.
     fn invalidate(&self);
     fn prune(&self, fresh_since: Revision);
     fn past_bytes(&self) -> u64;
@@ -54,7 +56,7 @@ impl<D: Decoder> AnyCache for Cache<D> {
         if let Some(deferred) = &mut *self.deferred.lock() {
             return deferred.extend_from_slice(events);
         }
-        // Decoded before the lock is taken.
+        // Decode before taking the lock, so that readers do not wait for the decoding.
         let changes = self.decode_changes(events);
         let mut state = self.state.lock();
         // Count under the lock, so that a reader never sees a change without its count, nor the
@@ -75,7 +77,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
         *deferred = None;
         let mut current = self.state.lock();
         self.resets.fetch_add(1, Ordering::Release);
-        // Ends the watches, which may have missed events. As in `apply`, it happens under the lock.
+        // End the watches, which may have missed events. As in `apply`, do this under the same lock
+        // as the update of the counter.
         current.close();
         let old = std::mem::replace(&mut *current, state);
         self.is_invalid.store(false, Ordering::Release);
@@ -113,14 +116,14 @@ pub struct CacheSet {
     caches: RwLock<CachesByPrefix<dyn AnyCache>>,
     progress: watch::Sender<Revision>,
     timeline: Arc<Mutex<RevisionTimeline>>,
-    /// `None` if the backend was reloading.
+    /// The watch on the backend. It is `None` if it could not be started, as during a reload.
     changes: Option<Watch>,
     /// Set if a cache could not be filled because its revision was compacted.
     is_incomplete: AtomicBool,
 }
 
 impl CacheSet {
-    /// Starts at the backend's current revision.
+    /// Creates an empty set, and starts watching the backend from its current revision.
     ///
     /// # Errors
     ///
@@ -205,7 +208,7 @@ impl CacheSet {
 /// A request to add a new cache to the feed.
 struct JoinRequest {
     cache: Arc<dyn AnyCache>,
-    /// Gets the revision after which the cache receives every change.
+    /// The feed replies here with its current revision. The cache receives every later change.
     joined: oneshot::Sender<Revision>,
 }
 
@@ -263,12 +266,12 @@ pub struct Feed {
     caches: CachesByPrefix<dyn AnyCache>,
     progress: watch::Sender<Revision>,
     timeline: Arc<Mutex<RevisionTimeline>>,
-    /// `None` while the caches must be filled again.
+    /// The watch on the backend. It is `None` while the caches must be filled again.
     changes: Option<Watch>,
     joins: mpsc::Receiver<JoinRequest>,
     /// The revision up to which all caches have pruned their history.
     pruned: Revision,
-    /// The size of the changes since all histories were last added up.
+    /// The bytes of changes applied since the total size of all histories was last checked.
     unchecked_bytes: u64,
 }
 
@@ -303,7 +306,8 @@ impl Feed {
                     let (group, bytes) = take_group(first, changes);
                     self.dispatch(&group);
                     self.bound_histories(bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES);
-                    // Watchers on this thread must get their turn before their buffers overflow.
+                    // Yield, so that watchers on this thread can drain their buffers before they
+                    // overflow.
                     if bytes >= GROUP_BYTES_MAX.get() {
                         tokio::task::yield_now().await;
                     }
@@ -325,7 +329,7 @@ impl Feed {
 
     fn join(&mut self, JoinRequest { cache, joined }: JoinRequest) {
         self.caches.add(cache.prefix(), &cache);
-        // The caller may have stopped waiting.
+        // Ignore a failed send: the caller may have stopped waiting.
         let _gone = joined.send(*self.progress.borrow());
     }
 
@@ -342,7 +346,8 @@ impl Feed {
             stored.push(read_all(&*backend, cache.prefix(), revision).await?);
         }
         delay_in_tests().await;
-        // Freeing the former objects takes long too.
+        // Run this as blocking work: decoding the new objects and freeing the old ones are both
+        // slow.
         run_blocking(true, || {
             caches.iter().zip(stored).for_each(|(cache, stored)| cache.replace(&stored, revision));
         });
@@ -351,7 +356,8 @@ impl Feed {
         Ok(())
     }
 
-    /// Applies changes in order. Consecutive ones of a cache reach its watchers together.
+    /// Applies changes to their caches in order. Consecutive changes for the same cache are sent to
+    /// its watchers as one batch.
     fn dispatch(&mut self, events: &[Arc<Event>]) {
         let caches = &self.caches;
         let fresh_since = self.fresh_since();
@@ -362,13 +368,15 @@ impl Feed {
             caches.of(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
             self.announce(run[run.len() - 1].revision());
         }
-        // Prunes at most once a second; on an idle server, once per compaction.
+        // Prune only when `fresh_since` has advanced. That happens at most once a second, and on an
+        // idle server once per compaction.
         if std::mem::replace(&mut self.pruned, fresh_since) != fresh_since {
             self.caches.all().for_each(|cache| cache.prune(fresh_since));
         }
     }
 
-    /// Counts the size of new changes, and now and then fits all histories into their common limit.
+    /// After every `CHECKED_BYTES` of new changes, shrinks the caches' histories to fit their
+    /// shared memory limit.
     fn bound_histories(&mut self, added_bytes: u64) {
         self.unchecked_bytes += added_bytes;
         if self.unchecked_bytes < CHECKED_BYTES {

@@ -1,6 +1,6 @@
-//! Decodes what goes into a cache, and fills a new cache while the feed goes on.
+//! Decodes stored values for a cache, and fills a new cache without pausing the feed.
 //!
-//! While a cache is filled, the changes to its objects are kept without a limit.
+//! Changes that arrive while a cache is being filled are buffered without a size limit.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::state::CacheState;
 use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
 
-/// Decoding more than this would hold up the thread's other tasks.
+/// Decoding more bytes than this runs as blocking work, so that it does not delay other tasks.
 pub(super) const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 pub(super) type SharedEntry<D> = Arc<Entry<<D as Decoder>::Object>>;
@@ -32,7 +32,8 @@ pub(super) async fn read_all(
     read_page(backend, prefix, revision, Page::default()).await
 }
 
-/// Reads off the caller's thread, because an encrypted store decrypts every value.
+/// Reads a page from the backend. This runs as blocking work, because an encrypted store decrypts
+/// every value.
 pub(super) async fn read_page(
     backend: &dyn Backend,
     prefix: &str,
@@ -45,7 +46,8 @@ pub(super) async fn read_page(
 }
 
 impl<D: Decoder> Cache<D> {
-    /// Decodes changes that directly follow the cache's state.
+    /// Decodes `events`. They must be the next changes to apply, because a deletion reuses the
+    /// object that is cached now.
     pub(super) fn decode_changes(&self, events: &[Arc<Event>]) -> Vec<(EventKind, SharedEntry<D>)> {
         let decode = |(index, event): (usize, &Arc<Event>)| {
             let stored = &event.current;
@@ -61,10 +63,12 @@ impl<D: Decoder> Cache<D> {
         events.iter().enumerate().map(decode).collect()
     }
 
-    /// Fills a cache that has been collecting the changes after `joined`, and applies those.
+    /// Loads a new cache with the objects at revision `joined`, then applies the later changes that
+    /// were buffered meanwhile.
     pub(super) async fn fill(&self, joined: Revision) -> Result<(), Error> {
         let (revision, stored) = match read_all(&*self.backend, &self.prefix, joined).await {
-            // The feed lags behind a compaction. It will deliver the later changes, or refill.
+            // The feed is so far behind that `joined` is already compacted. Read the newest
+            // revision instead, and wait until the feed has caught up or refilled the cache.
             Err(Error::Compacted { .. }) => {
                 let newest = self.backend.status().revision;
                 let stored = read_all(&*self.backend, &self.prefix, newest).await?;

@@ -17,7 +17,7 @@ pub trait Attributes {
     fn attribute(&self, attribute: &Attribute) -> Option<&str>;
 }
 
-/// Selects the objects below a key prefix that have certain values.
+/// Selects objects by key prefix and by the values of fields or labels.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Filter {
     /// The key prefix.
@@ -27,7 +27,7 @@ pub struct Filter {
     pub values: Vec<(Attribute, String)>,
 }
 
-/// [`Attributes::attribute`] as a function pointer, so that the cache needs no such trait bound.
+/// [`Attributes::attribute`] as a function pointer, so that the cache needs no `Attributes` bound.
 pub(super) type AttributeReader<T> = for<'a> fn(&'a T, &Attribute) -> Option<&'a str>;
 
 impl Filter {

@@ -24,7 +24,7 @@ pub struct Cache<D: Decoder> {
     pub(super) prefix: String,
     pub(super) decoder: D,
     pub(super) state: Mutex<CacheState<D::Object>>,
-    /// While a new cache is being filled: the changes that it has yet to apply.
+    /// Buffers the changes that arrive during the initial fill. It is `None` once the fill is done.
     pub(super) deferred: Mutex<Option<Vec<Arc<Event>>>>,
     pub(super) backend: Arc<dyn Backend>,
     pub(super) progress: watch::Receiver<Revision>,
@@ -57,21 +57,22 @@ impl<D: Decoder> Cache<D> {
         self.resets.load(Ordering::Acquire)
     }
 
-    /// Whether a client's watch buffer was recently a quarter full. After each such event, the next
-    /// few calls return true.
+    /// Whether a client's watch buffer was recently more than a quarter full. Each time that
+    /// happens, the next few calls return true.
     #[doc(hidden)]
     pub fn has_lagging_watcher(&self) -> bool {
         self.state.lock().has_lagging_watcher()
     }
 
-    /// Like [`Self::pace_deletion`], but returns when the pause ends instead of sleeping, so that
-    /// the caller can first release what it holds.
+    /// Like [`Self::pace_deletion`], but returns the end time of the pause instead of sleeping. The
+    /// caller can then release its locks or other guards before it sleeps.
     #[doc(hidden)]
     pub fn deletion_slot(&self, key: &str) -> Option<tokio::time::Instant> {
         self.state.lock().deletion_slot(key, tokio::time::Instant::now())
     }
 
-    /// Pauses before one of many deletions, if a client that watches the object is far behind.
+    /// Throttles a bulk deletion: sleeps before `key` is deleted if a client that watches the
+    /// object is far behind.
     #[doc(hidden)]
     pub async fn pace_deletion(&self, key: &str) {
         if let Some(slot) = self.deletion_slot(key) {
@@ -206,7 +207,8 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// Like [`Self::list_exact`], but leaves it to the caller how much to read from the backend.
+    /// Like [`Self::list_exact`], but if the cache no longer has the revision, returns a handle for
+    /// reading it from the backend page by page.
     #[doc(hidden)]
     pub async fn past(&self, revision: Revision) -> Result<PastList<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;
@@ -214,7 +216,8 @@ impl<D: Decoder> Cache<D> {
         if revision < oldest && revision < self.fresh_since() {
             return Err(ReadError::TooOld { requested: revision, oldest });
         }
-        // A snapshot needs no events, so it is looked for before any are unpacked.
+        // Try the cheap lookup first: a cached snapshot saves rebuilding old events from their
+        // diffs.
         let mut lookup = self.state.lock().list_at(revision);
         if matches!(lookup, ListLookup::TooOld) {
             lookup = self.state_since(revision).list_at(revision);
@@ -296,7 +299,8 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         (List { entries, revision }, outcome)
     }
 
-    /// Like [`Self::subscribe`], with only the changes of objects that match before or after them.
+    /// Like [`Self::subscribe`], but delivers a change only if the old or the new object matches
+    /// `filter`.
     ///
     /// # Errors
     ///

@@ -1,7 +1,8 @@
-//! The recent changes of a cache, each of them decoded or [packed](super::packing).
+//! The recent changes of a cache. Each is either decoded, or [packed](super::packing): replaced by
+//! a reference to the store's copy, which is usually a small diff.
 //!
-//! A watch resumes from this history alone, so a hot loop on one resource gives no 410 to the
-//! watches of a quiet resource.
+//! Watches resume from their own cache's history only. So heavy writes to one resource do not cause
+//! 410 Gone for the watches of a quiet resource.
 
 use std::collections::VecDeque;
 use std::collections::vec_deque::Iter;
@@ -13,9 +14,10 @@ use super::Event;
 use crate::backend::Revision;
 use crate::internal::SharedChange;
 
-/// The number of latest changes that stay decoded. Most watches and pages begin among them.
+/// This many of the newest changes always stay decoded, because most watches and paginated lists
+/// start from a recent revision.
 pub(super) const DECODED_MIN: Tunable = Tunable::new(512);
-/// The number of changes that are packed at a time.
+/// How many old changes are packed (replaced by references to the store's diffs) at a time.
 pub(super) const BATCH: Tunable = Tunable::new(64);
 
 #[derive(Debug)]
@@ -42,10 +44,10 @@ impl<T> HistoryEntry<T> {
 
 #[derive(Debug)]
 pub(super) struct EventHistory<T> {
-    /// Oldest first.
+    /// The changes, oldest first.
     records: VecDeque<HistoryEntry<T>>,
     bytes: u64,
-    /// The last change that [`Self::next_batch`] has returned.
+    /// The revision of the last change that [`Self::next_batch`] has returned.
     offered: Revision,
 }
 
@@ -60,7 +62,8 @@ impl<T> EventHistory<T> {
         self.records.len()
     }
 
-    /// The stored size of the objects in the history, whether packed or not.
+    /// The stored size of the objects in the history, counting those kept as diffs at their full
+    /// size.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -87,7 +90,7 @@ impl<T> EventHistory<T> {
         Some(self.records[self.count_up_to(revision).checked_sub(1)?].revision)
     }
 
-    /// The changes after a revision, unless one of them is packed.
+    /// Returns the changes after `revision`, or `None` if any of them is not in decoded form.
     pub(super) fn decoded_after(
         &self,
         revision: Revision,
@@ -106,7 +109,8 @@ impl<T> EventHistory<T> {
         })
     }
 
-    /// The next changes that are old enough to be packed. Each is returned only once.
+    /// Returns the next batch of changes that are old enough to drop their decoded form. Each
+    /// change is returned only once.
     pub(super) fn next_batch(&mut self) -> Option<Vec<Arc<Event<T>>>> {
         let waiting = self.after(self.offered);
         if waiting.len() < DECODED_MIN.get() + BATCH.get() {
@@ -118,8 +122,8 @@ impl<T> EventHistory<T> {
         Some(batch)
     }
 
-    /// Replaces the changes at these revisions with their packed or decoded forms. Skips changes
-    /// that have left the history.
+    /// Switches the changes at the given revisions to the given `EventForm`. Skips changes that are
+    /// no longer in the history.
     pub(super) fn set_forms(&mut self, forms: Vec<(Revision, EventForm<T>)>) {
         for (revision, form) in forms {
             if let Ok(at) = self.records.binary_search_by_key(&revision, |record| record.revision) {

@@ -1,6 +1,7 @@
 //! Indexes from attribute values to object keys.
 //!
-//! An index is built when a list first needs it, so writes pay only for those that are used.
+//! An index is built when a list first needs it, so writes update only the indexes that lists have
+//! used.
 //!
 //! Contention: a request may wait while one index is built or one history is decoded. Writes and
 //! other lists go on meanwhile.
@@ -14,7 +15,8 @@ use super::Entry;
 use super::filter::{Attribute, AttributeReader, Filter};
 use crate::backend::Key;
 
-/// The maximum number of label indexes, since clients choose the label keys. Others are scanned.
+/// The maximum number of label indexes. It is limited because clients choose the label keys. A list
+/// by any further label scans the objects.
 pub(super) const LABEL_INDEXES_MAX: Tunable = Tunable::new(16);
 
 static NO_KEYS: BTreeSet<Key> = BTreeSet::new();

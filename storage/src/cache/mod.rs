@@ -4,8 +4,8 @@
 //! A write is decoded once and shared by all readers. Gets, lists and watches are served from the
 //! cache; only lists older than its history are read from the backend.
 //!
-//! Lists by a field or label use an index that the first of them builds. Watchers are found by the
-//! value that they ask for, and get a commit's changes at once.
+//! The first list that selects by a field or label builds an index for it. Watchers are indexed by
+//! the value that they select, and receive the changes of a commit as one batch.
 
 mod feed;
 mod fill;
@@ -45,8 +45,9 @@ pub trait Decoder: Send + Sync + 'static {
     /// Decodes a value. An invalid value must yield an object that records the error.
     fn decode(&self, stored: &KeyValue) -> Self::Object;
 
-    /// Decodes the last value of a deleted key. `last` is that value as it was decoded before, at
-    /// its own revision, which can save the work.
+    /// Decodes the last value of a deleted key. `last` is the cached object for the same value,
+    /// with its revision from before the deletion. An implementation can reuse it instead of
+    /// decoding again.
     #[doc(hidden)]
     fn decode_deleted(&self, stored: &KeyValue, _last: &Self::Object) -> Self::Object {
         self.decode(stored)
@@ -99,8 +100,8 @@ impl<T> Event<T> {
         self.current.modified
     }
 
-    /// The stored size of the larger of the event's two objects. The other is usually shared with
-    /// another event.
+    /// The stored size of the current or the previous object, whichever is larger. Only one is
+    /// counted, because consecutive events of a key usually share an object in memory.
     fn bytes(&self) -> usize {
         self.current.bytes.max(self.previous.as_ref().map_or(0, |previous| previous.bytes))
     }

@@ -1,21 +1,23 @@
 //! Slows the deletion of many objects down to the speed of a watcher that has fallen behind.
 //!
-//! A few bytes of request can delete objects faster than any client reads them. Whether a client still
-//! reads cannot be seen for seconds, because of the buffers of sockets. So the pause depends only on how
-//! full the watcher's buffer is, and a client that has stopped reading overflows it after a few seconds.
+//! One small request can delete objects faster than any client reads the events. Socket buffers
+//! hide for seconds whether a client is still reading. So the pause depends only on how full the
+//! watcher's buffer is. A client that has stopped reading overflows that buffer after a few
+//! seconds.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Up to this fullness of the buffer there is no pause.
+/// Deletions are not delayed while at most this fraction of the watcher's buffer is in use.
 const UNPACED: f64 = 0.25;
 /// At the slowest pace, deletions take this long to fill a whole buffer.
 const SLOWEST_FILL: Duration = Duration::from_secs(30);
 /// The limit on the total pause that one watcher can cause before it has caught up.
 const PAUSES_MAX: Duration = Duration::from_secs(30);
 
-/// The pauses for one watcher. All deleters share them, so that many are no faster than one.
+/// Schedules deletions at a rate that one watcher can keep up with. All deleting requests share the
+/// schedule, so concurrency does not raise the rate.
 #[derive(Debug, Default)]
 pub(super) struct DeletionPacer {
     last_slot: Option<Instant>,
@@ -23,8 +25,9 @@ pub(super) struct DeletionPacer {
 }
 
 impl DeletionPacer {
-    /// The earliest time for a deletion whose event fills the fraction `share` of the buffer;
-    /// `None` if no pause is needed.
+    /// Returns the earliest time for the next deletion, or `None` if it need not wait. `fullness`
+    /// is the fraction of the watcher's buffer in use, and `share` is the fraction that this
+    /// deletion's event will add.
     pub(super) fn next_slot(&mut self, fullness: f64, share: f64, now: Instant) -> Option<Instant> {
         if fullness == 0.0 {
             *self = Self::default();

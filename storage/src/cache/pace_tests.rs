@@ -1,4 +1,4 @@
-//! Mass deletions beside slow watchers, in virtual time.
+//! Tests that bulk deletions are throttled for slow watchers. They run on tokio's paused clock.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ const LARGE: PacingCase =
     PacingCase { objects: 320, bytes: 900_000, deleters: 1, millis_per_event: 100 };
 
 impl PacingCase {
-    /// Returns whether the watcher has survived, and for how many seconds the deletion has paused.
+    /// Deletes all objects. Returns whether the watch stayed open, and the total delay in seconds.
     async fn run(self) -> (bool, u64) {
         let store = Arc::new(Memory::new());
         let value = Bytes::from(vec![0; self.bytes]);

@@ -1,4 +1,5 @@
-//! Replaces the older events of a history with the store's versions, which are mostly small differences.
+//! Saves memory by "packing" the older events of a history: each decoded event is replaced by a
+//! reference to the store's own copy, which is usually a small diff.
 //!
 //! The first reader who needs such an event decodes it again, outside the cache's lock. It then stays
 //! decoded, so many watches that resume at once share that work.
@@ -16,9 +17,9 @@ use super::{Cache, Decoder, Entry, Event};
 use crate::backend::{KeyValue, Revision};
 use crate::internal::SharedChange;
 
-/// The event of a smaller object is not worth a lookup in the store.
+/// Events of objects below this size stay decoded: the saving is not worth a lookup in the store.
 const BYTES_MIN: Tunable = Tunable::new(512);
-/// The store keeps larger versions whole.
+/// Events of objects above this size stay decoded, because the store does not keep them as diffs.
 const BYTES_MAX: usize = 32 << 10;
 
 impl<D: Decoder> Cache<D> {
@@ -36,7 +37,8 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// Locks the state, with all events after a revision decoded if the history reaches back to it.
+    /// Locks the state, after decoding any events since `revision` that are kept only as diffs.
+    /// Decodes nothing if `revision` is older than the history.
     pub(super) fn state_since(&self, revision: Revision) -> MutexGuard<'_, CacheState<D::Object>> {
         let state = self.state.lock();
         if !state.must_unpack(revision) {
@@ -56,7 +58,8 @@ impl<D: Decoder> Cache<D> {
     }
 
     fn unpack(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, EventForm<D::Object>)> {
-        // Two changes of a key share the version between them.
+        // Decode each version once: the new value of one change is the old value of the key's next
+        // change.
         let mut entries = BTreeMap::new();
         let mut entry = |stored: &KeyValue| {
             let decode = || match self.peek(stored.key.as_str()) {
@@ -129,7 +132,7 @@ mod tests {
         assert!(entries[..BATCH.usual()].iter().all(|entry| entry.strong_count() == 0));
         store.compact(store.status().revision).await.unwrap();
 
-        // Each reader goes further back than the one before.
+        // Each read starts at an older revision than the last, so each must decode more events.
         let below = cache.peek_below_at("/0", Revision(8)).unwrap();
         assert_eq!(below[0].object, format!("{:1100}", 6));
         let list = cache.list_exact(Revision(4)).await.unwrap();

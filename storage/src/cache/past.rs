@@ -8,13 +8,13 @@ use crate::backend::{Error, KeyValue, Page, Revision};
 
 /// Where to read the objects of an earlier revision.
 pub enum PastList<'a, D: Decoder> {
-    /// The cache has them all.
+    /// The complete list, served from the cache.
     Cached(List<D::Object>),
-    /// Only the backend may still have them.
+    /// The revision is too old for the cache, so the list must be read from the backend.
     Stored(StoredList<'a, D>),
 }
 
-/// The objects of a revision in the backend.
+/// A handle for reading the objects at an old revision from the backend.
 pub struct StoredList<'a, D: Decoder> {
     pub(super) cache: &'a Cache<D>,
     /// The revision.
@@ -22,7 +22,8 @@ pub struct StoredList<'a, D: Decoder> {
 }
 
 impl<D: Decoder> StoredList<'_, D> {
-    /// Reads a page of the objects below `prefix`. Only those that have changed since are decoded.
+    /// Reads a page of the objects below `prefix`. Objects that are unchanged since the revision
+    /// come from the cache, so only the others are decoded.
     ///
     /// # Errors
     ///

@@ -1,10 +1,10 @@
-//! Finds the caches of a key, without visiting those of other resources.
+//! Finds the caches that a key belongs to, without scanning the caches of all resources.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
-/// Caches by their key prefix. They are weak, so that an unused cache is freed.
+/// Caches by their key prefix. The references are weak, so that an unused cache is freed.
 pub(super) struct CachesByPrefix<C: ?Sized>(BTreeMap<Box<[u8]>, Vec<Weak<C>>>);
 
 impl<C: ?Sized> Default for CachesByPrefix<C> {
@@ -49,7 +49,8 @@ impl<C: ?Sized> CachesByPrefix<C> {
             if key.starts_with(prefix) {
                 return Some((prefix, caches));
             }
-            // Any prefix of the key that sorts before this one is a prefix of both.
+            // `prefix` does not match. Any match sorts before it, and so must be a prefix of both
+            // `prefix` and `key`. Search again with the part that they have in common.
             key = &key[..prefix.iter().zip(key).take_while(|(a, b)| a == b).count()];
         }
     }

@@ -25,7 +25,8 @@ pub(super) fn select<T, R>(
         let building = Arc::clone(&locked.building);
         MutexGuard::unlocked(&mut locked, || {
             run_blocking(true, || {
-                // Many clients make the same list at once, and one of them builds the index.
+                // Many clients may send the same list at once. The lock lets only one build the
+                // index.
                 let _only_builder = building.lock();
                 build_indexes(state, filter, read);
             });

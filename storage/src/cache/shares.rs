@@ -1,10 +1,11 @@
 //! Divides the memory for history between the caches.
 //!
-//! Old versions are also bounded in the index (`engine`) and for each watcher (`queue`). The index
-//! and the histories share an object's bytes, unless it is encrypted or reading changes it. In the
-//! worst case the limits add up, and parsed metadata and protobuf forms come on top.
+//! Separate limits bound the old versions in the store's index (`engine`) and in each watcher's
+//! buffer (`queue`). The index and the histories share an object's bytes, unless decryption or
+//! decoding changes them. In the worst case all these limits add up. Parsed metadata and protobuf
+//! encodings take additional memory.
 
-/// The most that the histories and snapshots of all caches may hold together.
+/// The memory limit for the histories and list snapshots of all caches together.
 pub(super) const ALL_HISTORY_BYTES_MAX: u64 = 192 << 20;
 
 /// The total size of the histories is checked after this many bytes of changes.
@@ -14,7 +15,8 @@ pub(super) const CHECKED_BYTES: u64 = 4 << 20;
 pub(super) const EVENT_OVERHEAD_BYTES: u64 = 1 << 10;
 
 /// The size to which the largest histories must shrink so that all fit into `room`; `None` if they
-/// fit already. Smaller ones lose nothing, so a busy resource does not cost a quiet one its history.
+/// fit already. Histories below that size are left alone, so a busy resource cannot evict the
+/// history of a quiet resource.
 pub(super) fn share(mut sizes: Vec<u64>, mut room: u64) -> Option<u64> {
     sizes.sort_unstable();
     for (size, left) in sizes.iter().zip((1..=sizes.len() as u64).rev()) {

@@ -19,7 +19,7 @@ pub(super) type SortedEntries<T> = Arc<[Arc<Entry<T>>]>;
 pub(super) struct ListSnapshot<T> {
     pub(super) entries: SortedEntries<T>,
     pub(super) from: Revision,
-    /// The revision of the next change, exclusive.
+    /// The first revision at which the list was no longer current.
     pub(super) until: Revision,
     /// The stored size of the objects that have changed since, whose old versions this snapshot
     /// keeps in memory.
@@ -49,7 +49,7 @@ impl<T> ListSnapshots<T> {
         self.0.push_back(list);
     }
 
-    /// Notes that an object of the cache has been replaced or deleted.
+    /// Adds the size of a replaced or deleted object to every snapshot that still holds it.
     pub(super) fn mark_outdated(&mut self, entry: &Entry<T>) {
         for list in self.0.iter_mut().filter(|list| entry.modified < list.until) {
             list.outdated_bytes += entry.bytes as u64;
@@ -62,7 +62,7 @@ impl<T> ListSnapshots<T> {
         self.0.iter().map(|list| list.outdated_bytes).sum()
     }
 
-    /// Drops the snapshot that was kept first.
+    /// Evicts the snapshot that has been cached the longest.
     pub(super) fn forget_first(&mut self) {
         self.0.pop_front();
     }
@@ -84,7 +84,8 @@ pub(super) struct ListRollback<T> {
 }
 
 impl<T> ListRollback<T> {
-    /// Builds the earlier list. It is linear in the objects, so do not hold the cache's lock.
+    /// Builds the earlier list. The time this takes grows with the number of objects, so do not
+    /// hold the cache's lock.
     pub(super) fn list(self) -> ListSnapshot<T> {
         let mut before: BTreeMap<&Key, Option<&Arc<Entry<T>>>> = BTreeMap::new();
         for event in &self.undo {

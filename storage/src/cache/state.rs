@@ -1,7 +1,7 @@
 //! The objects, history and watchers of a cache. It has no clock or I/O. Upstream: `watchCache`.
 //!
-//! Contention: a cache is locked at most for a copy of one pointer for each object, a replay of
-//! 16,384 events, or one send for each matching watcher.
+//! Contention: the longest operations under a cache's lock are copying one pointer per object,
+//! replaying 16,384 events, and sending to each matching watcher.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
@@ -92,12 +92,12 @@ pub(super) struct CacheState<T> {
     oldest: Revision,
     /// The revision of the last change, or of the state that the cache was filled with.
     newest: Revision,
-    /// The last list that was built, until the next change.
+    /// The cached list of all current objects. The next change clears it.
     listed: Option<SortedEntries<T>>,
     snapshots: ListSnapshots<T>,
     indexes: AttributeIndexes<T>,
-    /// Held while an index is built or events are unpacked, which happens outside the lock of this
-    /// state. No event is packed meanwhile.
+    /// Held while an index is built or old events are decoded from their diffs. Both happen outside
+    /// the lock of this state. While it is held, decoded events stay decoded.
     pub(super) building: Arc<Mutex<()>>,
     watchers: WatcherIndex<T>,
 }
@@ -194,8 +194,8 @@ impl<T> CacheState<T> {
         self.history.bytes() + overhead + self.snapshots.outdated_bytes()
     }
 
-    /// Shortens the history or drops snapshots, whichever holds more, until both fit. The last event
-    /// is kept.
+    /// Drops old events or snapshots, whichever use more memory, until their total fits
+    /// `bytes_max`. The newest event is always kept.
     pub(super) fn shrink_past(&mut self, bytes_max: u64) {
         while self.past_bytes() > bytes_max {
             if self.snapshots.outdated_bytes() > self.past_bytes() / 2 {
@@ -219,9 +219,9 @@ impl<T> CacheState<T> {
         List { entries: self.entries(), revision: self.revision(progress) }
     }
 
-    /// The revision of the objects, given the one up to which all changes are applied.
+    /// Returns the revision to report for the current objects. `progress` is the feed's revision.
     pub(super) fn revision(&self, progress: Revision) -> Revision {
-        // A change is applied before `progress` is advanced.
+        // `newest` can be ahead, because the feed applies a change before it advances `progress`.
         progress.max(self.newest)
     }
 
@@ -246,7 +246,8 @@ impl<T> CacheState<T> {
         })
     }
 
-    /// The changes after a revision, if the history reaches back to it and none of them is packed.
+    /// The changes after a revision, if the history reaches back to it and all of them are in
+    /// decoded form.
     fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
         if revision < self.oldest {
             return None;
@@ -254,12 +255,14 @@ impl<T> CacheState<T> {
         self.history.decoded_after(revision)
     }
 
-    /// Whether the history reaches back to a revision, but has packed events since then.
+    /// Whether some events after `revision` must be decoded before they can be read. Returns false
+    /// if `revision` is older than the history.
     pub(super) fn must_unpack(&self, revision: Revision) -> bool {
         revision >= self.oldest && self.history.packed_after(revision).next().is_some()
     }
 
-    /// Whether a filter is worth an index that does not exist yet.
+    /// Whether to build an index for `filter`: one of its attributes can still get an index, and
+    /// its prefix has too many objects to scan.
     pub(super) fn lacks_index(&self, filter: &Filter) -> bool {
         filter.values.iter().any(|(attribute, _)| self.indexes.can_add(attribute))
             && self.below(&filter.prefix).nth(SCANNED_MAX.get()).is_some()

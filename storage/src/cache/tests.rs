@@ -384,7 +384,7 @@ async fn changes_that_wait_together_reach_exactly_their_caches_in_order() {
     }
 }
 
-/// Blocks on the value `slow` until it is told to go on.
+/// A decoder that blocks on a value starting with `slow` until the test sends on `go_on`.
 struct BlockingDecoder {
     reached: mpsc::Sender<()>,
     go_on: parking_lot::Mutex<std::sync::mpsc::Receiver<()>>,

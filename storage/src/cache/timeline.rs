@@ -21,7 +21,7 @@ pub(super) struct RevisionTimeline {
 }
 
 impl RevisionTimeline {
-    /// Revisions up to `stale` have an unknown age and count as old.
+    /// Creates an empty timeline. Revisions up to `stale` have an unknown age and count as old.
     pub(super) fn new(stale: Revision) -> Self {
         Self { stale, buckets: VecDeque::new() }
     }
@@ -53,7 +53,7 @@ impl RevisionTimeline {
 mod tests {
     use super::*;
 
-    /// Any instant will do.
+    /// An arbitrary start time; the tests use only offsets from it.
     fn start() -> Instant {
         tokio::time::Instant::now().into_std()
     }

@@ -15,16 +15,17 @@ use crate::queue::EventSender;
 /// The size of a watcher's event buffer. A watcher that overflows it is dropped.
 #[doc(hidden)]
 pub const WATCHER_EVENTS_MAX: usize = 1024;
-/// The stored size of the objects in a watcher's buffer at which it is dropped too.
+/// A watcher is also dropped when the objects in its buffer reach this total stored size.
 pub(super) const WATCHER_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug)]
 pub(super) struct WatcherIndex<T> {
-    /// The watchers that select no value.
+    /// The watchers that do not filter by the value of a field or label.
     general: Vec<CacheWatcher<T>>,
-    /// The other watchers, by the first value of their filters.
+    /// The watchers that filter by fields or labels, indexed by the first condition of their
+    /// filter.
     by_attribute: BTreeMap<Attribute, WatchersByValue<T>>,
-    /// The number of additions until the next sweep for closed watchers.
+    /// How many more watchers may be added before closed watchers are removed again.
     until_sweep: usize,
     pub(super) slow: SlowClients,
 }
@@ -39,7 +40,8 @@ pub(super) struct SlowClients {
 }
 
 impl SlowClients {
-    /// The number of calls that report one lag: enough for each writing controller to see it.
+    /// How many calls of `take_warning` return true after a watcher has lagged. There are enough
+    /// for each controller that writes to notice the lag.
     const WARNINGS: u8 = 8;
 
     pub(super) fn take_warning(&mut self) -> bool {
@@ -76,7 +78,7 @@ impl<T> CacheWatcher<T> {
     }
 }
 
-/// The events that a watcher is offered.
+/// Selects which events a watcher receives.
 #[derive(Debug)]
 pub(super) enum EventFilter<T> {
     /// All events, for a watcher inside the server. Some of these watchers fall behind on purpose,
@@ -107,7 +109,7 @@ impl<T> Default for WatcherIndex<T> {
 
 impl<T> WatcherIndex<T> {
     pub(super) fn add(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
-        // A sweep visits every watcher, so its cost is spread over as many additions.
+        // Removing closed watchers visits all n watchers, so do it only once per n additions.
         self.until_sweep = self.until_sweep.checked_sub(1).unwrap_or_else(|| self.sweep());
         let peers = match &wanted {
             EventFilter::Matching(Filter { values, .. }, read) if !values.is_empty() => {
@@ -178,7 +180,9 @@ impl<T> WatcherIndex<T> {
     }
 }
 
-/// Each watcher gets all its events before the next one is woken, so that it sends them together.
+/// Sends each watcher its matching events, and drops it if its buffer is full or closed. One
+/// watcher gets all its events before the next is woken, so that it can write them to its client
+/// together.
 fn offer<T>(watchers: &mut Vec<CacheWatcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
     watchers.retain_mut(|watcher| {
         let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event)).peekable();

@@ -22,8 +22,8 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         let engine = engine();
         let value = Bytes::from(vec![0; bytes]);
         engine.history_bytes_max.store(LIMIT, Ordering::Relaxed);
-        // Live data does not count towards the history's limit. These keys take several steps to
-        // pass.
+        // Live data does not count towards the history's limit. Create enough keys that trimming
+        // needs several steps to get past them.
         for number in 0..3 * STEP.get() {
             change(&engine, &format!("/live/{number}"), Some(&value));
         }

@@ -1,4 +1,4 @@
-//! Timeouts that do not count the time in which this server keeps a call waiting.
+//! Timeouts for etcd calls that leave out delays caused by this server itself.
 //!
 //! A request's future can go unpolled for long, and a thread or the whole process can stall. Time
 //! is therefore counted in short steps, and a step that ends late counts only for its planned
@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-/// The length of a step, and so the most that one stall of this server deducts from a timeout.
+/// Waiting time is counted in steps of this length. However long this server stalls, the stall uses
+/// up at most one step of a timeout.
 pub(super) const STEP: Duration = Duration::from_millis(250);
 
 /// The time that etcd has left to respond.
@@ -21,7 +22,8 @@ impl TimeoutBudget {
         self.0.is_zero()
     }
 
-    /// Waits for `work`, and gives up once the allowance is used up.
+    /// Awaits `work` and deducts the time from the budget. Returns `None` if the budget runs out
+    /// first.
     pub(super) async fn limit<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
         loop {
@@ -35,7 +37,8 @@ impl TimeoutBudget {
         }
     }
 
-    /// Waits for `work` to its end, and deducts the time.
+    /// Awaits `work` and deducts the time from the budget, but keeps waiting if the budget runs
+    /// out.
     pub(super) async fn charge<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         match self.limit(&mut work).await {

@@ -11,7 +11,7 @@ use crate::backend::Key;
 /// A call to etcd that has ended.
 #[derive(Debug, Clone, Copy)]
 pub struct EtcdCall<'a> {
-    /// The operation's name, which is kube-apiserver's where it has the same operation.
+    /// The operation's name in the metrics. Operations that kube-apiserver also has use its names.
     pub operation: &'static str,
     /// The key that the call changed; `None` for calls that are not about one key.
     pub key: Option<&'a Key>,

@@ -1,7 +1,8 @@
 //! Connections to etcd, and calls on them.
 //!
-//! A connection never reconnects. A restore restarts etcd, so all responses on one connection come
-//! from one history. Calls have an idle timeout, but no overall deadline.
+//! A connection never reconnects. Restoring a backup restarts etcd and so breaks the connection,
+//! which means that one connection never mixes data from before and after a restore. Calls have an
+//! idle timeout, but no overall deadline.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -29,13 +30,14 @@ use super::wire::{
 };
 use crate::backend::Error;
 
-/// How long a member may be silent before the next is tried; about the time of an election.
+/// The shortest idle timeout, after which the next etcd member is tried. It is about as long as a
+/// leader election.
 pub(super) const SILENCE_MIN: Duration = Duration::from_secs(2);
-/// The idle timeout on a slow link, and while etcd reads a page.
+/// The longest idle timeout. It applies on a slow network, and while etcd reads a page of keys.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// etcd itself gives up a write after 7 seconds.
+/// The idle timeout for writes. It exceeds the 7 seconds after which etcd itself gives up a write.
 const WRITE_SILENCE: Duration = Duration::from_secs(10);
-/// The total time for trying other members.
+/// How long a failed call or connection attempt is retried on other etcd members.
 pub(super) const RETRIES: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -59,14 +61,15 @@ impl EtcdClient {
         Ok(Self {
             members: settings.members.iter().cloned().map(EtcdMember).collect(),
             tls: Arc::new(tls),
-            // Replicas that get the same list begin with different members.
+            // Start from the process ID, so that replicas with the same member list spread across
+            // the members.
             turn: AtomicUsize::new(std::process::id() as usize),
             timeouts: AtomicUsize::new(0),
         })
     }
 
-    /// Connects to the next member that serves a linearizable read of `key`. A learner does not,
-    /// nor does a member without a leader.
+    /// Connects to the next member that serves a linearizable read of `key`. This skips learners
+    /// (non-voting members) and members without a leader.
     pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<EtcdConnection>, CallError> {
         let end = Instant::now() + RETRIES;
         let count = self.members.len();
@@ -165,7 +168,7 @@ impl EtcdConnection {
             .map_err(CallError::into_write_error)
     }
 
-    /// Returns the revision of the deletion, unless there was no such key.
+    /// Deletes a key. Returns the revision of the deletion, or `None` if the key did not exist.
     pub(super) async fn delete(&self, key: Vec<u8>) -> Result<Option<u64>, Error> {
         let deleted =
             self.call(wire::DELETE_RANGE, DeleteRangeRequest { key }, WRITE_SILENCE, usize::MAX);
@@ -215,8 +218,9 @@ impl EtcdConnection {
             .max_decoding_message_size(bytes_max)
     }
 
-    /// Returns once no byte has arrived for `patience`. It counts in steps, as a [`TimeoutBudget`]
-    /// does, because a server that stalls neither sends its calls nor hears their responses.
+    /// Returns a timeout status once no byte has arrived for `patience`. Like [`TimeoutBudget`], it
+    /// counts time in steps, so that etcd is not blamed while this server is stalled and can
+    /// neither send nor receive.
     pub(super) async fn silent_for(&self, patience: Duration) -> Status {
         let mut silence = Duration::ZERO;
         while silence < patience {

@@ -1,4 +1,4 @@
-//! What a failed call to etcd means.
+//! Classifies the errors of etcd calls.
 //!
 //! etcd and gRPC give several causes the same code, so some can only be told apart by their text.
 
@@ -16,8 +16,8 @@ pub const ETCD_REQUEST_BYTES_MAX: usize = 1536 * 1024;
 /// The suffix of the error message for a change that failed in an outage and is safe to retry.
 pub(super) const NOT_MADE: &str = "; the change was not made";
 
-/// Whether a change failed only because etcd was unavailable, and certainly was not made. The
-/// released [`Error`] can gain no variant for that, so its text says it.
+/// Whether a change failed only because etcd was unavailable, and certainly was not made. This is
+/// read from the message, because a new variant of [`Error`] would break the public API.
 #[must_use]
 pub fn may_be_sent_again(error: &Error) -> bool {
     matches!(error, Error::ReadOnly(why) if why.ends_with(NOT_MADE))
@@ -96,7 +96,8 @@ impl CallError {
         }
     }
 
-    /// A member without a leader rejects a call before it proposes anything.
+    /// Whether the call certainly changed nothing: either etcd never received it, or a member
+    /// without a leader rejected it before making a Raft proposal.
     fn had_no_effect(&self) -> bool {
         self.status.source().is_some_and(|source| source.is::<NotReceived>())
             || self.status.message() == "etcdserver: no leader"

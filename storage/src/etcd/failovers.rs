@@ -6,8 +6,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Each member is named at most once in this time. Failovers in between are logged at its end, so
-/// that the last line always names the member that is in use.
+/// Failovers are logged at most once per member in this interval. Further failovers are logged when
+/// the interval ends, so the last log line always names the member in use.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ struct UnloggedFailovers {
 }
 
 impl FailoverLog {
-    /// Notes that the server has given up its connection to `left`, and now has one to `in_use`.
+    /// Records a failover from the etcd member `left` to the member `in_use`, to be logged later.
     pub(super) fn note(&self, left: String, why: String, in_use: String) {
         let mut unlogged = self.unlogged.lock();
         let (last_cause, times) = unlogged.left.entry(left).or_default();

@@ -1,9 +1,10 @@
 //! Keeps the in-memory copy current with one watch, and reloads it when etcd's history diverges.
 //!
-//! A new connection is used for requests only after etcd has confirmed the copy's last change on
-//! it.
+//! Requests may use a new connection only after a check that etcd's history still contains the last
+//! change in the in-memory copy.
 //!
-//! Contention: one task follows etcd. In one step it applies one watch response of about 1.5 MiB.
+//! Contention: a single task watches etcd. Without yielding, it applies one watch response of about
+//! 1.5 MiB.
 //!
 //! After a restore of etcd, all revisions are raised above the old ones, so no other crate sees a
 //! revision go back. The caches are filled again, and end their watches.
@@ -33,12 +34,13 @@ const UNUSABLE_PAUSE: Duration = Duration::from_secs(1);
 const RAISED_BY: u64 = 1_000_000_000;
 const EMPTIED: &str = "was emptied: restore etcd, import a store or restart a server";
 
-/// How etcd's history relates to the copy, from harmless to worst.
+/// Whether etcd's history still matches the in-memory copy. Variants are ordered from best to
+/// worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum HistoryMatch {
-    /// A watch can resume from the copy.
+    /// The histories match, so the watch can resume at the in-memory copy's revision.
     Same,
-    /// Changes were compacted, skipped, or not made by a server.
+    /// The match cannot be verified: changes were compacted, missed, or written directly to etcd.
     Unknown,
     /// etcd was restored or replaced.
     Other,
@@ -57,7 +59,8 @@ impl<'a> EtcdFollower<'a> {
         Self { mirror, history: HistoryMatch::Same, left: None }
     }
 
-    /// `loaded_on` is the connection that the copy was read on.
+    /// Keeps the in-memory copy current forever, reconnecting after each failure. `loaded_on` is
+    /// the connection over which the copy was first loaded.
     pub(super) async fn run(mut self, loaded_on: Arc<EtcdConnection>) {
         let mut ended = self.serve(loaded_on).await;
         loop {
@@ -120,7 +123,8 @@ impl<'a> EtcdFollower<'a> {
         }
         match prefix.head(etcd, known.revision).await {
             Ok(then) if then.head != known.head => Ok(HistoryMatch::Other),
-            // A deletion in a full etcd does not update `head`, so etcd cannot confirm it.
+            // The last known change may be a deletion made while etcd was full. Such a deletion
+            // does not update `head`, so comparing `head` cannot confirm it.
             Ok(_) if known.changed > known.head.revision => Ok(HistoryMatch::Unknown),
             Ok(_) => Ok(HistoryMatch::Same),
             Err(failed) if failed.is_compacted() => {
@@ -133,7 +137,8 @@ impl<'a> EtcdFollower<'a> {
         }
     }
 
-    /// Lets requests use the connection, and follows etcd on it until it fails.
+    /// Makes the connection available to requests, and applies etcd's changes from it until it
+    /// fails.
     async fn serve(&mut self, etcd: Arc<EtcdConnection>) -> Error {
         let ended = self.serve_until_failure(&etcd).await;
         self.left = etcd.why_abandoned().map(|why| (etcd.member(), why));
@@ -163,7 +168,8 @@ impl<'a> EtcdFollower<'a> {
         }
     }
 
-    /// Applies watch events until one does not directly follow the copy's last change.
+    /// Watches etcd and applies its events to the in-memory copy. Returns when it finds a gap or a
+    /// different history.
     async fn follow(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
         let (key, range_end) = self.mirror.prefix.layout.bounds();
         let start_revision = self.position().revision + 1;
@@ -200,7 +206,8 @@ impl<'a> EtcdFollower<'a> {
         }
     }
 
-    /// Applies the events of one revision, if they are the next change.
+    /// Applies the events of one etcd revision if they directly continue the in-memory copy's
+    /// history. Otherwise returns the kind of mismatch.
     fn apply(&self, events: &mut [Event]) -> HistoryMatch {
         let layout = &self.mirror.prefix.layout;
         let mut position = self.position();
@@ -215,7 +222,7 @@ impl<'a> EtcdFollower<'a> {
         position.revision = events[0].kv.mod_revision;
         let mut data =
             events.iter_mut().filter_map(|event| Some((layout.stored_key(&event.kv.key)?, event)));
-        // The version of `head` counts the changes, so a skipped one shows.
+        // Each change increments the version of `head`, so a jump reveals a missed change.
         let is_next = |event: &Event| {
             head.map_or(event.is_delete, |head| head.version == position.head.version + 1)
         };
@@ -232,7 +239,7 @@ impl<'a> EtcdFollower<'a> {
                     value,
                 );
             }
-            // An unrelated key under the prefix.
+            // Ignore an unrelated key under the prefix.
             (None, _) if head.is_none() => {}
             _ => return HistoryMatch::Unknown,
         }
@@ -276,7 +283,8 @@ impl<'a> EtcdFollower<'a> {
             if is_unchanged && engine.check_not_suspended().is_ok() {
                 break (position, None);
             }
-            // Keys that were deleted by hand do not advance `contents.revision`.
+            // Fall back to etcd's own revision, because deleting keys directly in etcd does not
+            // advance `contents.revision`.
             let revisions = [contents.revision, numbering.to_store(position.revision)];
             match revisions.into_iter().find(|revision| *revision > reached) {
                 Some(revision) if is_raised || continues => {

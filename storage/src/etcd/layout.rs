@@ -3,17 +3,17 @@
 //! | key | value |
 //! | --- | --- |
 //! | `format` | `apiserver objects 1 BASE`, and ` importing` until an import is complete |
-//! | `head` | a random token, or none from earlier releases; it is put with every change |
+//! | `head` | a random token, put with every change; older server versions leave it empty |
 //! | `head:whole` | none; it is absent if a deletion may have come after the last put of `head` |
-//! | `data:KEY` | that of the store's key |
-//! | `fence:NAME` | none; it is put with every change behind that fence |
+//! | `data:KEY` | the value of the store's key KEY |
+//! | `fence:NAME` | none; it is put with every change that is committed with that fence |
 //!
-//! The revision that created `format` is the store's revision BASE: 1 in a new store, and that of
-//! the export in an imported one. A replica that finds etcd restored raises BASE, so that no
-//! resourceVersion is ever given twice.
+//! The etcd revision that created `format` maps to the store's revision BASE. BASE is 1 in a new
+//! store, and the revision of the export in an imported store. A replica that detects a restore of
+//! etcd raises BASE, so that no resourceVersion is ever reused.
 //!
-//! A full etcd rejects every transaction that puts. A deletion then leaves `head` as it is and
-//! deletes `head:whole`, which the next change puts again.
+//! A full etcd rejects every transaction that contains a put. A deletion then leaves `head` as it
+//! is and deletes `head:whole`, which the next change puts again.
 
 use super::wire;
 use crate::backend::{Error, Key, KeyValue, Revision};
@@ -21,7 +21,7 @@ use crate::backend::{Error, Key, KeyValue, Revision};
 const FORMAT: &str = "apiserver objects 1 ";
 const IMPORTING: &str = " importing";
 
-/// The prefix, with one slash at its end.
+/// Builds the etcd keys of a store. It holds the key prefix, which ends with one slash.
 #[derive(Debug, Clone)]
 pub(super) struct KeyLayout(String);
 
@@ -100,7 +100,8 @@ pub(super) fn format_value(base: Revision, is_importing: bool) -> bytes::Bytes {
     format!("{FORMAT}{base}{}", if is_importing { IMPORTING } else { "" }).into()
 }
 
-/// etcd's revision `origin` is the store's revision `base`.
+/// Converts between etcd's revisions and the store's, which differ by a constant offset: etcd's
+/// revision `origin` is the store's revision `base`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct RevisionMapping {
     origin: u64,
@@ -110,7 +111,7 @@ pub(super) struct RevisionMapping {
 }
 
 impl RevisionMapping {
-    /// Whether all revisions of this numbering are greater than `revision`.
+    /// Whether this mapping starts above `revision`, so that it cannot reuse any revision up to it.
     pub(super) fn is_above(self, revision: Revision) -> bool {
         self.base > revision.0
     }
@@ -131,11 +132,12 @@ impl RevisionMapping {
     }
 }
 
-/// The state of the key `head`, in etcd's revisions. It identifies one change of one history.
+/// The state of the etcd key `head`, which is rewritten with each change. Its random token tells
+/// apart changes that got the same etcd revision before and after a restore.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct HeadState {
     pub(super) revision: u64,
-    /// The number of puts, which counts the store's changes.
+    /// How often `head` was written, which counts the store's changes.
     pub(super) version: u64,
     token: [u8; 16],
 }
@@ -145,7 +147,7 @@ impl HeadState {
         uuid::Uuid::new_v4().as_bytes().to_vec().into()
     }
 
-    /// Whether this can equal or follow `earlier` in the same history.
+    /// Whether this state equals `earlier`, or could have come after it without a restore of etcd.
     pub(super) fn may_follow(self, earlier: Self) -> bool {
         self == earlier || (self.version > earlier.version && self.revision > earlier.revision)
     }

@@ -15,7 +15,8 @@ use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 /// The entry of [`super::Settings::members`] for a unix socket; `None` for an empty or overlong
-/// path. As for etcd's own client, the certificate must be for the file's name, less any `:port`.
+/// path. As with etcd's own client, the TLS certificate must match the socket's file name without
+/// any `:port` suffix.
 #[must_use]
 pub fn socket_member(path: &str, is_tls: bool) -> Option<Uri> {
     if path.is_empty() {
@@ -51,7 +52,8 @@ impl EtcdMember {
         }
     }
 
-    /// Connects. `heard` is set to the time whenever bytes arrive.
+    /// Opens a socket to the member. The socket stores the current time in `heard` whenever bytes
+    /// arrive.
     pub(super) async fn dial(
         &self,
         tls: &Arc<rustls::ClientConfig>,

@@ -26,30 +26,32 @@ use crate::engine::{RELOADING, StoreEngine};
 use crate::mvcc::Index;
 use crate::sled::tools::Contents;
 
-/// etcd is checked when the copy has not been confirmed as current for this long.
+/// A health check of etcd runs when no request has confirmed the in-memory copy as current for this
+/// long.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the copy may be behind before reads fail.
+/// How long the in-memory copy may lag behind etcd before reads fail.
 const LAG_MAX: Duration = Duration::from_secs(5);
-/// How often history that etcd has compacted is freed. It is kept for at least as long.
+/// How often to free the in-memory history that etcd has compacted. Changes younger than this
+/// interval are not freed.
 const TRIM_INTERVAL: Duration = Duration::from_secs(20);
 /// How long an operation waits for etcd under [`super::Etcd::wait_out_outages`].
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 const OUTAGE_POLL: Duration = Duration::from_millis(100);
 
-/// A connection on which etcd's history is known to match the copy.
+/// A connection on which etcd's history is known to match the in-memory copy.
 #[derive(Debug, Clone)]
 pub(super) struct VerifiedConnection {
     pub(super) etcd: Arc<EtcdConnection>,
     pub(super) numbering: RevisionMapping,
 }
 
-/// The state that the copy must reach for a consistent read, in etcd's revisions.
+/// The state that the in-memory copy must reach for a consistent read, in etcd's revisions.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct CatchUpTarget {
     numbering: RevisionMapping,
     revision: u64,
-    /// If deletions may have followed `revision`: a revision after them, and the number of keys
-    /// left.
+    /// Set if keys may have been deleted after `revision` without updating `head`, as in a full
+    /// etcd. Holds a revision after those deletions, and the number of keys at that revision.
     deletions: Option<(u64, u64)>,
 }
 
@@ -68,11 +70,12 @@ impl CatchUpTarget {
 pub(super) struct EtcdMirror {
     pub(super) prefix: EtcdPrefix,
     pub(super) engine: StoreEngine,
-    /// How far the engine has followed etcd.
+    /// The point in etcd's history up to which changes have been applied to `engine`.
     pub(super) position: watch::Sender<MirrorPosition>,
-    /// The current link, or the reason why there is none.
+    /// The current connection to etcd, or the reason why there is none.
     pub(super) link: watch::Sender<Result<VerifiedConnection, String>>,
-    /// Has a strong reference while a [`super::Waiting`] exists.
+    /// Tells whether operations should wait out an outage: it is alive while a [`super::Waiting`]
+    /// guard exists.
     pub(super) waiting: Mutex<Weak<()>>,
     pub(super) calls: EtcdCalls,
     pub(super) failovers: FailoverLog,
@@ -81,7 +84,7 @@ pub(super) struct EtcdMirror {
     /// The sequence number and result of the last finished read.
     last_read: watch::Sender<(u64, Result<CatchUpTarget, Error>)>,
     read_wanted: Notify,
-    /// The copy has all that etcd had acknowledged by this time.
+    /// When the in-memory copy was last known to contain every write that etcd had acknowledged.
     current_at: Mutex<Instant>,
 }
 
@@ -103,7 +106,7 @@ impl EtcdMirror {
         }
     }
 
-    /// Returns the link, waiting long enough for a failover to another member.
+    /// Returns the connection to etcd, waiting long enough for a failover to another member.
     pub(super) async fn link(&self) -> Result<VerifiedConnection, Error> {
         self.link_within(&mut TimeoutBudget(RETRIES)).await
     }
@@ -135,8 +138,9 @@ impl EtcdMirror {
         self.engine.failure().map_or(Ok(()), |why| Err(Error::ReadOnly(why)))
     }
 
-    /// Waits until the engine has all that etcd had acknowledged before this call. Fails if etcd is
-    /// restored meanwhile, so that the caller does not act on what it read before.
+    /// Waits until the in-memory copy contains every write that etcd had acknowledged before this
+    /// call. Fails if etcd is restored meanwhile, so that the caller does not act on what it read
+    /// before.
     pub(super) async fn catch_up(&self) -> Result<(), Error> {
         let begin = Instant::now();
         loop {
@@ -159,7 +163,8 @@ impl EtcdMirror {
         self.reach(target, asked).await
     }
 
-    /// `asked` is a time before the call to etcd that gave the target.
+    /// Waits up to `LAG_MAX` for the in-memory copy to reach `target`, then records that the copy
+    /// was current at `asked`. `asked` must precede the etcd call that produced `target`.
     pub(super) async fn reach(&self, target: CatchUpTarget, asked: Instant) -> Result<(), Error> {
         TimeoutBudget(LAG_MAX).limit(self.reached(target)).await.ok_or_else(late)??;
         let mut current_at = self.current_at.lock();
@@ -176,7 +181,8 @@ impl EtcdMirror {
         }
     }
 
-    /// Reads the current target. Callers that arrive during one read share the next.
+    /// Asks etcd which revision a consistent read must wait for. Callers that arrive while such a
+    /// request is in flight share the next request.
     async fn target(&self) -> Result<CatchUpTarget, Error> {
         let begun_before = self.reads_begun.load(Ordering::SeqCst);
         self.read_wanted.notify_one();
@@ -205,15 +211,17 @@ impl EtcdMirror {
         }
     }
 
-    // Keys must be counted at the revision just read, not at etcd's latest. No test shows that,
-    // because it would have to hold back the second read.
+    // Reads from etcd the state that the in-memory copy must reach. Keys must be counted at the
+    // revision of the first read, not at etcd's latest. No test covers this, because it would have
+    // to delay the second read.
     async fn read_target(
         &self,
         VerifiedConnection { etcd, numbering }: &VerifiedConnection,
     ) -> Result<CatchUpTarget, CallError> {
         let known = *self.position.borrow();
         let read = self.prefix.head(etcd, 0).await?;
-        // Behind a gRPC proxy the connection outlives a restore.
+        // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
+        // connection.
         if !read.head.may_follow(known.head) || read.header.cluster_id != known.cluster_id {
             return Err(abandon_as_diverged(etcd));
         }
@@ -240,7 +248,8 @@ impl EtcdMirror {
         loop {
             self.until_check_is_due().await;
             let mut check = pin!(self.check(&mut patience));
-            // In real time, because a copy that is behind must not be served, whatever delayed it.
+            // Use a plain timeout instead of a `TimeoutBudget`: stale data must not be served even
+            // if this server caused the delay.
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
                 Err(_) => (Err(self.timeout_cause()), true),
@@ -260,7 +269,7 @@ impl EtcdMirror {
     }
 
     /// The error for a check that timed out. The check may have waited behind another read, so the
-    /// link's failure is reported if there is one.
+    /// connection's failure is reported if there is one.
     fn timeout_cause(&self) -> Error {
         self.link.borrow().as_ref().err().cloned().map_or_else(late, Error::ReadOnly)
     }
@@ -273,15 +282,16 @@ impl EtcdMirror {
         }
     }
 
-    /// Catches up without a deadline, and abandons a connection whose watch is silent. etcd may
-    /// need long to collect a backlog, so each such connection doubles the `patience`.
+    /// Waits without a deadline for the in-memory copy to catch up. A connection that is idle for
+    /// `patience` is abandoned. `patience` then doubles, because etcd may need long to collect a
+    /// backlog of events.
     async fn check(&self, patience: &mut Duration) -> Result<(), Error> {
         let target = self.target().await?;
         loop {
             let VerifiedConnection { etcd, .. } = self.link().await?;
             tokio::select! {
                 biased;
-                // A copy that was reloaded meanwhile is current too.
+                // Ignore the error: it means that the copy was reloaded, so it is current too.
                 _ = self.reached(target) => {
                     *patience = SILENCE_MIN;
                     return Ok(());
@@ -295,7 +305,8 @@ impl EtcdMirror {
         }
     }
 
-    /// Follows the compactions of etcd itself and of other servers.
+    /// Periodically frees the in-memory history that has been compacted in etcd, whether by etcd
+    /// itself or by another server.
     pub(super) async fn keep_trimming(&self) {
         loop {
             let reached = self.engine.revision();
@@ -311,7 +322,8 @@ impl EtcdMirror {
         let VerifiedConnection { etcd, numbering } = self.link().await?;
         let mut oldest = self.engine.status().compacted;
         let mut newest = at_most;
-        // etcd reports only whether a revision is compacted, so bisect. The oldest usually is not.
+        // etcd reports only whether a given revision is compacted, so use binary search. Try the
+        // oldest revision first, because usually nothing new has been compacted.
         let mut tried = oldest;
         while oldest < newest {
             match self.prefix.head(&etcd, numbering.to_etcd(tried)).await {
@@ -325,7 +337,8 @@ impl EtcdMirror {
     }
 }
 
-/// Abandons the connection, so that the history is checked on the next.
+/// Abandons the connection, so that etcd's history is compared with the in-memory copy on
+/// reconnecting.
 pub(super) fn abandon_as_diverged(etcd: &EtcdConnection) -> CallError {
     etcd.failed(Status::unavailable("it has another history, which is being read"))
 }

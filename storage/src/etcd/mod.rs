@@ -4,9 +4,9 @@
 //! transaction per change, and reads of one small key. While etcd is unavailable the copy is
 //! readable, but consistent reads fail.
 //!
-//! If no request has read that key for a second, the replica does, to notice an outage. A write
-//! runs in a task of its own. The messages are declared by hand for prost, because the client
-//! crates need protoc to build.
+//! If no request has read that key for a second, a background task reads it to detect an outage.
+//! Each write runs in its own task. The gRPC messages are declared by hand for prost, because the
+//! etcd client crates need protoc to build.
 
 mod allowance;
 pub(crate) mod calls;
@@ -51,7 +51,8 @@ use crate::backend::{
 /// The etcd cluster and key prefix of a store.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The client URLs of its members. [`socket_member`] gives that of a unix socket.
+    /// The client URLs of the etcd members. Use [`socket_member`] to build the URL for a unix
+    /// socket.
     pub members: Vec<http::Uri>,
     /// The prefix of all keys.
     pub prefix: String,
@@ -64,16 +65,18 @@ pub struct Settings {
 pub struct Etcd {
     mirror: Arc<EtcdMirror>,
     follower: JoinHandle<()>,
-    /// The runtime of the follower and of the connections to etcd.
+    /// The runtime that runs the task watching etcd, and the connections to etcd.
     runtime: Handle,
 }
 
-/// Uses a connection of its own, because a call that fails abandons its connection.
+/// Returns the size of one etcd member's database file. It opens a separate connection, because a
+/// failed call would make the store's connection unusable.
 pub(crate) async fn database_bytes(settings: &Settings) -> Result<u64, Error> {
     Ok(EtcdPrefix::new(settings)?.connect().await?.status().await?.db_size)
 }
 
-/// See [`Etcd::wait_out_outages`].
+/// While this guard exists, operations wait for an unavailable etcd. See
+/// [`Etcd::wait_out_outages`].
 #[derive(Debug)]
 pub struct Waiting {
     _alive: Arc<()>,
@@ -114,32 +117,35 @@ impl Etcd {
         Ok(store)
     }
 
-    /// Creates a new revision. Revisions since the last change may belong to a history that a
-    /// restore has undone, and a watch from one of them must fail as too old.
+    /// Makes a dummy write to advance the store's revision to etcd's. The revisions in between may
+    /// have been given to clients before a restore of etcd, so a watch from any of them must fail
+    /// as too old.
     async fn skip_foreign_revisions(&self) -> Result<(), Error> {
         match crate::compaction::mark(self, self.status().compacted).await {
             Err(error @ Error::ReadOnly(_)) => Err(error),
-            // Another replica has created one, or etcd is full.
+            // Other errors are harmless: another replica has made the same write, or etcd is full.
             _ => self.catch_up().await,
         }
     }
 
     /// Until the result is dropped, an operation waits up to a minute for an etcd that is
-    /// unavailable, instead of failing. For the start of a server, which has no client to retry.
+    /// unavailable, instead of failing. This is meant for server startup, when there is no client
+    /// that could retry.
     pub fn wait_out_outages(&mut self) -> Waiting {
         let alive = Arc::new(());
         *self.mirror.waiting.lock() = Arc::downgrade(&alive);
         Waiting { _alive: alive }
     }
 
-    /// The calls that a store makes to etcd.
+    /// Returns a handle for observing this store's calls to etcd, for metrics.
     #[doc(hidden)]
     pub fn calls(&self) -> EtcdCalls {
         self.mirror.calls.clone()
     }
 
-    /// Writes in a task of its own, which ends if this future is dropped. The caller may go unpolled
-    /// for long. Its unread response would fill the connection's window and silence all other calls.
+    /// Runs the write in its own task, which is aborted if this future is dropped. Otherwise a
+    /// caller that is not polled for a long time would leave its response unread, which would fill
+    /// the HTTP/2 flow control window and block all other calls.
     async fn write(&self, write: ConditionalChange) -> Result<Committed, Error> {
         let mirror = Arc::clone(&self.mirror);
         let mut task = JoinSet::new();

@@ -1,4 +1,5 @@
-//! Why a store on etcd cannot be opened. The released [`Error`] can gain no variant for this.
+//! Why a store on etcd cannot be opened. It is a separate type, because a new variant of [`Error`]
+//! would break the public API.
 
 use crate::Error;
 
@@ -16,7 +17,7 @@ pub enum OpenError {
     Other(Error),
 }
 
-/// The prefix has keys, but no store of this server.
+/// The error for an etcd prefix that contains keys written by another program.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the etcd prefix {prefix} holds data that this server did not write, such as kube-apiserver's, \
@@ -36,7 +37,7 @@ impl From<Error> for OpenError {
 }
 
 impl OpenError {
-    /// The error that released functions return for this.
+    /// Converts to the less specific error type that the stable public API returns.
     pub(super) fn released(self) -> Error {
         match self {
             Self::Unavailable(why) => Error::ReadOnly(why),

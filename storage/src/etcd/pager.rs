@@ -9,24 +9,28 @@ use tuning::Tunable;
 
 use super::wire::{RangeRequest, RangeResponse};
 
-/// etcd has no limit in bytes, so the number of keys follows the size of the last values.
+/// The target size of a page. etcd limits pages only by key count, so the count is derived from the
+/// sizes of the values in the previous page.
 const BYTES_WANTED: u64 = 4 << 20;
 /// A larger page is dropped unread, and requested again with fewer keys.
 pub(super) const BYTES_MAX: usize = 16 << 20;
 const KEYS_FIRST: u64 = 8;
-/// Bounds the size of a response when large values follow small ones.
+/// The maximum number of keys per page. It bounds the response when large values come after small
+/// ones.
 const KEYS_MAX: Tunable = Tunable::new(128);
-/// A range of at most this many pages is read without a guess.
+/// If at most this many pages remain in a range, requests use its real end instead of a guessed end
+/// key.
 const PAGES_UNGUESSED: Tunable = Tunable::new(4);
 
 #[derive(Debug)]
 pub(super) struct RangePager {
     from: Vec<u8>,
-    /// The ends of the ranges that contain `from`, innermost last, and the keys left before each.
+    /// A stack of the nested ranges that contain `from`, innermost last. Each entry is the range's
+    /// end key and the number of unread keys before that end.
     ends: Vec<(Vec<u8>, u64)>,
-    /// How many bytes of `from` a guess keeps.
+    /// How many leading bytes of `from` are used to guess the end key of the next page.
     depth: usize,
-    /// The amount that a guess adds to its last byte.
+    /// How much is added to the last of those `depth` bytes to form the guessed end key.
     step: u8,
     limit: u64,
 }
@@ -57,7 +61,8 @@ impl RangePager {
         }
     }
 
-    /// Takes the response to a request that ended at `end`, and returns where the page ends.
+    /// Moves past `page`, the response to a request for the keys up to `end`. Returns the key at
+    /// which the next page starts.
     pub(super) fn advance(&mut self, end: Vec<u8>, page: &RangeResponse) -> Vec<u8> {
         let read = page.kvs.len() as u64;
         self.ends.iter_mut().for_each(|(_, left)| *left = left.saturating_sub(read));
@@ -81,7 +86,8 @@ impl RangePager {
                 self.depth = self.from.len();
                 self.step = 1;
             } else if read == 0 {
-                // Widen the guess to the rest of this depth and the next branch above it.
+                // The guessed range was empty. Guess with one byte less, which covers the rest of
+                // the current key prefix and the next prefix too.
                 self.depth = self.depth.saturating_sub(1);
                 self.step = 2;
             } else if read < self.limit / 2 {

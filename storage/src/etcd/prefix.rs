@@ -25,11 +25,12 @@ pub(super) struct MirrorPosition {
     pub(super) cluster_id: u64,
     pub(super) numbering: RevisionMapping,
     pub(super) head: HeadState,
-    /// Whether `head:whole` exists.
+    /// Whether the etcd key `head:whole` exists, which means that `head` reflects every change.
     pub(super) is_whole: bool,
     /// All changes up to this revision are known.
     pub(super) revision: u64,
-    /// The revision of the last change, or a later one. Deletions can come after `head`.
+    /// A revision at or after the last change. It can be newer than `head`, because deletions in a
+    /// full etcd do not update `head`.
     pub(super) changed: u64,
     /// The number of `data:` keys.
     pub(super) keys: u64,
@@ -38,7 +39,7 @@ pub(super) struct MirrorPosition {
 /// The result of one read of `head` and `head:whole`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HeadRead {
-    /// The default value if the key is missing.
+    /// The state of the key `head`, or `HeadState::default()` if the key is missing.
     pub(super) head: HeadState,
     pub(super) is_whole: bool,
     pub(super) header: ResponseHeader,
@@ -59,7 +60,7 @@ impl EtcdPrefix {
         self.client.connect(&self.layout.format()).await
     }
 
-    /// Reads `head` at a revision, or at the newest one for 0.
+    /// Reads the key `head` at `revision`. Revision 0 means the newest.
     pub(super) async fn head(
         &self,
         etcd: &EtcdConnection,
@@ -75,7 +76,8 @@ impl EtcdPrefix {
         })
     }
 
-    /// Reads `format`. `absent` is the error message if the key is missing.
+    /// Reads the revision mapping from the key `format`. `absent` is the error message if the key
+    /// is missing.
     pub(super) async fn numbering(
         &self,
         etcd: &EtcdConnection,
@@ -95,8 +97,8 @@ impl EtcdPrefix {
         Ok(etcd.page(all, usize::MAX).await?.count == 0)
     }
 
-    /// Initializes an empty prefix, and returns whether it did. Of concurrent servers only one
-    /// does.
+    /// Initializes an empty prefix, and returns whether it did. If several servers try at once,
+    /// only one succeeds.
     async fn claim(&self, etcd: &EtcdConnection, format: Bytes) -> Result<bool, Error> {
         Ok(self.is_empty(etcd).await? && self.format(etcd, 0, format).await?)
     }
@@ -130,7 +132,8 @@ impl EtcdPrefix {
         etcd: &EtcdConnection,
     ) -> Result<Option<(MirrorPosition, Contents)>, Error> {
         let layout = &self.layout;
-        // The format comes first, so that foreign data or a later format is not read at all.
+        // Check the format first, to avoid loading data written by another program or by a newer
+        // version.
         let read = etcd.read(RangeRequest::of(layout.format())).await?;
         let Some(format) = read.kvs.first() else { return Ok(None) };
         layout.numbering(format)?;
@@ -190,8 +193,9 @@ pub async fn export(settings: &Settings) -> Result<Contents, Error> {
     Ok(contents)
 }
 
-/// Fills an empty prefix, and returns its revision. All keys get new revisions, above those of
-/// `contents`. No server opens it before it is complete.
+/// Imports `contents` into an empty prefix, and returns the new store's revision. All keys get new
+/// revisions, higher than any in `contents`. Servers refuse to open the store until the import is
+/// complete.
 ///
 /// # Errors
 ///

@@ -1,7 +1,7 @@
 //! Reads a range of keys at one revision, in pages.
 //!
-//! On a slow link etcd may compact that revision first. The scan then moves to the newest one, and
-//! asks only for what has changed in the pages it has.
+//! On a slow network, etcd may compact that revision before the scan ends. The scan then switches
+//! to the newest revision. For the pages already read, it fetches only the keys that have changed.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -108,7 +108,7 @@ impl RangeScan<'_> {
             .collect();
         let bounds = page.bounds.clone();
         if merged.len() as u64 != changed.count {
-            // A key was deleted.
+            // The counts differ, so a key was deleted. Read the page again to find out which.
             return Ok(Some(RangePager::new(bounds)));
         }
         let entries = merged.into_values().collect();

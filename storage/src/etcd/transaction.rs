@@ -32,7 +32,8 @@ impl ConditionalChange {
         }
     }
 
-    /// `may_put` is false for a deletion in a full etcd.
+    /// Builds the etcd transaction. Pass `may_put: false` to delete without writing `head`, because
+    /// a full etcd rejects puts.
     pub(super) fn request(
         &self,
         layout: &KeyLayout,
@@ -99,8 +100,8 @@ impl ConditionalChange {
     }
 }
 
-/// A transaction of `bytes` whose comparisons contradict each other. It has a put, because etcd does not
-/// check the size of one that only reads.
+/// Builds a transaction of size `bytes` that has no effect, because its comparisons contradict each
+/// other. It contains a put, because etcd does not check the size of read-only transactions.
 pub(super) fn padded_no_op(layout: &KeyLayout, bytes: usize) -> TxnRequest {
     let padded = |padding: usize| TxnRequest {
         compare: [0, 1].map(|revision| Compare::modified_at(layout.head(), revision)).into(),

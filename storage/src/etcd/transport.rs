@@ -1,4 +1,4 @@
-//! gRPC's requests on an HTTP/2 connection.
+//! Sends gRPC requests over an HTTP/2 connection.
 //!
 //! It uses h2 directly, so that a call's headers and message leave in one write. hyper passes them
 //! through two more tasks and needs up to four writes, each of which wakes etcd.
@@ -25,12 +25,13 @@ use crate::backend::BoxFuture;
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 5 << 20;
 const HEADER_BYTES_MAX: u32 = 16 << 10;
-/// The limit on calls until etcd has stated its own.
+/// The limit on concurrent HTTP/2 streams until etcd has announced its own limit.
 const FIRST_STREAMS_MAX: usize = 100;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// The source of a call's Status if etcd has not received the call, and never will.
+/// Attached to a gRPC `Status` as its error source, to mark a call that etcd has not received and
+/// never will.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct NotReceived(String);
@@ -101,7 +102,7 @@ impl GrpcSender {
         let is_complete = matches!(ready_frame(), Some(None));
         let opened = self.0.send_request(http::Request::from_parts(head, ()), false);
         let (response, mut stream) = opened.map_err(|error| not_received(&error))?;
-        // If etcd has already ended the call, the response says why.
+        // Ignore a failed send: if etcd has already ended the call, the response says why.
         drop(stream.send_data(message, is_complete));
         Ok(response)
     }
@@ -143,7 +144,8 @@ impl Body for ResponseBody {
             }
         };
         match frame {
-            // Such a reset only ends the body. tonic then reports the missing status.
+            // Treat a stream reset with NO_ERROR as the end of the body. tonic then reports the
+            // missing gRPC status.
             Err(reset) if reset.reason() == Some(Reason::NO_ERROR) => Poll::Ready(None),
             frame => Poll::Ready(frame.transpose()),
         }

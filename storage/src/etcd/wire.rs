@@ -32,7 +32,8 @@ pub(super) struct StatusResponse {
     pub(super) db_size: u64,
 }
 
-/// Values are copied out of the response, so that one object does not keep all of it alive.
+/// A key and its value in etcd. The value is copied out of the response, so that one object does
+/// not keep the whole response buffer alive.
 #[derive(Clone, Message)]
 pub(super) struct KeyValue {
     #[prost(bytes = "vec", tag = "1")]
@@ -58,7 +59,7 @@ pub(super) struct RangeRequest {
     pub(super) limit: u64,
     #[prost(uint64, tag = "4")]
     pub(super) revision: u64,
-    /// The member responds without asking the leader.
+    /// If set, the member answers from its local data without asking the leader.
     #[prost(bool, tag = "7")]
     pub(super) serializable: bool,
     #[prost(bool, tag = "9")]
@@ -185,7 +186,7 @@ pub(super) struct WatchResponse {
     pub(super) compact_revision: u64,
     #[prost(string, tag = "6")]
     pub(super) cancel_reason: String,
-    /// The events of the last revision may continue in the next response.
+    /// If set, the events of the last revision may continue in the next response.
     #[prost(bool, tag = "7")]
     pub(super) fragment: bool,
     #[prost(message, repeated, tag = "11")]
@@ -194,7 +195,7 @@ pub(super) struct WatchResponse {
 
 #[derive(Clone, Message)]
 pub(super) struct Event {
-    /// An enum of two values: PUT and DELETE.
+    /// etcd declares this as an enum (PUT = 0, DELETE = 1), which has the same encoding as a bool.
     #[prost(bool, tag = "1")]
     pub(super) is_delete: bool,
     #[prost(message, required, tag = "2")]
@@ -225,7 +226,7 @@ impl RequestOp {
     }
 }
 
-/// A key that does not exist was modified at revision 0.
+/// In comparisons, etcd treats a missing key as last modified at revision 0.
 impl Compare {
     pub(super) fn modified_at(key: Vec<u8>, revision: u64) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! Commits a change to etcd, and finds out what became of one whose response is in doubt.
+//! Commits a change to etcd. If the outcome is uncertain, checks whether the change was stored.
 
 use tokio::time::Instant;
 
@@ -18,7 +18,8 @@ impl EtcdMirror {
         let first = Box::pin(self.send(&write, true)).await;
         let was_rejected = matches!(first, Err(WriteError::Rejected(_)));
         let mut outcome = first.map_err(Error::from);
-        // etcd applies the write that fills it, but reports it as rejected.
+        // `NoSpace` is ambiguous: etcd applies the write that exceeds its quota, but reports it as
+        // rejected.
         let mut is_uncertain = outcome == Err(Error::NoSpace);
         if is_uncertain && write.change.value().is_none() {
             outcome = Box::pin(self.send(&write, false)).await.map_err(Error::from);
@@ -104,17 +105,20 @@ impl EtcdMirror {
             let rejection = write.rejection(&known, response);
             return Err(rejection.unwrap_or_else(|| abandon_as_diverged(&etcd).into()).into());
         }
-        // Behind a gRPC proxy the connection outlives a restore.
+        // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
+        // connection.
         if response.header.cluster_id != known.cluster_id {
             drop(abandon_as_diverged(&etcd));
         }
-        // The change is committed even if the copy is slow to show it.
+        // Ignore a timeout: the change is committed even if the in-memory copy has not received it
+        // yet.
         drop(self.reach(CatchUpTarget::change(numbering, response.header.revision), asked).await);
         Ok(numbering.to_store(response.header.revision))
     }
 
-    /// Before 3.4.20 and 3.5.7, etcd rejects every transaction while its file exceeds the quota. It
-    /// also rejects puts until the alarm is disarmed, so the key cannot change after the read here.
+    /// Deletes a key from a full etcd with a plain read and delete. Before 3.4.20 and 3.5.7, etcd
+    /// rejects every transaction while its file exceeds the quota. It also rejects puts until the
+    /// alarm is disarmed, so the key cannot change after the read here.
     async fn delete_without_transaction(
         &self,
         key: &Key,

@@ -1,7 +1,8 @@
-//! The value of one version. An overwritten one is rarely read and resembles its successor, so it can be kept as a
-//! difference. In a rollout of pods that saves most of the history's memory.
+//! The value of one version of a key. An overwritten version is rarely read and resembles its
+//! successor, so it can be "packed": stored as a diff against the successor. In a rollout of pods
+//! that saves most of the history's memory.
 //!
-//! A version that is kept as a difference still counts with its full size.
+//! A version stored as a diff still counts towards size limits with its full size.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -11,14 +12,16 @@ use lz4_flex::block::{compress_with_dict, decompress_with_dict};
 use parking_lot::Mutex;
 use tuning::Tunable;
 
-/// A smaller value is not worth the work.
+/// Values below this size are not stored as diffs, because the saving is not worth the work.
 const PACKED_BYTES_MIN: Tunable = Tunable::new(1 << 10);
-/// A larger value would hold the index's lock too long.
+/// Values above this size are not stored as diffs, because computing the diff would hold the
+/// index's lock too long.
 const PACKED_BYTES_MAX: usize = 32 << 10;
-/// The most consecutive versions that may be packed, which bounds the work of reading one.
+/// The longest chain of consecutive versions stored as diffs. It bounds the work of rebuilding a
+/// value.
 const PACKED_IN_A_ROW_MAX: u8 = 8;
 
-/// The value of one version. Clones share it, even if it is packed later.
+/// The value of one version. Clones share it, even if it is later replaced by a diff.
 #[derive(Debug, Clone)]
 pub(super) struct VersionValue(Arc<AssertUnwindSafe<Mutex<ValueForm>>>);
 
@@ -26,11 +29,11 @@ pub(super) struct VersionValue(Arc<AssertUnwindSafe<Mutex<ValueForm>>>);
 enum ValueForm {
     Whole {
         value: Bytes,
-        /// How many packed versions directly precede this one. Compacted versions count, since a
-        /// watch history may hold them.
+        /// How many versions stored as diffs directly precede this one. Compacted versions count,
+        /// since a watch history may hold them.
         packed_before: u8,
     },
-    /// Compressed with the value of the key's `next` version as the dictionary.
+    /// A diff: the value compressed with the key's `next` version as the dictionary.
     Packed { difference: Box<[u8]>, len: usize, next: VersionValue },
 }
 
@@ -39,7 +42,8 @@ impl VersionValue {
         Self(Arc::new(AssertUnwindSafe(Mutex::new(ValueForm::Whole { value, packed_before: 0 }))))
     }
 
-    /// The length of the value. Limits count this, so packing changes no response.
+    /// The length of the full value, even if it is stored as a diff. Size limits use this length,
+    /// so clients cannot tell whether diffs are used.
     pub(super) fn len(&self) -> usize {
         match &*self.0.lock() {
             ValueForm::Whole { value, .. } => value.len(),
@@ -47,7 +51,7 @@ impl VersionValue {
         }
     }
 
-    /// The length of the difference, if it is packed.
+    /// The length of the diff, or `None` if the value is stored in full.
     #[cfg(test)]
     pub(super) fn packed_len(&self) -> Option<usize> {
         match &*self.0.lock() {
@@ -56,7 +60,7 @@ impl VersionValue {
         }
     }
 
-    /// Packs the value, if that at least halves it.
+    /// Replaces the value with a diff against `next`, if that at least halves its size.
     pub(super) fn pack(&self, next: &Self) {
         let len = self.len();
         if len < PACKED_BYTES_MIN.get() || len.max(next.len()) > PACKED_BYTES_MAX {
@@ -69,7 +73,8 @@ impl VersionValue {
         let dictionary = next.value();
         let difference = compress_with_dict(&self.value(), &dictionary);
         if difference.len() <= len / 2 {
-            // Copied, because the allocator may keep a shrunk buffer at its former size.
+            // Copy into an allocation of the exact size, because the allocator may keep a shrunk
+            // buffer at its former size.
             let difference = difference.as_slice().into();
             *self.0.lock() = ValueForm::Packed { difference, len, next: next.clone() };
             *next.0.lock() =
@@ -77,7 +82,8 @@ impl VersionValue {
         }
     }
 
-    /// The value. Versions are always locked from the older to the newer.
+    /// Returns the full value, rebuilding it from diffs if needed. Versions are always locked from
+    /// older to newer, which rules out a deadlock.
     pub(super) fn value(&self) -> Bytes {
         match &*self.0.lock() {
             ValueForm::Whole { value, .. } => value.clone(),

@@ -4,7 +4,7 @@ use super::KeyVersion;
 use crate::backend::{Event, EventKind, Key, KeyValue};
 
 /// A change whose values are shared with the index. It takes little memory once the index has
-/// packed them, and stays readable after their compaction.
+/// turned them into diffs, and stays readable after the index is compacted.
 #[derive(Debug)]
 pub struct SharedChange {
     pub(super) key: Key,

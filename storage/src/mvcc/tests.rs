@@ -95,7 +95,7 @@ proptest! {
     #[test]
     fn every_revision_that_is_kept_reads_as_in_a_plain_model(steps in proptest::collection::vec(step(), 1..60)) {
         let mut index = Index::default();
-        // States by revision; the first is that of revision 1.
+        // `states[n]` is the expected state at revision `n + 1`.
         let mut model = HistoryModel { states: vec![BTreeMap::new()] };
         for step in steps {
             let mut state = model.states.last().cloned().unwrap_or_default();

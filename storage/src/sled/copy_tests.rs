@@ -21,7 +21,8 @@ fn a_copy_opens_over_any_older_or_newer_one() {
     let mut copies = vec![copy_of(path)];
     (1..6).for_each(|key| subject.write(key, None));
     subject.rewrite();
-    // The new log without a snapshot, and with two different ones.
+    // Copy the rewritten log three times: without a snapshot, and after each of two restarts, which
+    // write different snapshots.
     copies.push(copy_of(path));
     for key in 1..3 {
         subject.write(key, Some(100));
@@ -64,7 +65,8 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let folder = tempdir().unwrap();
     let path = folder.path();
     let (log, _) = opening::open(&StoreDirectory::lock(path).unwrap()).unwrap();
-    // The segments of a batch all belong to the tail. These become unused, so a start erases them.
+    // Write a batch that spans several segments at the log's tail, then drop its tree. The segments
+    // become unused, so sled erases them when it next opens the log.
     let mut batch = sled::Batch::default();
     (0..200_u8).for_each(|key| batch.insert(&[key], vec![0; CHUNK_BYTES_MAX]));
     log.db.open_tree("unused").unwrap().apply_batch(batch).unwrap();
@@ -74,7 +76,8 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     subject.write(0, Some(100));
     let copy = copy_of(path);
     assert!(is_certain(copy.path()));
-    // After a power failure the tip may be too old to show that the log was cut off.
+    // Empty the tip file: after a power failure it may be too old to reveal that the log was
+    // truncated.
     fs::write(copy.path().join("tip"), "").unwrap();
     subject.assert_opens_in(copy.path());
 }
@@ -112,10 +115,11 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
     (0..80).for_each(|key| subject.write(key, Some(26_000)));
     subject.rewrite();
     drop(subject);
-    // This also gives the new log a snapshot.
+    // Opening the store also makes sled write a snapshot of the new log.
     let expected = DiskJournal::open(path).unwrap().1.entries;
     let log = fs::read(path.join("db")).unwrap();
-    // The steps are shorter than a leaf, and than the inserts between two splits.
+    // The stride is smaller than a sled leaf, and than the data inserted between two leaf splits,
+    // so the damage hits both.
     for offset in (800_000..SEGMENT_BYTES).step_by(150_000) {
         let mut damaged = log.clone();
         damaged[offset] ^= 0xff;
@@ -128,7 +132,7 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
 
 #[test]
 fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
-    // A single message, a batch, and a batch that spans segments.
+    // With these sizes sled writes a single message, a batch, and a batch that spans segments.
     for bytes in [100, 100_000, SEGMENT_BYTES] {
         let folder = tempdir().unwrap();
         let mut subject = TestStore::open(folder.path());

@@ -1,4 +1,4 @@
-//! The files of a store: their lock, the swap that ends a rewrite, and what a crash leaves behind.
+//! Manages a store's files: locks them, swaps in a rewritten log, and cleans up after a crash.
 //!
 //! sled's log is the file `db`, and a swap renames a complete and synced log to that name. The
 //! directory itself stays, so it can be a mount point or a link, and can have other files in it.
@@ -22,35 +22,38 @@ const SETTINGS: &str = "conf";
 /// sled ignores a snapshot with this extension.
 const HIDDEN: &str = "in___motion";
 
-/// A store that is being closed can hold its locks for a moment.
+/// Locking is retried this often, because a store that is being closed can hold its locks for a
+/// moment.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 /// A temporary directory beside the log.
 #[derive(Clone, Copy)]
 pub(super) enum Workspace {
-    /// For a new log.
+    /// Holds the new log while a rewrite or an import builds it.
     Rewrite,
-    /// For a copy of the store.
+    /// Holds a throwaway copy of the store, to test that it opens before the original is touched.
     Trial,
 }
 
 /// A store's directory, which no other process can use while this exists.
 pub(super) struct StoreDirectory {
-    /// As the user wrote it, for messages.
+    /// The directory's path as the user wrote it, for error messages.
     pub(super) name: PathBuf,
     pub(super) path: PathBuf,
     pub(super) durability: Durability,
-    /// The log, which is elsewhere if `db` is a symbolic link.
+    /// The real path of the log. It can be outside the directory if `db` is a symbolic link.
     log: PathBuf,
-    /// Holds the lock. sled's own lock is not enough, because it is on the file that is replaced.
+    /// The open directory, which holds the lock. sled's own lock is not enough, because it is on
+    /// the log file, which a rewrite replaces.
     handle: File,
     /// The directory of `log`.
     log_parent: File,
 }
 
 impl StoreDirectory {
-    /// Creates the directory if it is missing. Fails with `WouldBlock` if the store is in use.
+    /// Locks the directory, creating it if it is missing. Fails with `WouldBlock` if the store is
+    /// in use.
     pub(super) fn lock(name: &Path) -> io::Result<Self> {
         Self::lock_with(name, Durability::Synced)
     }
@@ -61,14 +64,14 @@ impl StoreDirectory {
         let handle = File::open(&path)?;
         lock(&handle)?;
         let log = path.join(LOG);
-        // The target of a link may not exist yet.
+        // Resolve a symbolic link by hand, because its target may not exist yet.
         let log = log.read_link().map_or(log, |target| path.join(target));
         let log = ignore_not_found(log.canonicalize())?.unwrap_or(log);
         let log_parent = File::open(log.parent().unwrap_or(&path))?;
         Ok(Self { name: name.to_owned(), path, durability, log, handle, log_parent })
     }
 
-    /// Takes sled's lock, which is the only one that versions up to 0.1.6 know.
+    /// Takes sled's lock on the log file. Versions of this server up to 0.1.6 use only that lock.
     pub(super) fn lock_log(&self) -> io::Result<Option<File>> {
         let Some(log) = ignore_not_found(File::open(&self.log)).map_err(at(&self.log))? else {
             return Ok(None);
@@ -77,21 +80,23 @@ impl StoreDirectory {
         Ok(Some(log))
     }
 
-    /// Hides what would lead sled to another source, and frees the space of unfinished copies. The
-    /// log must be closed.
+    /// Arranges the files so that sled recovers from `source`, by renaming all other snapshots out
+    /// of its sight. Also removes leftover temporary copies. The log must be closed.
     pub(super) fn prepare_opening(&self, source: &RecoverySource) -> io::Result<()> {
         self.check_unmoved()?;
         let log = self.lock_log()?;
-        // This comes first, because even a rename can fail on a full disk.
+        // Free disk space first, because even a rename can fail on a full disk.
         for workspace in [Workspace::Rewrite, Workspace::Trial] {
             if let Err(error) = self.remove_workspace(workspace) {
                 tracing::warn!(%error, "a leftover copy of the store wastes space; remove it as its owner");
             }
         }
         if self.is_log_empty() {
-            // sled writes its settings in two steps, before it begins the log.
+            // Remove the settings file, which a crash may have left half written: sled writes it in
+            // two steps, before it begins the log.
             remove(&self.path.join(SETTINGS))?;
-            // The directory may be one that the user has made, and that others can read.
+            // Create the log with mode 0600, because a directory that the user made may be readable
+            // by others.
             let created = File::options().append(true).create(true).mode(0o600).open(&self.log);
             created.map_err(at(&self.log))?;
         }
@@ -109,8 +114,8 @@ impl StoreDirectory {
         log.map_or(Ok(()), |log| log.unlock())
     }
 
-    /// Brings back the hidden snapshots after a failed opening. The chosen source needs none of them,
-    /// so an error here is ignored.
+    /// Undoes the renaming of snapshots by `prepare_opening`, after the store failed to open.
+    /// Errors are ignored, because the chosen recovery source needs none of these snapshots.
     pub(super) fn restore_snapshots(&self) {
         for snapshot in self.check_unmoved().and_then(|()| self.snapshots()).unwrap_or_default() {
             let original = snapshot.with_extension("");
@@ -120,8 +125,8 @@ impl StoreDirectory {
         }
     }
 
-    /// Removes the other sources once the store is open. Syncs the names of sled's new files, and
-    /// the last step of a process that was killed.
+    /// Removes the unused recovery files once the store is open. Then syncs the directory, to
+    /// persist sled's new files and any last change of a process that was killed.
     pub(super) fn finish_opening(&self) -> io::Result<()> {
         for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
             remove(snapshot)?;
@@ -133,19 +138,21 @@ impl StoreDirectory {
     /// Creates a directory for sled, on the log's file system.
     pub(super) fn create_workspace(&self, workspace: Workspace) -> io::Result<PathBuf> {
         self.check_unmoved()?;
-        // What cannot be removed is reported when the store is opened.
+        // Ignore a failed removal: leftover files are reported when the store is opened.
         drop(self.remove_workspace(workspace));
         let paths = self.paths_of(workspace);
         let path = paths.iter().find(|path| !path.exists()).unwrap_or(&paths[0]);
         for folder in [path, &path.join(BLOBS)] {
             DirBuilder::new().mode(0o700).create(folder).map_err(at(folder))?;
-            // The store's user must be able to remove what an interrupted `sudo` leaves.
+            // Give the folder to the log's owner, who must be able to remove it if a run under
+            // `sudo` is interrupted.
             drop(self.give_to_owner(folder));
         }
         Ok(path.clone())
     }
 
-    /// Tries all of the workspace's paths, and returns the first error.
+    /// Removes the temporary directory under each of its possible names. Carries on after an error,
+    /// and returns the first.
     pub(super) fn remove_workspace(&self, workspace: Workspace) -> io::Result<()> {
         self.check_unmoved()?;
         let remove = |path: PathBuf| {
@@ -166,20 +173,23 @@ impl StoreDirectory {
         }
     }
 
-    /// Makes the complete and synced log in a workspace the first log of an empty store.
+    /// Moves the log from `workspace` into a store that has no log yet. The log must be complete
+    /// and synced.
     pub(super) fn adopt(&self, workspace: &Path) -> io::Result<()> {
-        // The directory may be one that the user has made, and that others can read.
+        // Restrict the log to its owner, because a directory that the user made may be readable by
+        // others.
         fs::set_permissions(workspace.join(LOG), fs::Permissions::from_mode(0o600))?;
         fs::rename(workspace.join(LOG), &self.log).map_err(at(&self.log))?;
-        // The store is complete without these, because opening it creates them.
+        // Ignore failed renames: opening the store creates these files if they are missing.
         for name in [SETTINGS, super::tip::NAME] {
             drop(fs::rename(workspace.join(name), self.path.join(name)));
         }
         self.sync()
     }
 
-    /// Replaces the log with that of a workspace, which gets its owner and permissions. If this
-    /// fails, the old log is still in place. Otherwise [`Self::finish_swap`] must precede any write.
+    /// Replaces the log with the new log in `workspace`, keeping the old log's owner and
+    /// permissions. If this fails, the old log is still in place. Otherwise [`Self::finish_swap`]
+    /// must precede any write.
     pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
         self.check_unmoved()?;
         let old = self.log.metadata().map_err(at(&self.log))?;
@@ -209,14 +219,15 @@ impl StoreDirectory {
         Ok(())
     }
 
-    /// Only root may give a file away, and other users can at least keep the log's group.
+    /// Gives `path` the same owner and group as the log. Only root may change the owner, so for
+    /// other users this sets only the group.
     fn give_to_owner(&self, path: &Path) -> io::Result<()> {
         let log = self.log.metadata()?;
         let chown = |user| lchown(path, user, Some(log.gid()));
         chown(Some(log.uid())).or_else(|_| chown(None))
     }
 
-    /// The store's own files.
+    /// Lists the files that belong to the store, ignoring anything else in its directory.
     pub(super) fn files(&self) -> io::Result<Vec<PathBuf>> {
         let named = [LOG, SETTINGS, super::tip::NAME].map(|name| self.path.join(name));
         let named = named.into_iter().chain([self.rewritten()]).filter(|file| file.exists());
@@ -228,7 +239,7 @@ impl StoreDirectory {
         self.files()?.iter().map(|file| Ok(file.metadata().map_err(at(file))?.len())).sum()
     }
 
-    /// Copies the files of a source into another directory.
+    /// Copies the files needed to recover from `source` into the directory `target`.
     pub(super) fn copy_to(&self, source: &RecoverySource, target: &Path) -> io::Result<()> {
         let copy = |from: &Path, to: &Path| -> io::Result<()> {
             if let Some(mut file) = ignore_not_found(File::open(from)).map_err(at(from))? {
@@ -255,9 +266,10 @@ impl StoreDirectory {
         copy(&log, &target.join(LOG))
     }
 
-    /// The space on the log's file system.
+    /// The free and total space on the log's file system.
     pub(super) fn space(&self) -> DiskSpace {
-        // If the free space is unknown, a full disk shows as a failed write.
+        // If the free space is unknown, assume that it is unlimited. A full disk then shows as a
+        // failed write.
         disk_space(&self.log_parent)
             .unwrap_or(DiskSpace { free_bytes: u64::MAX, total_bytes: u64::MAX })
     }
@@ -266,7 +278,8 @@ impl StoreDirectory {
         ignore_not_found(self.log.metadata()).is_ok_and(|log| log.is_none_or(|log| log.len() == 0))
     }
 
-    /// If the user has moved the directory, its path may lead to another store by now.
+    /// Fails if `path` no longer leads to the locked directory. If the user has moved the
+    /// directory, another store may be at that path now.
     fn check_unmoved(&self) -> io::Result<()> {
         let locked = self.handle.metadata()?;
         let found = self.path.metadata()?;
@@ -295,8 +308,8 @@ impl StoreDirectory {
         })
     }
 
-    /// The possible paths of a workspace. There are several, because another user's leftover may
-    /// occupy one.
+    /// The candidate paths for a temporary directory. There are several, because another user may
+    /// have left a directory there that this user cannot remove.
     fn paths_of(&self, workspace: Workspace) -> [PathBuf; 3] {
         let name = match workspace {
             Workspace::Rewrite => "rewrite",
@@ -305,13 +318,14 @@ impl StoreDirectory {
         ["", "-2", "-3"].map(|number| self.log.with_added_extension(format!("{name}{number}")))
     }
 
-    /// See [`RecoverySource::Rewritten`].
+    /// The path at which version 0.1.7 staged a rewritten log. See [`RecoverySource::Rewritten`].
     pub(super) fn rewritten(&self) -> PathBuf {
         self.log.with_added_extension("rewritten")
     }
 }
 
-/// How much of its log a snapshot covers. `None` if it is unfinished.
+/// Parses from a snapshot's file name the log position that it covers. Returns `None` for an
+/// unfinished snapshot.
 pub(super) fn snapshot_position(snapshot: &Path) -> Option<u64> {
     let digits = snapshot.file_name()?.to_str()?.strip_prefix("snap.")?;
     u64::from_str_radix(digits, 16).ok()
@@ -339,7 +353,7 @@ fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<Pat
     Ok(files)
 }
 
-/// Creates a directory only for its owner, because the store holds Secrets.
+/// Creates a directory that only its owner can access, because the store holds Secrets.
 fn create_private(directory: &Path, durability: Durability) -> io::Result<()> {
     let directory = std::path::absolute(directory)?;
     let missing = directory.ancestors().take_while(|path| !path.exists()).count();
@@ -347,7 +361,8 @@ fn create_private(directory: &Path, durability: Durability) -> io::Result<()> {
     if durability == Durability::Unsynced {
         return Ok(());
     }
-    // A parent that may be written but not read cannot be synced.
+    // Sync the parents of the new directories. Skip any that cannot be opened, as when it is
+    // writable but not readable.
     let parents = directory.ancestors().skip(1).take(missing);
     parents.flat_map(File::open).try_for_each(|parent| parent.sync_all())
 }

@@ -24,9 +24,10 @@ use crate::engine::SpaceClass;
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The store in a directory.
+/// The `Journal` that keeps its records in a sled log on disk.
 pub(super) struct DiskJournal {
-    /// `None` after a swap that could not be synced, or a failed reopen.
+    /// The open log. It is `None` after a failed reopen, or if the swap to a rewritten log could
+    /// not be synced.
     log: Option<SledLog>,
     live: LiveRecords,
     rewrite: Option<LogRewrite>,
@@ -36,7 +37,8 @@ pub(super) struct DiskJournal {
     insufficient_bytes: u64,
     /// The thread that closes a replaced log, which takes long if the file is large.
     closing: Option<JoinHandle<()>>,
-    /// Last, so that it stays locked until the log is closed.
+    /// This field is declared last, so that it is dropped last and stays locked until the log is
+    /// closed.
     pub(super) directory: StoreDirectory,
 }
 
@@ -46,7 +48,7 @@ impl DiskJournal {
         Self::open_with(path, Durability::Synced)
     }
 
-    /// See [`super::Sled::open_unsynced`].
+    /// Opens the log so that writes are not synced to disk. See [`super::Sled::open_unsynced`].
     pub(super) fn open_unsynced(path: &Path) -> Result<(Self, Contents), Error> {
         let (mut disk, mut contents) = Self::open_with(path, Durability::Unsynced)?;
         if !contents.entries.is_empty() {
@@ -104,7 +106,8 @@ impl DiskJournal {
             || log.has_blobs()
             || usage.is_too_large(upkeep == MaintenanceCause::Compacted)
             || usage.is_short_of_room(disk);
-        // A rewrite that ran out of space would fail again with only a little more.
+        // After a rewrite ran out of space, retry only with a quarter more space, or it would fail
+        // again.
         let bytes_for_a_retry = self.insufficient_bytes + self.insufficient_bytes / 4;
         is_wanted && space::spare_bytes(disk, self.live.bytes) > bytes_for_a_retry
     }
@@ -140,13 +143,15 @@ impl DiskJournal {
         self.failed = None;
         self.insufficient_bytes = 0;
         self.finish_closing();
-        // Without a thread, the closure and its log are dropped here.
+        // Close the old log in the background. If the thread cannot be spawned, the log is dropped
+        // here.
         let closer = std::thread::Builder::new().name("storage-closer".to_owned());
         self.closing = closer.spawn(move || drop(old)).ok();
         Ok(())
     }
 
-    /// Ends a rewrite and removes its files. What cannot be removed now goes with the next one.
+    /// Discards the state and temporary files of a rewrite. A failed removal is ignored, because
+    /// the next rewrite tries again.
     fn clear_rewrite(&mut self) {
         drop(catch_panic(|| {
             self.rewrite = None;
@@ -154,18 +159,19 @@ impl DiskJournal {
         }));
     }
 
-    /// Waits until the space of a replaced log is free.
+    /// Waits for the thread that closes the replaced log, so that the log's disk space is free.
     fn finish_closing(&mut self) {
         drop(self.closing.take().map(JoinHandle::join));
     }
 
-    /// Runs a step. A failure is an error only if it has left the store without a log.
+    /// Runs one step of a rewrite. A failure is logged and delays the next attempt. It is returned
+    /// only if it has left the store without a log.
     fn try_rewrite_step(&mut self) -> io::Result<()> {
         let Err(error) = self.rewrite_step() else { return Ok(()) };
         if error.kind() == io::ErrorKind::StorageFull {
             let spare_bytes = space::spare_bytes(self.directory.space(), self.live.bytes);
-            // If more than half the live size was spare, the cause was something else, such as a
-            // lack of inodes.
+            // Cap the recorded value: with more than half the live data's size to spare, the cause
+            // was something else, such as a lack of inodes.
             self.insufficient_bytes = spare_bytes.min(self.live.bytes / 2);
         }
         let pause = self.failed.map_or(RETRY_PAUSE_MIN, |(_, pause)| 2 * pause);
@@ -203,7 +209,8 @@ impl Journal for DiskJournal {
             return Ok(false);
         }
         self.try_rewrite_step()?;
-        // The last reserve is for deletions, so a rewrite that needs it must end before they come.
+        // If the rewrite has eaten into the space reserved for deletions, finish it now, before any
+        // deletion needs that space.
         while self.rewrite.is_some() && self.room(SpaceClass::Reserve) == 0 {
             self.try_rewrite_step()?;
         }

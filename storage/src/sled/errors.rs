@@ -18,7 +18,8 @@ pub fn is_catching_damage() -> bool {
     IS_CATCHING_DAMAGE.get()
 }
 
-/// Puts a path before an error's text, and keeps its kind.
+/// Returns a function for `map_err` that prefixes an I/O error's message with `path`, keeping its
+/// kind.
 pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -20,7 +20,7 @@ enum DiskOutcome {
     Panic,
 }
 
-/// The revisions of one append.
+/// The revisions of the records passed to one call of `Journal::append`.
 type AppendedRevisions = Vec<u64>;
 
 /// A disk that waits for a [`DiskOutcome`] before each operation, and succeeds once the sender is

@@ -26,12 +26,12 @@ async fn until_healed(store: &Sled, faults: &Faults) {
         .await;
 }
 
-/// Shows a test how far the writer has come, and lets the test hold it after an append.
+/// Counts the writer's disk operations, and lets a test block the writer after an append.
 #[derive(Default)]
 struct WriterMonitor {
     appends: AtomicUsize,
     reopens: AtomicUsize,
-    /// An append returns only when this is unlocked.
+    /// A test holds this lock to keep `append` from returning.
     gate: tokio::sync::Mutex<()>,
 }
 

@@ -57,7 +57,7 @@ fn inspect(directory: &Path, name: &Path) -> Result<StoreInspection, Error> {
             Err(error) => inspection.broken.push(error.to_string()),
         }
     }
-    // Reading can make sled write blob files.
+    // Sync even though this only read, because reading can make sled write blob files.
     if let Err(error) = log.sync() {
         inspection.broken.push(unusable(name, &error).to_string());
     }
@@ -94,7 +94,7 @@ impl StoreInspection {
                 Ok((key, _)) => {
                     self.broken.push(format!("unknown entry {}", String::from_utf8_lossy(&key)));
                 }
-                // sled's iterator would repeat the error forever.
+                // Stop at the first error, because sled's iterator would repeat it forever.
                 Err(error) => return self.broken.push(error.to_string()),
             }
         }
@@ -121,7 +121,8 @@ impl StoreInspection {
         }
         let older = self.newest.get(&record.key)?;
         match (&older.value, &record.value) {
-            // A rewrite may have left out the record that created the key again.
+            // The key was recreated after its deletion. The record of that creation may be missing,
+            // because a rewrite drops superseded records.
             (None, _) if record.created > older.revision => None,
             (None, None) => Some("it was deleted twice"),
             (None, Some(_)) => Some("it was created before it was deleted"),

@@ -7,10 +7,10 @@ use super::tools::Contents;
 use crate::backend::Error;
 use crate::engine::SpaceClass;
 
-/// The occasion for freeing disk space.
+/// Why the writer asks the journal to free disk space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MaintenanceCause {
-    /// Between two groups of changes.
+    /// The regular check that runs between two group commits.
     Routine,
     /// The history in memory has been compacted.
     Compacted,
@@ -18,12 +18,13 @@ pub(super) enum MaintenanceCause {
     MakeRoom,
 }
 
-/// What an acknowledged write survives.
+/// Which kinds of crash an acknowledged write survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Durability {
-    /// It is on the disk, and survives a power failure.
+    /// The write is synced to disk, so it survives a power failure.
     Synced,
-    /// The kernel has it, so it survives only a kill of the process.
+    /// The write has only reached the kernel. It survives a kill of the process, but not a power
+    /// failure.
     Unsynced,
 }
 

@@ -19,7 +19,7 @@ pub(super) struct LogRecord {
     pub(super) revision: Revision,
     pub(super) created: Revision,
     pub(super) key: Key,
-    /// `None` for a deletion.
+    /// The new value, or `None` for a deletion.
     pub(super) value: Option<Bytes>,
     /// The encoded record. `value` is a slice of it and sled's cache shares it, which matters
     /// because that cache holds hundreds of pages regardless of its capacity.
@@ -80,7 +80,8 @@ impl LogRecord {
     }
 }
 
-/// The value of an encoded record, which ends before the checksum.
+/// Returns the value inside an encoded record without copying: the `length` bytes before the
+/// checksum.
 fn value_in(encoded: &IVec, length: usize) -> Bytes {
     let end = encoded.len() - size_of::<u32>();
     Bytes::from_owner(encoded.clone()).slice(end - length..end)

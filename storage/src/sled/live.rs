@@ -11,7 +11,7 @@ use crate::backend::{Key, KeyValue, Revision};
 pub(super) struct LiveRecords {
     revisions: BTreeMap<Key, Revision>,
     records: BTreeMap<Revision, LogRecord>,
-    /// The store's revision, which may be that of a deletion.
+    /// The store's revision. It is newer than all records here if the last change was a deletion.
     pub(super) revision: Revision,
     /// The size of the records.
     pub(super) bytes: u64,
@@ -38,8 +38,8 @@ impl LiveRecords {
         }
     }
 
-    /// Replaces the records with those reread from the disk. Unchanged records go on sharing their
-    /// bytes.
+    /// Replaces the records with those reread from the disk. Unchanged records keep their old
+    /// allocation, which the index shares.
     pub(super) fn replace(&mut self, mut read: Self) {
         for (revision, record) in &mut read.records {
             if let Some(known) = self.records.remove(revision).filter(|known| known == record) {

@@ -17,10 +17,10 @@ use super::live::LiveRecords;
 use super::tip::TipFile;
 use crate::backend::{Error, Revision};
 
-/// The layout that this version writes and reads.
+/// The version of the on-disk format that this server writes and reads.
 const FORMAT: &[u8] = b"1";
 
-/// The trees and keys of the layout.
+/// The names of the sled trees and metadata keys in the on-disk format.
 pub(super) const RECORDS_TREE: &str = "log";
 pub(super) const META_TREE: &str = "meta";
 pub(super) const PROBE_TREE: &str = "probe";
@@ -28,7 +28,8 @@ pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
 
 pub(super) const SEGMENT_BYTES: usize = 2 << 20;
-/// Small, because records are read only at a start. sled still caches a few pages per shard (256).
+/// The size of sled's page cache. It is small, because records are read only at startup. sled still
+/// caches a few pages per shard (256).
 const CACHE_BYTES: u64 = 1 << 20;
 
 /// The largest group that is written without a sled batch. Outside a batch, sled assumes that a
@@ -43,23 +44,27 @@ pub(super) struct SledLog {
     pub(super) db: sled::Db,
     records: sled::Tree,
     pub(super) meta: sled::Tree,
-    /// For syncing the file, which sled's flush does not do.
+    /// A second handle on the log file, used to sync it, which sled's flush does not do.
     file: File,
     durability: Durability,
     pub(super) tip: TipFile,
-    /// A lower bound of the revision, stored apart from the records.
+    /// A lower bound for the store's revision. It is stored separately, because a rewrite drops the
+    /// newest record if that was a deletion.
     pub(super) floor: Revision,
-    /// The size of all records, live or not.
+    /// The size of all records, including superseded records and deletions.
     pub(super) record_bytes: u64,
-    /// `None` for a log that this process has created, which never gets blob files.
+    /// Tracks the blob files that need syncing. It is `None` for a log that this process created,
+    /// which never gets any.
     blobs: Option<BlobFiles>,
 }
 
-/// Versions up to 0.1.6 removed records. In their logs sled merges leaves, even during a read, and
-/// writes the large ones to blob files, which it does not sync.
+/// Syncs sled's blob files, which sled itself does not do. They occur in logs from versions of this
+/// server up to 0.1.6, which removed records. In such logs sled merges leaves, even during a read,
+/// and writes large leaves to blob files.
 struct BlobFiles {
     directory: File,
-    /// Stays open, because connections may have taken all descriptors by the time of a commit.
+    /// The handle for listing the directory. It stays open, because client connections may have
+    /// used up all file descriptors by the time of a commit.
     listing: Dir,
     synced: BTreeSet<CString>,
 }
@@ -92,7 +97,8 @@ impl BlobFiles {
 }
 
 impl SledLog {
-    /// Opens the log in a directory, which messages call `name`, and reads it.
+    /// Opens the log in `directory` and reads its records. `name` is the path to show in error
+    /// messages.
     pub(super) fn open(directory: &Path, name: &Path) -> Result<(Self, LiveRecords), Error> {
         Self::open_with(directory, name, Durability::Synced)
     }
@@ -227,8 +233,8 @@ impl SledLog {
 
     /// Checks that `last_read` is really the last key. sled silently skips the rest of a damaged
     /// segment, and a leaf whose split was recorded there then looks like the last leaf. After a
-    /// rewrite the tip file does not reveal that loss, because `floor` still reaches the tip's
-    /// revision.
+    /// rewrite, comparing revisions with the tip file does not reveal that loss, because the log's
+    /// revision then comes from `floor` and not from the lost records.
     fn check_ends_at(&self, last_read: &sled::IVec) -> Result<(), Error> {
         let last = self.records.last().map_err(|error| Error::Corrupt(error.to_string()))?;
         if last.is_some_and(|(key, _)| key > *last_read) {
@@ -251,7 +257,7 @@ impl SledLog {
             self.record_bytes += chunk.len() as u64;
             self.records.insert(key, chunk)?;
         }
-        // Otherwise sled's buffers would pile up in memory.
+        // Flush now, or sled's buffers would pile up in memory.
         self.db.flush()?;
         Ok(())
     }
@@ -291,8 +297,9 @@ impl SledLog {
     /// See [`super::journal::Journal::append`].
     pub(super) fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         let chunks: Vec<_> = records.iter().flat_map(LogRecord::chunks).collect();
-        // A batch costs sled a second write and wait for the disk. A few records of one chunk each
-        // need none: a crash keeps single inserts whole and in order.
+        // Avoid a sled batch where possible, because it costs a second write and a second wait for
+        // the disk. A few single-chunk records are safe without it: after a crash, single inserts
+        // are complete and in order.
         let bytes: usize = chunks.iter().map(|(_, chunk)| chunk.len()).sum();
         let is_small = records.len() <= UNBATCHED_RECORDS_MAX.get() && bytes <= UNBATCHED_BYTES_MAX;
         if is_small && chunks.len() == records.len() {
@@ -321,10 +328,11 @@ pub(super) fn open_db(directory: &Path) -> sled::Result<sled::Db> {
     config(directory).open()
 }
 
-/// sled waits for the disk in every flush unless the database is "temporary". It removes such a
-/// database when the last clone of the `Config` is dropped, so one clone is leaked. That clone is a
-/// few hundred bytes, and holds no file or lock. [`CACHE_BYTES`] must stay below any memory limit:
-/// to lower it, sled would make an independent copy of the `Config`, which removes the database.
+/// Opens sled so that flushes do not wait for the disk. sled waits for the disk in every flush
+/// unless the database is "temporary". It removes such a database when the last clone of the
+/// `Config` is dropped, so one clone is leaked. That clone is a few hundred bytes, and holds no
+/// file or lock. [`CACHE_BYTES`] must stay below any memory limit: to lower it, sled would make an
+/// independent copy of the `Config`, which removes the database.
 fn open_unsynced_db(directory: &Path) -> sled::Result<sled::Db> {
     std::mem::ManuallyDrop::new(config(directory).temporary(true)).open()
 }

@@ -5,12 +5,12 @@
 //! spots, no record is overwritten or removed, and values are split into chunks too small to become
 //! blob files. Disk space is freed by a `rewrite` of the live records into a new log.
 //!
-//! While writes arrive concurrently, a batch grows for about 2 ms at most. A lone write does not
-//! wait.
+//! While writes arrive concurrently, the writer waits up to about 2 ms to collect them into one
+//! commit. A single write does not wait.
 //!
-//! sled's own cache holds the last few thousand writes whole, until the next rewrite. After a
-//! failed write, the store is read-only until its files hold all that was acknowledged. A log that
-//! has lost its end is rejected, not repaired.
+//! sled's own cache keeps the full values of the last few thousand writes in memory until the next
+//! rewrite. After a failed write, the store is read-only until it has reopened its files and found
+//! every acknowledged change in them. A truncated log is rejected, not repaired.
 
 mod directory;
 mod disk;
@@ -74,7 +74,7 @@ pub struct Sled {
     _observer: std::sync::mpsc::SyncSender<()>,
 }
 
-/// Adds the store's path to all that its threads log.
+/// Creates a tracing span that adds the store's path to the log lines of its threads.
 fn span_of(directory: &Path) -> tracing::Span {
     tracing::error_span!("store", path = %directory.display())
 }
@@ -97,7 +97,8 @@ impl Sled {
     ///
     /// # Errors
     ///
-    /// The errors of [`Self::open`], and if a new store would soon fill its disk.
+    /// The errors of [`Self::open`], and an error if the store is empty and its disk is nearly
+    /// full.
     #[doc(hidden)]
     pub fn open_unsynced(directory: &Path) -> Result<Self, Error> {
         let (disk, recovered) = DiskJournal::open_unsynced(directory)?;
@@ -160,7 +161,7 @@ impl Sled {
         let requests = self.requests.as_ref().ok_or(Error::Closed)?;
         let (sender, result) = tokio::sync::oneshot::channel();
         let reply = ReplySender { sender, waiting: self.progress.wait() };
-        // The writer ends early only if it has failed.
+        // A closed channel means that the writer thread has failed, so report its failure.
         let gone = || {
             let failure = self.engine.failure();
             Error::ReadOnly(failure.unwrap_or_else(|| "the writer ended".to_owned()))

@@ -16,19 +16,20 @@ use super::tools::require_store;
 use crate::backend::Error;
 use crate::os::disk_space;
 
-/// About what sled writes when it opens a log.
+/// Roughly how many bytes sled writes when it opens a log.
 const OPENING_BYTES: usize = 4 << 20;
 
-/// Opens a store for writing, once a copy of it could be read. That copy is made only on the
-/// store's own disk, because a server must not leave Secrets elsewhere.
+/// Opens a store for writing, after checking that a temporary copy of it can be read. That copy is
+/// made only on the store's own disk, because a server must not leave Secrets elsewhere.
 pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords), Error> {
     let read = |path: &Path| SledLog::open_with(path, &directory.name, directory.durability);
     let (source, _) = try_sources(directory, &[], |copy| read(copy).map(drop), |()| true)?;
     read_in_place(directory, &source, read)
 }
 
-/// Calls `read` with a copy of the store, or with an intact store itself if no disk has room.
-/// Another source is tried unless the result `is_whole`. The store stays locked meanwhile.
+/// Calls `read` on a temporary copy of the store. If no disk has room for a copy and the store is
+/// undamaged, reads it in place. If `read` fails or `is_whole` rejects its result, the other
+/// recovery sources are tried. The store stays locked meanwhile.
 pub(super) fn with_copy<T>(
     path: &Path,
     read: impl Fn(&Path) -> Result<T, Error>,
@@ -62,9 +63,9 @@ fn read_in_place<T>(
     Ok(result)
 }
 
-/// Reads a copy of each source, and returns the first that reads completely, or else the likeliest.
-/// If no copy can be made, nothing is read, which is an error unless the likeliest source is
-/// certain.
+/// Tries `read` on a temporary copy of each recovery source. Returns the first source whose result
+/// passes `is_whole`, or else the outcome for the likeliest source. If no copy can be made, returns
+/// the likeliest source unread, or an error if the store may be damaged.
 fn try_sources<T>(
     directory: &StoreDirectory,
     elsewhere: &[PathBuf],
@@ -75,7 +76,8 @@ fn try_sources<T>(
     let log = directory.lock_log().map_err(failed)?;
     let RecoverySources { likeliest, others, is_certain } =
         RecoverySources::find(directory, log.as_ref()).map_err(failed)?;
-    // A store that cannot be opened without a copy may take the disk's reserve for a moment.
+    // A possibly damaged store cannot be opened without a copy, so its copy may briefly use the
+    // reserved disk space.
     let spare_bytes = if is_certain { RESERVE_BYTES } else { OPENING_BYTES as u64 };
     let needed_bytes = directory.bytes().map_err(failed)? + spare_bytes;
     let read_copy = |source: &RecoverySource| {
@@ -97,18 +99,19 @@ fn try_sources<T>(
              tried first; that needs write access and {} MB of free space on its disk, or in TMPDIR \
              for `apiserver storage export`",
             directory.name.display(),
-            // The file system rounds up the size of each file.
+            // Add 1 MB, because the file system rounds up the size of each file.
             needed_bytes.div_ceil(1_000_000) + 1
         )));
     }
     Ok((likeliest, first))
 }
 
-/// A directory that is removed when this is dropped.
+/// A temporary copy of the store's files. Its directory is removed on drop.
 struct PrivateCopy(PathBuf);
 
 impl PrivateCopy {
-    /// `None` if there is nothing to copy, or no room beside the log or `elsewhere`.
+    /// Copies the store to a directory beside the log, or failing that, under one of `elsewhere`.
+    /// Returns `None` if there is nothing to copy, or no place has room.
     fn make(
         directory: &StoreDirectory,
         source: &RecoverySource,
@@ -141,7 +144,8 @@ impl PrivateCopy {
             return Err(io::ErrorKind::StorageFull.into());
         }
         directory.copy_to(source, &self.0)?;
-        // The free space does not show a user's quota or a lack of inodes.
+        // Make a test write, because the reported free space ignores user quotas and a lack of
+        // inodes.
         tempfile::tempfile_in(&self.0)?.write_all(&vec![0; OPENING_BYTES])
     }
 }

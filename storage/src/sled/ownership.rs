@@ -4,8 +4,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-/// For a lack of permission, the end of the error's message: who the server is, and who owns the
-/// directory. Empty for any other error.
+/// Returns text to append to a "permission denied" error, naming the server's user and the
+/// directory's owner. Returns an empty string for other errors.
 #[must_use]
 pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
     if error.kind() != io::ErrorKind::PermissionDenied {
@@ -17,9 +17,9 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
     format!("; the server runs as user id {user}{}", owner.unwrap_or_default())
 }
 
-/// The path whose owner probably denies access, and that owner: the directory or its nearest
-/// visible ancestor. If the user owns the directory, it is another user's file inside, as after a
-/// start with sudo.
+/// Finds the path that probably caused a permission error, and its owner. That is the directory or
+/// its nearest visible ancestor. If `user` owns the directory, looks inside for another user's
+/// file, such as a start with sudo leaves.
 fn blocking_owner(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
     let with_owner = |path: PathBuf| Some((path.clone(), path.metadata().ok()?.uid()));
     let directory = std::path::absolute(directory).ok()?;

@@ -1,7 +1,8 @@
-//! Copies the live records into a new log, in steps between which the store goes on changing.
+//! Frees disk space by copying the newest record of each key into a new log. It works in steps, and
+//! the store accepts writes in between.
 //!
 //! Records are copied in the order of their revisions. A key that changes gets a later revision, so
-//! the copy comes to it again. Only deletions must be remembered.
+//! a later step copies it again. Only deletions must be remembered.
 
 use std::io;
 use std::path::PathBuf;
@@ -15,10 +16,12 @@ use super::log::SledLog;
 use super::space::GROWTH_FACTOR;
 use crate::backend::Revision;
 
-/// The minimum that one step copies. A write may have to wait for one step.
+/// The minimum number of bytes that one step of a rewrite copies. A write may have to wait for one
+/// step.
 const STEP_BYTES: Tunable = Tunable::new(512 << 10);
-/// A step also copies this many times what was written since the last one, up to a limit. It never
-/// copies less than twice that, so a rewrite ends at any rate of writes.
+/// For each byte written since the previous step, a step copies this many extra bytes, up to
+/// `PACED_BYTES_MAX`. That cap never lowers the factor below two, so a rewrite finishes at any
+/// write rate.
 const PACE: u64 = 8;
 const PACED_BYTES_MAX: u64 = 8 << 20;
 
@@ -28,7 +31,8 @@ pub(super) struct LogRewrite {
     pub(super) workspace: PathBuf,
     /// The live records up to this revision have been copied.
     copied: Revision,
-    /// The deletions of keys that may be in the new log.
+    /// Deletions that must be written to the new log, because their keys may already have been
+    /// copied.
     deletions: Vec<LogRecord>,
     /// The bytes appended to the old log since the last step.
     written_bytes: u64,
@@ -42,7 +46,8 @@ impl LogRewrite {
         Ok(Self { log, workspace, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
     }
 
-    /// Notes a record that was appended to the old log.
+    /// Tells the rewrite that `record` was appended to the old log, so that it can adjust its pace
+    /// and carry over a deletion.
     pub(super) fn follow(&mut self, record: &LogRecord) {
         self.written_bytes += record.bytes();
         if record.value.is_none() && record.created <= self.copied {

@@ -12,10 +12,10 @@ use super::journal::MaintenanceCause;
 use super::layout::{LogRecord, chunk_key};
 use super::*;
 
-/// Two such values make a step of a rewrite.
+/// A value size chosen so that one step of a rewrite copies two values.
 const LARGE_BYTES: usize = 270_000;
 
-/// A store, and what it must contain.
+/// A store on disk, together with the revision and entries that the test expects in it.
 pub(super) struct TestStore {
     disk: DiskJournal,
     revision: Revision,
@@ -59,7 +59,8 @@ impl TestStore {
         while !self.disk.rewrite_step().unwrap() {}
     }
 
-    /// Checks the files as a kill would leave them now.
+    /// Asserts that a copy of the files, as a kill at this moment would leave them, has the
+    /// expected contents.
     #[track_caller]
     pub(super) fn assert_stored_in(&self, path: &Path) {
         let copy = copy_of(path);
@@ -73,7 +74,8 @@ impl TestStore {
         assert!(checked.entries.iter().eq(self.entries.values()), "other keys or values");
     }
 
-    /// Opens the store as a start does.
+    /// Opens the store at `path` as a starting server does. Asserts that it has the expected
+    /// contents and no leftover files.
     #[track_caller]
     pub(super) fn assert_opens_in(&self, path: &Path) {
         let opened = Self::open(path);
@@ -208,7 +210,8 @@ fn a_failed_swap_leaves_the_old_log_in_use() {
 fn leftovers_that_cannot_be_removed_do_not_stop_a_rewrite() {
     let folder = tempdir().unwrap();
     let mut subject = TestStore::filled(folder.path());
-    // Unlike permissions, a wrong type of file stops root too.
+    // Make the removals fail by using the wrong file types. Unlike permissions, that also works as
+    // root.
     fs::write(folder.path().join("db.rewrite"), "").unwrap();
     let blob = folder.path().join("blobs/1");
     fs::create_dir(&blob).unwrap();

@@ -1,7 +1,7 @@
 //! Looks for damage in a log without changing it, which sled cannot do. Reads the format of sled 0.34.
 //!
-//! A position counts all bytes that the log has ever had. It is not an offset in the file, whose
-//! segments are reused.
+//! A "position" is a logical offset into everything ever written to the log. It differs from the
+//! offset in the file, because sled reuses the file's segments.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -21,24 +21,28 @@ const SEGMENT_HEADER_BYTES: usize = 20;
 const UNUSED_BYTES_MAX: u64 = 32;
 /// The kind of the message that begins a batch. Its body is the position of the batch's last byte.
 const BATCH_KIND: u8 = 3;
-/// The kinds of the messages with a whole node of a tree, and with one change to a node.
+/// sled's type tags for a log message that holds a whole tree node, and for one that holds a change
+/// to a node.
 const NODE_KIND: u8 = 8;
 const CHANGE_KIND: u8 = 10;
-/// The kinds of the messages that only name a blob file. Each is one above the kind it stands for.
+/// sled's type tags for log messages whose body is in a blob file. Each is the tag of the inline
+/// message plus one.
 const BLOB_KINDS: [u8; 3] = [7, NODE_KIND + 1, CHANGE_KIND + 1];
 
-/// The parts of a log whose checksums are right.
+/// The result of scanning a log: which parts have valid checksums, and what damage was found.
 #[derive(Default)]
 pub(super) struct LogScan {
-    /// By position.
+    /// The segments with a valid header, keyed by their position in the log.
     segments: BTreeMap<u64, LogSegment>,
     batches: Vec<Range<u64>>,
     /// The position of the first segment that sled does not know to be durable.
     tail: u64,
-    /// The position after the first message with the tip's revision, or a newer one.
+    /// The position just after the first message whose revision is at least the revision in the tip
+    /// file.
     tip_reached_at: Option<u64>,
     has_damaged_header: bool,
-    /// This alone is no damage, because sled removes the blob file of a node that it has replaced.
+    /// Whether a message refers to a blob file that does not exist. That need not be damage,
+    /// because sled removes the blob file of a node that it has replaced.
     pub(super) has_missing_blob: bool,
 }
 
@@ -48,7 +52,8 @@ struct LogSegment {
 }
 
 impl LogScan {
-    /// `tip` is the newest revision that is known to be acknowledged.
+    /// Scans every segment of the log. `tip` is the newest revision that is known to be
+    /// acknowledged.
     pub(super) fn read(log: Option<&File>, blobs: &Path, tip: Revision) -> io::Result<Self> {
         let mut scan =
             Self { tip_reached_at: (tip == Revision::FIRST).then_some(0), ..Self::default() };
@@ -75,7 +80,8 @@ impl LogScan {
             // sled cuts the log off at a damaged blob file, as at a damaged message.
             let Ok(revision) = self.read_revision(&message, blobs) else { break };
             self.batches.extend(message.batch_end().map(|batch_end| start..batch_end));
-            // After a power failure the tip can be so old that a rewrite has dropped its record.
+            // Accept newer revisions too: after a power failure, the tip file can name a revision
+            // whose record a rewrite has since dropped.
             if revision >= Some(tip) {
                 self.tip_reached_at = Some(end.min(self.tip_reached_at.unwrap_or(end)));
             }
@@ -104,23 +110,24 @@ impl LogScan {
         self.segments.last_key_value().map_or(0, |(position, _)| position + SEGMENT)
     }
 
-    /// Whether a segment before the one with this position is damaged. Without a snapshot, sled
-    /// would skip the rest of that segment, or cut the log off there.
+    /// Whether a segment before the segment containing `position` is damaged. Without a snapshot,
+    /// sled would skip the rest of that segment, or cut the log off there.
     pub(super) fn has_damage_before(&self, position: u64) -> bool {
         let mut earlier = self.segments.range(..segment_start(position));
         self.has_damaged_header || earlier.any(|(_, segment)| !segment.is_finished())
     }
 
-    /// Whether the tail lacks a segment before this position. sled cuts the log off at such a gap,
-    /// which is right after a power failure. But a start also erases unused segments, and then only
-    /// its snapshot leads past the gap.
+    /// Whether a segment is missing between `tail` and `position`. sled truncates the log at such a
+    /// gap, which is correct after a power failure. But sled also erases unused segments at
+    /// startup, and can then get past the gap only with the snapshot from that startup.
     pub(super) fn has_gap_before(&self, position: u64) -> bool {
         let mut expected = (self.tail..position).step_by(SEGMENT_BYTES);
         expected.any(|start| !self.segments.contains_key(&start))
     }
 
-    /// Whether sled meets no damage and comes to the tip, if its snapshot covers the log up to the
-    /// position `covered`. All that sled then cuts off was never acknowledged.
+    /// Whether sled would recover up to the tip file's revision without meeting damage, given a
+    /// snapshot that covers the log up to `covered`. If so, anything that sled truncates was never
+    /// acknowledged.
     pub(super) fn is_intact(&self, covered: u64) -> bool {
         let end = self.recovered_end(covered);
         let reaches_tip = self.tip_reached_at.is_some_and(|position| position <= end);
@@ -145,7 +152,8 @@ impl LogSegment {
     }
 }
 
-/// The body in a blob file, which follows a checksum and the kind.
+/// Reads a blob file and verifies its checksum. Returns the body, without the checksum and type
+/// tag.
 fn read_blob(path: &Path) -> io::Result<Vec<u8>> {
     match fs::read(path)?.split_first_chunk() {
         Some((checksum, checked @ [_kind, body @ ..]))
@@ -222,8 +230,9 @@ impl<'a> LogMessage<'a> {
         }
     }
 
-    /// The revision of the last entry that this message stores, if that is a chunk or the floor.
-    /// sled shortens keys, but not in the last leaf, which has the newest revision.
+    /// Returns the revision of this message's last entry, if that entry is a record's chunk or the
+    /// stored `REVISION_KEY`. sled strips common prefixes from keys, but not in the last leaf,
+    /// which has the newest revision.
     fn revision(&self) -> Option<Revision> {
         let mut rest = self.body;
         if self.kind == NODE_KIND {
@@ -258,7 +267,7 @@ fn take_last_text<'a>(bytes: &mut &'a [u8], count: u64) -> Option<&'a [u8]> {
     last
 }
 
-/// Reads a number whose first byte says how many bytes follow.
+/// Consumes one of sled's variable-length integers, whose first byte says how many bytes follow.
 fn take_number(bytes: &mut &[u8]) -> Option<u64> {
     let mut next = || bytes.split_off_first().copied().map(u64::from);
     match next()? {

@@ -1,9 +1,9 @@
 //! Chooses the files from which sled recovers a store.
 //!
-//! At each start sled writes a snapshot (`snap.*`), which is an index of the log. It trusts the one
-//! with the highest name, and erases the parts of the log that this does not use. But a store that
-//! was copied over another one has the snapshots of both. So the log is read without a snapshot
-//! wherever that is possible.
+//! At each start sled writes a snapshot (`snap.*`), which is an index of the log. It trusts the
+//! snapshot whose name sorts last, and erases the parts of the log that this snapshot does not
+//! refer to. But a store that was copied over another one has the snapshots of both. So the log is
+//! read without a snapshot wherever that is possible.
 
 use std::fs::File;
 use std::io;
@@ -14,19 +14,20 @@ use super::scan::LogScan;
 use super::tip::TipFile;
 use crate::backend::Revision;
 
-/// One way to read a store's directory.
+/// A set of files in a store's directory from which sled can try to recover the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum RecoverySource {
     LogAlone,
     LogWithSnapshot(PathBuf),
-    /// The new log of a swap that version 0.1.7 has not finished.
+    /// The file `db.rewritten`, which version 0.1.7 leaves if it is interrupted while replacing its
+    /// log.
     Rewritten,
 }
 
-/// The ways in which a store may be readable.
+/// The candidate sets of files for recovering a store, in the order in which to try them.
 pub(super) struct RecoverySources {
     pub(super) likeliest: RecoverySource,
-    /// Those to try if the likeliest one fails.
+    /// The sources to try if `likeliest` cannot be read.
     pub(super) others: Vec<RecoverySource>,
     /// Whether the files have no sign of damage, and leave no doubt about the likeliest source.
     pub(super) is_certain: bool,
@@ -52,12 +53,14 @@ impl RecoverySources {
             }
         }
         let has_rewritten = directory.rewritten().exists();
-        // The old log of an unfinished swap is complete until the swap removes its blob files.
+        // After an interrupted log swap, the old log is still usable unless its blob files were
+        // already removed.
         let may_need_rewritten = has_rewritten && scan.has_missing_blob;
         let is_certain =
             tip.is_some() && scan.is_intact(covered) && sources.len() <= 1 && !may_need_rewritten;
         sources.push(RecoverySource::LogAlone);
-        // Its own snapshot also lets sled skip damage that no checksum shows, such as a lost file.
+        // Keep the remaining snapshots as fallbacks. The log's own snapshot lets sled skip damage
+        // that no checksum shows, such as a lost file.
         sources.extend(needless);
         if has_rewritten {
             sources.push(RecoverySource::Rewritten);

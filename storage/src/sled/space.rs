@@ -1,7 +1,8 @@
 //! Decides from sizes alone when the log is rewritten, and how much of the disk writes may take.
 //!
-//! Writes to an object that is being deleted may use the reserve, so that grace periods begin,
-//! finalizers can be removed, and namespaces and CRDs are emptied on a full disk.
+//! Some disk space is held in reserve. Writes to an object that is being deleted may use it, so
+//! that even on a full disk grace periods can begin, finalizers can be removed, and namespaces and
+//! CRDs can be emptied.
 
 use tuning::Tunable;
 
@@ -10,7 +11,8 @@ use crate::os::DiskSpace;
 
 /// The least free space that is kept for deletions and rewrites; at most a third of the disk.
 pub(super) const RESERVE_BYTES: u64 = 64 << 20;
-/// The part of the reserve that no value may take; at most a twelfth of the disk.
+/// The part of the reserved space that no create or update may use. It is capped at a twelfth of
+/// the disk.
 const LAST_RESERVE_BYTES: u64 = 8 << 20;
 
 /// sled writes a record again whenever it splits the record's leaf, and reuses some of that space
@@ -18,26 +20,29 @@ const LAST_RESERVE_BYTES: u64 = 8 << 20;
 pub(super) const GROWTH_FACTOR: u64 = 4;
 /// A new log takes about twice the size of its records. With less space a rewrite is not tried.
 const COPY_FACTOR: u64 = 2;
-/// The space that is kept for a new log, which also gets the changes that arrive meanwhile.
+/// This multiple of the live data's size is kept free for a rewrite. It exceeds `COPY_FACTOR`,
+/// because the new log also gets the changes that arrive meanwhile.
 const RESERVED_COPY_FACTOR: u64 = 3;
 
-/// The log may grow to four and a half times the live records, and this much more. sled's cache
-/// holds the latest records of a log, so a larger value would cost memory too.
+/// The log is rewritten when it exceeds 4.5 times the size of the live records plus this many
+/// bytes. sled's cache holds the latest records of a log, so a larger value would cost memory too.
 const SLACK_BYTES: Tunable = Tunable::new(20 << 20).at_least(1 << 20);
 /// Replaces [`SLACK_BYTES`] at a compaction, so that a store shrinks when it has become quiet.
 const COMPACTION_SLACK_BYTES: Tunable = Tunable::new(4 << 20);
-/// A rewrite must drop at least this much, and at least an eighth of what it copies.
+/// A rewrite is worthwhile only if it frees at least this many bytes, and at least an eighth of the
+/// live data's size.
 const DEAD_BYTES_MIN: u64 = 256 << 10;
 
-/// The sizes of a store.
+/// The sizes that decide whether the log should be rewritten.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct DiskUsage {
-    /// The newest record of each existing key.
+    /// The total size of the newest record of each existing key.
     pub(super) live_bytes: u64,
-    /// The log's other records.
+    /// The total size of superseded records and deletions.
     pub(super) dead_bytes: u64,
     pub(super) log_bytes: u64,
-    /// Versions up to 0.1.6 removed dead records, so their logs can be mostly empty.
+    /// Whether the log may come from a server version up to 0.1.6. Those removed superseded records
+    /// in place, so their log files can be mostly empty.
     pub(super) may_have_gaps: bool,
 }
 
@@ -60,12 +65,13 @@ impl DiskUsage {
     }
 }
 
-/// About how much stays free beside a new log.
+/// Estimates the disk space that would remain free after a rewrite has written its new log.
 pub(super) fn spare_bytes(disk: DiskSpace, live_bytes: u64) -> u64 {
     disk.free_bytes.saturating_sub(COPY_FACTOR * live_bytes)
 }
 
-/// How much the log may grow, while an unfinished rewrite takes `copy_bytes` of the reserve.
+/// Returns how many bytes the log may still grow for writes of the given class. `copy_bytes` is the
+/// reserved space that a running rewrite has already used.
 pub(super) fn room(room: SpaceClass, disk: DiskSpace, live_bytes: u64, copy_bytes: u64) -> u64 {
     let last_reserve = LAST_RESERVE_BYTES.min(disk.total_bytes / 12);
     let reserve = match room {

@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-/// Ticks are counted instead of time, so that a process that was paused sees no stall.
+/// The interval between checks for a stall. Checks are counted instead of elapsed time, so that a
+/// suspended process does not report a stall when it resumes.
 const TICK: Duration = Duration::from_secs(5);
-/// The ticks without progress that count as a stall. They take at least a minute, by when a request
-/// has timed out.
+/// This many ticks without progress count as a stall. That is at least a minute, so a waiting
+/// request has already timed out.
 pub(super) const STALLED_TICKS: u32 = 13;
 const STALLED: &str = "writes are waiting, but the store has committed none for a minute";
 
@@ -20,11 +21,12 @@ pub(super) struct StallDetector {
     ticks: AtomicU32,
 }
 
-/// Counts a write as waiting until it is dropped.
+/// A guard that counts one write as waiting until the guard is dropped.
 pub(super) struct WaitingWrite(Arc<StallDetector>);
 
 impl WaitingWrite {
-    /// Ends the wait with a result. That counts as progress, whereas dropping the guard does not.
+    /// Marks the write as answered, which resets the stall timer. Merely dropping the guard does
+    /// not.
     pub(super) fn finish(self) {
         self.0.advance();
     }
@@ -37,7 +39,7 @@ impl Drop for WaitingWrite {
 }
 
 impl StallDetector {
-    /// Ticks in a thread of its own, until the result is dropped.
+    /// Spawns a thread that calls `tick` periodically until the returned sender is dropped.
     pub(super) fn observe(self: Arc<Self>) -> io::Result<SyncSender<()>> {
         let (stop, stopped) = sync_channel(0);
         let span = tracing::Span::current();
@@ -54,7 +56,7 @@ impl StallDetector {
         WaitingWrite(Arc::clone(self))
     }
 
-    /// Notes that the writer has finished something for a waiting write.
+    /// Resets the stall timer, because the writer has made progress or no write is waiting.
     pub(super) fn advance(&self) {
         if self.ticks.swap(0, Ordering::Relaxed) >= STALLED_TICKS {
             tracing::warn!("writes are no longer stalled");

@@ -1,4 +1,5 @@
-//! A server must start on a full store, or nobody could delete anything.
+//! Lets a server start even if its store is full. Otherwise nobody could delete objects to free
+//! space.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,19 +9,21 @@ use super::Sled;
 use crate::backend::Change;
 use crate::mvcc::stored_bytes;
 
-/// Enough for the server's own objects. Large manifests must not use up the reserve.
+/// How many bytes of startup writes may use the reserved space. It is enough for the server's own
+/// objects, but keeps large manifests from using up the reserve.
 const START_BYTES_MAX: u64 = 2 << 20;
 /// With less free space than this, a full disk is the likely cause of a failed start.
 const FREE_BYTES_MIN: u64 = 16 << 20;
 
-/// Lets the first writes use the space that is kept for deletions, until it is dropped.
+/// While this guard exists, a server's startup writes may use the space that is reserved for
+/// deletions.
 #[derive(Debug, Default)]
 pub struct StartupReserve {
     written_bytes: AtomicU64,
 }
 
 impl StartupReserve {
-    /// Marks the beginning of a server's start on this store.
+    /// Lets writes to `store` use the reserved space until the returned guard is dropped.
     pub fn on(store: &mut Sled) -> Arc<Self> {
         let starting = Arc::default();
         store.starting = Arc::downgrade(&starting);
@@ -33,7 +36,7 @@ impl StartupReserve {
     }
 }
 
-/// What the user can do, if the disk of an existing store has too little space for a start.
+/// Returns advice for the user if an existing store's disk has too little space to start a server.
 #[must_use]
 pub fn full_disk_hint(directory: &Path) -> Option<String> {
     let log = std::fs::File::open(directory.join(super::directory::LOG)).ok()?;

@@ -21,7 +21,7 @@ fn large(key: &str, bytes: usize, fill: u8) -> Change {
     Change::Create { key: Key::new(key), value: Bytes::from(vec![fill; bytes]) }
 }
 
-/// The size of the store when no rewrite is under way.
+/// Waits until no rewrite is running, and returns the store's size on disk.
 fn disk_bytes(directory: &Path) -> u64 {
     let read = || {
         let bytes = tools::disk_bytes(directory).ok();
@@ -116,7 +116,7 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
     const VALUE_BYTES: usize = 400_000;
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
-    // Each loop leaves only its last object.
+    // Each writer keeps creating an object and deleting its previous one, so only the last remains.
     let hot_loop = async |writer: u8| {
         let mut last: Option<Change> = None;
         for round in 0..ROUNDS {
@@ -256,7 +256,8 @@ async fn truncated_files_are_rejected_or_complete() {
 }
 
 thread_local! {
-    /// Stays open until this thread has failed to take a store's lock.
+    /// A test puts an open store here. `directory::lock` drops it when it finds the lock taken,
+    /// which simulates a store that closes while another is opening.
     pub(super) static CLOSED_WHEN_FOUND_LOCKED: Cell<Option<Sled>> = const { Cell::new(None) };
 }
 
@@ -271,7 +272,7 @@ async fn opening_waits_for_a_store_that_is_just_being_closed() {
     assert_eq!(keys(&store).await, [("/a".to_owned(), 2, 2)]);
 }
 
-/// Until a sync has ended, the disk may have any of its blocks and lack the others.
+/// A power failure during a sync can leave any subset of the written blocks on disk.
 #[test]
 fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
     const BLOCK_BYTES: usize = 4096;
@@ -282,7 +283,8 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
         };
         revisions.map(Revision).map(record).collect()
     };
-    // With all but the first of these sizes before it, a small group crosses the end of a segment.
+    // These are the sizes of the earlier records. All but the first make the following small group
+    // cross a segment boundary.
     let small = [1000, 15_000, 17_000, 19_000].into_iter().map(|earlier| (earlier, 16, 16_000));
     for (earlier, count, bytes) in small.chain([(1000, 256, 26_000)]) {
         let directory = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The tip file, which records the newest revision outside the log.
+//! The file `tip`, which records the newest acknowledged revision separately from the log.
 //!
 //! sled silently truncates its log at a damaged spot. The tip is written after the log is synced,
 //! so a log that ends before the tip has lost data. The tip itself is not synced: after a power
@@ -18,7 +18,7 @@ pub(super) const NAME: &str = "tip";
 
 pub(super) struct TipFile {
     file: File,
-    /// For messages.
+    /// The file's path as shown in error messages.
     path: PathBuf,
 }
 
@@ -32,7 +32,8 @@ impl TipFile {
         Ok(Self { file, path })
     }
 
-    /// Reads a store's tip without creating it. `None` if it cannot be used.
+    /// Reads the revision from the tip file in `directory`, without creating the file. Returns
+    /// `None` if it is unreadable or damaged.
     pub(super) fn read_in(directory: &Path) -> Option<Revision> {
         let path = directory.join(NAME);
         match ignore_not_found(File::open(&path)).ok()? {
@@ -67,7 +68,8 @@ impl TipFile {
         Ok(Revision(u64::from_be_bytes(revision)))
     }
 
-    /// Rejects a log that ends before the tip.
+    /// Fails if the log was recovered to an older revision than this file records, which means that
+    /// data was lost.
     pub(super) fn check(&self, recovered: Revision) -> Result<(), Error> {
         let reached = self.read()?;
         if recovered >= reached {

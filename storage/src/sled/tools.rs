@@ -47,7 +47,8 @@ pub fn read(directory: &Path) -> Result<Contents, Error> {
     with_copy(directory, |copy| Ok(SledLog::open(copy, directory)?.1.contents()), |_| true)
 }
 
-/// Atomically creates a store with these contents, in a directory that has none or is missing.
+/// Atomically creates a store with these contents. The directory is created if needed, and must not
+/// contain a store.
 ///
 /// # Errors
 ///
@@ -76,7 +77,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         log.tip.write(contents.revision)?;
         locked.adopt(&workspace)
     });
-    // A start reports what cannot be removed.
+    // Ignore a failed removal: leftover files are reported when the store is opened.
     drop(locked.remove_workspace(Workspace::Rewrite));
     built.map_err(|error| failed(directory, &error))
 }
@@ -122,7 +123,8 @@ pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
     }
 }
 
-/// The records in the order of their revisions, if those are consistent.
+/// Converts the entries to log records, sorted by revision. Fails if their revisions are
+/// inconsistent.
 fn records_of(contents: &Contents) -> Result<Vec<LogRecord>, Error> {
     let mut records: Vec<LogRecord> = contents.entries.iter().map(record).collect();
     records.sort_unstable_by_key(|record| record.revision);

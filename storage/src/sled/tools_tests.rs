@@ -67,7 +67,8 @@ fn compaction_frees_space_and_keeps_the_contents() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("store");
     {
-        // Without the writer, which would rewrite the log by itself.
+        // Append to the journal directly, because the writer thread would rewrite the log by
+        // itself.
         let (mut disk, _) = DiskJournal::open(&directory).unwrap();
         for round in 2..62_u8 {
             let revision = Revision(round.into());
@@ -115,7 +116,8 @@ async fn a_check_names_everything_that_is_broken() {
         let record = |revision, created| {
             LogRecord::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
         };
-        // A changed creation revision, and a modification before the creation.
+        // Add two invalid records: the first changes the key's creation revision, and the second is
+        // modified before it is created.
         log.append(&[record(20, 20), record(21, 22)]).unwrap();
         log.tip.write(Revision(30)).unwrap();
         log.meta.insert("strange", "1").unwrap();

@@ -1,8 +1,8 @@
 //! The thread that owns the log: group commit, the steps of rewrites, and disk failures.
 //!
 //! Contention: a write waits for one group of up to 256 changes with its sync, and then for one
-//! step of a rewrite, which copies 0.5 MiB plus two to eight times the group. On a nearly full disk
-//! it waits for a whole rewrite. The memory store is locked for one change.
+//! step of a rewrite, which copies 0.5 MiB plus two to eight times the group's size. On a nearly
+//! full disk it waits for a whole rewrite. The memory store is locked for one change.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -24,8 +24,8 @@ use crate::mvcc::stored_bytes;
 
 /// The maximum number of changes in one group commit.
 const GROUP_MAX: Tunable = Tunable::new(256);
-/// If two consecutive groups together have this many changes, several clients are taken to be
-/// writing at once.
+/// If two consecutive group commits total this many changes, the writer assumes concurrent clients,
+/// and waits briefly for more changes before it syncs.
 const CONCURRENT_MIN: Tunable = Tunable::new(5);
 const GATHER_PAUSE: Duration = Duration::from_micros(400);
 const GATHER_ROUNDS_MAX: usize = 5;
@@ -121,7 +121,8 @@ impl<J: Journal> JournalWriter<J> {
         for request in requests {
             match request {
                 WriterRequest::Commit { change, room, reply } => {
-                    // A second change of a key is checked against the first one's outcome.
+                    // If the group already changes this key, commit it first, so that this change's
+                    // precondition is checked against the result.
                     if group.touches(change.key()) {
                         self.commit(std::mem::take(&mut group));
                     }
@@ -154,7 +155,8 @@ impl<J: Journal> JournalWriter<J> {
         }
     }
 
-    /// A change is refused for lack of disk space only if no rewrite can free any.
+    /// Ensures that the disk has room for `change`, rewriting the log if needed. Fails with
+    /// `NoSpace` only if rewriting cannot free enough.
     fn make_room(
         &mut self,
         group: &mut CommitGroup,
@@ -164,7 +166,7 @@ impl<J: Journal> JournalWriter<J> {
         if self.has_room(group, change, room) {
             return Ok(());
         }
-        // The group usually takes less than was set aside for it.
+        // Commit the pending group first: it usually takes less disk space than was estimated.
         self.commit(std::mem::take(group));
         let fits = |writer: &Self| writer.has_room(&mut CommitGroup::default(), change, room);
         while !fits(self) && self.maintain(MaintenanceCause::MakeRoom) {
@@ -180,13 +182,14 @@ impl<J: Journal> JournalWriter<J> {
         Ok(())
     }
 
-    /// Whether the disk has room for a change, after those of the group.
+    /// Whether the disk has room for `change` in addition to the changes already in `group`.
     fn has_room(&self, group: &mut CommitGroup, change: &Change, room: SpaceClass) -> bool {
         let Some(value) = change.value() else { return true };
         let before = GROWTH_FACTOR * group.bytes;
         let after = before + GROWTH_FACTOR * stored_bytes(change.key(), Some(value));
         let usual = *group.room.get_or_insert_with(|| self.journal.room(SpaceClass::Usual));
-        // The last change may reach into the reserve, so that the disk is then full for all sizes.
+        // The change that crosses the limit may spill into the reserve. The disk then counts as
+        // full for small and large changes alike.
         let may_use_reserve = room == SpaceClass::Reserve || before < usual;
         after <= usual || (may_use_reserve && after <= self.journal.room(SpaceClass::Reserve))
     }
@@ -198,7 +201,8 @@ impl<J: Journal> JournalWriter<J> {
         }
         match catch_panic(|| self.journal.append(&group.records)) {
             Ok(()) => {
-                // Replies come last, so that the caches find the whole group waiting.
+                // Apply all changes before sending any reply, so that the watch caches receive the
+                // group as one batch.
                 let apply = |(change, reply)| (self.engine.apply(&change), reply);
                 let applied: Vec<_> = group.changes.into_iter().map(apply).collect();
                 for (result, reply) in applied {
@@ -216,7 +220,8 @@ impl<J: Journal> JournalWriter<J> {
         }
     }
 
-    /// See [`Journal::maintain`].
+    /// Calls [`Journal::maintain`], and makes the store read-only if that fails. Returns whether
+    /// any work was done.
     fn maintain(&mut self, upkeep: MaintenanceCause) -> bool {
         if self.engine.failure().is_some() {
             return false;
@@ -233,7 +238,7 @@ impl<J: Journal> JournalWriter<J> {
 struct CommitGroup {
     records: Vec<LogRecord>,
     changes: Vec<(Change, ReplySender<Committed>)>,
-    /// The size that they add to the store.
+    /// The number of bytes that these changes add to the store.
     bytes: u64,
     /// The disk's free space, queried once per group.
     room: Option<u64>,
@@ -259,7 +264,8 @@ impl CommitGroup {
         self.bytes += stored_bytes(change.key(), change.value());
         let value = change.value().map(|value| &value[..]);
         let record = LogRecord::new(revision, created, change.key().clone(), value);
-        // The index keeps the record's bytes, so that the value is in memory once.
+        // Point the change at the record's bytes, so that the index and the log share one copy of
+        // the value.
         if let Change::Create { value, .. } | Change::Update { value, .. } = &mut change {
             *value = record.value.clone().unwrap_or_default();
         }
@@ -268,8 +274,8 @@ impl CommitGroup {
     }
 }
 
-/// Lets a group grow while changes keep arriving. A flush wakes sled's threads and syncs the file,
-/// which costs more than the rest of a write however little is flushed.
+/// Waits briefly for more requests, so that they share one flush. A flush wakes sled's threads and
+/// syncs the file, so even a small flush costs more than the rest of a write.
 fn gather(requests: &mut mpsc::Receiver<WriterRequest>, waiting: &mut Vec<WriterRequest>) {
     for _ in 0..GATHER_ROUNDS_MAX {
         let before = waiting.len();

@@ -1,4 +1,5 @@
-//! Filtered lists and watches agree with a scan, without visiting other objects.
+//! Tests that filtered lists and watches give the same results as a full scan, without visiting
+//! unrelated objects.
 
 use std::cell::Cell;
 
@@ -9,7 +10,7 @@ use crate::cache::Attribute;
 use crate::cache::indexes::LABEL_INDEXES_MAX;
 use crate::cache::selection::select;
 
-/// A test object: the value that all its fields have, and the value that all its labels have.
+/// A test object. Every field selector sees the first value, and every label selector the second.
 type Object = (String, Option<String>);
 
 thread_local!(static READS: Cell<usize> = const { Cell::new(0) });
@@ -146,7 +147,8 @@ fn an_idle_cache_frees_old_history_and_closed_watchers() {
 #[test]
 fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_meanwhile() {
     thread_local!(static STATE: Mutex<CacheState<Object>> = filled(3000, 2));
-    /// Changes the cache during the first read, which comes from the build of the index.
+    /// An attribute reader that changes the cache on its first call, while the index is being
+    /// built.
     fn interfering<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
         if READS.get() == 0 {
             let changes = [

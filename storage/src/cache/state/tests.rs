@@ -13,7 +13,7 @@ fn entry(key: u8, revision: u64) -> NumberEntry {
     Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object: revision })
 }
 
-/// Steps of a key, put (true) or delete, and a gap in the revisions.
+/// Generates changes as (key, true for a put or false for a delete, revision increment).
 fn steps() -> impl Strategy<Value = Vec<(u8, bool, u64)>> {
     proptest::collection::vec((0..5u8, proptest::bool::weighted(0.7), 1..4u64), 1..40)
 }
@@ -45,7 +45,7 @@ proptest! {
     ) {
         let mut state = CacheState::new(vec![entry(0, 1)], Revision(1));
         let mut objects = BTreeMap::from([("/0".to_owned(), 1)]);
-        // By revision; the first one is revision 1.
+        // `states[n]` is the expected state at revision `n + 1`.
         let mut states = vec![objects.clone()];
         let mut asked = asked.into_iter();
         for (key, put, skipped) in steps {

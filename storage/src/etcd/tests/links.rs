@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::*;
 
-/// Forwards connections to a member.
+/// A TCP proxy in front of an etcd member, which can throttle or cut its connections.
 pub(super) struct ThrottlingProxy {
     url: http::Uri,
     /// How many bytes a second etcd may send; 0 cuts all connections.
@@ -98,7 +98,7 @@ async fn a_backlog_crosses_a_slow_link_once() {
     for number in 0..20 {
         writer.commit(create(&format!("/{number}"), &"a".repeat(200_000))).await.unwrap();
     }
-    // Each fragment takes longer than a member may be silent.
+    // At this rate, one fragment of a watch response takes longer than the idle timeout.
     relay.set_rate(600_000);
     for revision in 2..22 {
         assert_eq!(watch.next().await.unwrap().revision(), Revision(revision));
@@ -187,7 +187,7 @@ async fn a_member_is_reached_by_a_unix_socket() {
     assert_eq!(value(&member.open("/a").await, "/a").await.unwrap(), "1");
 }
 
-/// Responds to every call as a learner of etcd 3.6 does.
+/// Starts a fake etcd 3.6 learner (non-voting member) that rejects every call, and returns its URL.
 async fn learner() -> http::Uri {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
@@ -231,7 +231,7 @@ async fn the_size_of_the_database_is_that_of_its_file() {
     let settings = member.settings("/a");
     let file = member.directory.path().join("data/member/snap/db");
     let bytes = database_bytes(&settings).await.unwrap();
-    // The file may have room to grow.
+    // The file may be larger than the reported size, because space is preallocated.
     assert!(
         bytes >= 4096 && bytes % 4096 == 0 && bytes <= file.metadata().unwrap().len(),
         "{bytes}"

@@ -1,4 +1,5 @@
-//! Against a real etcd, which must be on the `PATH`: `cargo test -- --ignored etcd`.
+//! These tests run against a real etcd, which must be on the `PATH`: `cargo test -- --ignored
+//! etcd`.
 
 mod links;
 mod own_delays;
@@ -62,8 +63,9 @@ impl EtcdProcess {
             .unwrap();
     }
 
-    /// Before 3.4.21 and 3.5.5, a single member acknowledges a write before it has saved it.
-    /// `connect` makes a linearizable read, which etcd serves only once those writes are saved.
+    /// Kills etcd once its writes are on disk. Before 3.4.21 and 3.5.5, a single member
+    /// acknowledges a write before it has saved it. `connect` makes a linearizable read, which etcd
+    /// serves only once those writes are saved.
     async fn kill(&mut self) {
         self.raw().connect().await.unwrap();
         self.kill_at_once();
@@ -280,7 +282,8 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
         wait_until_caught_up(&one).await;
         wait_until_caught_up(&other).await;
     }
-    // This raises the alarm, after which etcd rejects every put.
+    // The first value exceeds the quota and raises etcd's NOSPACE alarm, after which every put is
+    // rejected.
     for value in ["a".repeat(1_100_000), "a".to_owned()] {
         assert_eq!(one.commit(create("/more", &value)).await, Err(Error::NoSpace));
     }

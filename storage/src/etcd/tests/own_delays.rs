@@ -1,4 +1,4 @@
-//! Delays within this server are not held against etcd.
+//! Tests that delays inside this server do not count as etcd timeouts.
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
@@ -17,7 +17,8 @@ async fn writes_that_are_not_polled_end_and_block_no_other_call() {
     store.calls().report_to(move |call| {
         noted.lock().extend(call.key.map(|_| (call.operation, call.has_failed)));
     });
-    // Each response has the stored value, and together they exceed the connection's window.
+    // Each rejection returns the stored 1 MiB value. Together they exceed the HTTP/2 flow control
+    // window.
     let mut parked: Vec<_> = (0..12).map(|_| store.commit(create("/a", "1"))).collect();
     for write in &mut parked {
         assert_eq!(write.now_or_never(), None);
