@@ -61,7 +61,7 @@ impl Client {
     }
 }
 
-fn levels() -> Vec<Arc<PriorityLevelConfiguration>> {
+fn default_levels() -> Vec<Arc<PriorityLevelConfiguration>> {
     bootstrap::priority_levels().map(|object| Arc::new(object.build())).collect()
 }
 
@@ -87,9 +87,9 @@ fn flow_schemas(count: usize) -> Vec<Arc<FlowSchema>> {
     defaults.iter().cloned().chain(more).map(Arc::new).collect()
 }
 
-fn controller(schemas: usize) -> FlowController {
+fn controller_with_schemas(schemas: usize) -> FlowController {
     let controller = FlowController::new(Options::default(), &SystemClock);
-    drop(controller.digest(flow_schemas(schemas), levels()));
+    drop(controller.digest(flow_schemas(schemas), default_levels()));
     controller
 }
 
@@ -99,7 +99,7 @@ fn poll_once(
     future.poll(&mut Context::from_waker(Waker::noop()))
 }
 
-fn serve(controller: &FlowController, request: &Request<'_>) {
+fn admit_and_drop(controller: &FlowController, request: &Request<'_>) {
     let admission = std::pin::pin!(controller.admit(request));
     match poll_once(admission) {
         Poll::Ready(Ok(admitted)) => drop(black_box(admitted)),
@@ -107,17 +107,17 @@ fn serve(controller: &FlowController, request: &Request<'_>) {
     }
 }
 
-fn uncontended(criterion: &mut Criterion) {
+fn bench_uncontended(criterion: &mut Criterion) {
     for count in [11, 100] {
-        let controller = controller(count);
+        let controller = controller_with_schemas(count);
         let client = Client::new("alice");
         let name = format!("serve one request, {count} FlowSchemas");
         criterion.bench_function(&name, |bencher| {
             let request = client.request();
-            bencher.iter(|| serve(&controller, &request));
+            bencher.iter(|| admit_and_drop(&controller, &request));
         });
     }
-    let controller = controller(11);
+    let controller = controller_with_schemas(11);
     let client = Client::new("alice");
     criterion.bench_function("classify one request, 11 FlowSchemas", |bencher| {
         let request = client.request();
@@ -126,8 +126,8 @@ fn uncontended(criterion: &mut Criterion) {
 }
 
 /// Measures a request while another core keeps admitting requests to the same priority level.
-fn contended(criterion: &mut Criterion) {
-    let controller = controller(11);
+fn bench_contended(criterion: &mut Criterion) {
+    let controller = controller_with_schemas(11);
     let stop = AtomicBool::new(false);
     let here = Client::new("alice");
     let there = Client::new("bob");
@@ -137,18 +137,18 @@ fn contended(criterion: &mut Criterion) {
             scope.spawn(|| {
                 let request = there.request();
                 while !stop.load(Ordering::Relaxed) {
-                    serve(&controller, &request);
+                    admit_and_drop(&controller, &request);
                 }
             });
             let request = here.request();
-            bencher.iter(|| serve(&controller, &request));
+            bencher.iter(|| admit_and_drop(&controller, &request));
             stop.store(true, Ordering::Relaxed);
         });
     });
 }
 
 /// Measures queuing and then cancelling one request, while 10,000 requests from 1000 users wait.
-fn with_ten_thousand_waiting(criterion: &mut Criterion) {
+fn bench_cancel_with_ten_thousand_waiting(criterion: &mut Criterion) {
     const WAITING: usize = 10_000;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -156,7 +156,7 @@ fn with_ten_thousand_waiting(criterion: &mut Criterion) {
         .expect("a runtime can be made");
     let _inside = runtime.enter();
     let controller = FlowController::new(Options::default(), &SystemClock);
-    let mut levels = levels();
+    let mut levels = default_levels();
     for level in &mut levels {
         let level = Arc::make_mut(level);
         let queuing =
@@ -187,7 +187,7 @@ fn with_ten_thousand_waiting(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("10000 waiting");
     group.bench_function("come and give up", |bencher| {
         let request = newcomer.request();
-        bencher.iter(|| serve(&controller, &request));
+        bencher.iter(|| admit_and_drop(&controller, &request));
     });
     group.finish();
     drop((executing, waiting));
@@ -232,9 +232,9 @@ fn queue_set_with_ten_thousand_waiting(criterion: &mut Criterion) {
 
 criterion_group!(
     benches,
-    uncontended,
-    contended,
-    with_ten_thousand_waiting,
+    bench_uncontended,
+    bench_contended,
+    bench_cancel_with_ten_thousand_waiting,
     queue_set_with_ten_thousand_waiting
 );
 criterion_main!(benches);

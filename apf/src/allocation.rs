@@ -60,7 +60,7 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
         return Err(AllocationError::NegativeSum);
     }
     for (index, item) in items.iter().enumerate() {
-        item.check(index)?;
+        item.check_bounds(index)?;
     }
     let sum_of = |part: fn(&Item) -> f64| items.iter().map(part).fold(0.0, |sum, p| sum + p);
     let lower_sum = sum_of(|item| item.lower);
@@ -76,23 +76,23 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
     }
     if lower_sum - required_sum > -EPSILON {
         let parts = items.iter().map(|item| item.lower).collect();
-        return Ok(Allocation { parts, fair_prop: least(items, Item::relative_lower) });
+        return Ok(Allocation { parts, fair_prop: min_over_items(items, Item::factor_at_lower_bound) });
     }
     if required_sum - upper_sum > -EPSILON {
         let parts = items.iter().map(|item| item.upper).collect();
-        return Ok(Allocation { parts, fair_prop: greatest(items, Item::relative_upper) });
+        return Ok(Allocation { parts, fair_prop: max_over_items(items, Item::factor_at_upper_bound) });
     }
     let unbounded = required_sum / sum_of(Item::effective_target);
-    let no_bound_matters = greatest(items, Item::relative_lower) <= unbounded
-        && unbounded <= least(items, Item::relative_upper);
+    let no_bound_matters = max_over_items(items, Item::factor_at_lower_bound) <= unbounded
+        && unbounded <= min_over_items(items, Item::factor_at_upper_bound);
     let fair_prop =
-        if no_bound_matters { unbounded } else { sweep(required_sum, lower_sum, items) };
-    let parts = items.iter().map(|item| item.part(fair_prop)).collect();
+        if no_bound_matters { unbounded } else { find_scale_factor(required_sum, lower_sum, items) };
+    let parts = items.iter().map(|item| item.part_at_factor(fair_prop)).collect();
     Ok(Allocation { parts, fair_prop })
 }
 
 impl Item {
-    fn check(&self, index: usize) -> Result<(), AllocationError> {
+    fn check_bounds(&self, index: usize) -> Result<(), AllocationError> {
         let Self { target, lower, upper } = *self;
         if lower < 0.0 {
             return Err(AllocationError::NegativeLower(index, lower));
@@ -111,25 +111,25 @@ impl Item {
     }
 
     /// The scale factor at which the scaled target equals the lower bound.
-    fn relative_lower(&self) -> f64 {
+    fn factor_at_lower_bound(&self) -> f64 {
         self.lower / self.effective_target()
     }
 
     /// The scale factor at which the scaled target equals the upper bound.
-    fn relative_upper(&self) -> f64 {
+    fn factor_at_upper_bound(&self) -> f64 {
         self.upper / self.effective_target()
     }
 
-    fn part(&self, factor: f64) -> f64 {
+    fn part_at_factor(&self, factor: f64) -> f64 {
         (factor * self.effective_target()).min(self.upper).max(self.lower)
     }
 }
 
-fn least(items: &[Item], part: fn(&Item) -> f64) -> f64 {
+fn min_over_items(items: &[Item], part: fn(&Item) -> f64) -> f64 {
     items.iter().map(part).fold(f64::INFINITY, f64::min)
 }
 
-fn greatest(items: &[Item], part: fn(&Item) -> f64) -> f64 {
+fn max_over_items(items: &[Item], part: fn(&Item) -> f64) -> f64 {
     items.iter().map(part).fold(f64::NEG_INFINITY, f64::max)
 }
 
@@ -137,16 +137,16 @@ fn greatest(items: &[Item], part: fn(&Item) -> f64) -> f64 {
 /// `required_sum`. That sum is piecewise linear in the factor, and bends wherever an item reaches a
 /// bound, so this visits the bends in order. Bisection would give a result that differs in the last
 /// bit, which changes how a part such as 2.5 is rounded.
-fn sweep(required_sum: f64, lower_sum: f64, items: &[Item]) -> f64 {
+fn find_scale_factor(required_sum: f64, lower_sum: f64, items: &[Item]) -> f64 {
     let mut bends: Vec<(f64, f64)> = items
         .iter()
         .flat_map(|item| {
             let slope = item.effective_target();
-            [(item.relative_lower(), slope), (item.relative_upper(), -slope)]
+            [(item.factor_at_lower_bound(), slope), (item.factor_at_upper_bound(), -slope)]
         })
         .collect();
     bends.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let mut factor = least(items, Item::relative_lower);
+    let mut factor = min_over_items(items, Item::factor_at_lower_bound);
     let mut sum = lower_sum;
     let mut slope = 0.0;
     for (bend, change) in bends {
@@ -164,19 +164,19 @@ fn sweep(required_sum: f64, lower_sum: f64, items: &[Item]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{Json, vectors};
+    use crate::test_support::{Json, load_test_vectors};
 
     fn numbers(list: &Json) -> Vec<f64> {
         list.as_array().unwrap().iter().map(|number| number.as_f64().unwrap()).collect()
     }
 
-    fn close(a: f64, b: f64) -> bool {
+    fn approximately_equal(a: f64, b: f64) -> bool {
         (a - b).abs() <= 1e-9 * a.abs().max(b.abs()).max(1.0)
     }
 
     #[test]
     fn allocations_are_as_recorded() {
-        for case in vectors("allocation").as_array().unwrap() {
+        for case in load_test_vectors("allocation").as_array().unwrap() {
             let number = |item: &Json, field: &str| item[field].as_f64().unwrap();
             let items: Vec<Item> = case["items"]
                 .as_array()
@@ -195,13 +195,13 @@ mod tests {
                     let expected = numbers(&case["allocs"]);
                     assert_eq!(allocation.parts.len(), expected.len());
                     for (part, expected) in allocation.parts.iter().zip(&expected) {
-                        assert!(close(*part, *expected), "{name}: {part} for {expected}");
+                        assert!(approximately_equal(*part, *expected), "{name}: {part} for {expected}");
                     }
                     let rounded: Vec<f64> =
                         allocation.parts.iter().map(|part| part.round()).collect();
                     assert_eq!(rounded, numbers(&case["rounded"]), "{name}");
                     let fair_prop = number(case, "fairProp");
-                    assert!(close(allocation.fair_prop, fair_prop), "{name}: {allocation:?}");
+                    assert!(approximately_equal(allocation.fair_prop, fair_prop), "{name}: {allocation:?}");
                 }
             }
         }

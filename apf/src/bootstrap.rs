@@ -102,7 +102,7 @@ fn in_order_of_creation<Spec>(
     })
 }
 
-fn metadata(name: &str) -> ObjectMeta {
+fn bootstrap_metadata(name: &str) -> ObjectMeta {
     let annotations = [(AUTOUPDATE_ANNOTATION.to_owned(), "true".to_owned())].into();
     ObjectMeta { name: name.to_owned(), annotations, ..ObjectMeta::default() }
 }
@@ -114,7 +114,7 @@ impl BootstrapObject<FlowSchemaSpec> {
         FlowSchema {
             kind: "FlowSchema".to_owned(),
             api_version: API_VERSION.to_owned(),
-            metadata: metadata(self.name),
+            metadata: bootstrap_metadata(self.name),
             spec: self.spec.clone(),
             ..FlowSchema::default()
         }
@@ -128,7 +128,7 @@ impl BootstrapObject<PriorityLevelConfigurationSpec> {
         PriorityLevelConfiguration {
             kind: "PriorityLevelConfiguration".to_owned(),
             api_version: API_VERSION.to_owned(),
-            metadata: metadata(self.name),
+            metadata: bootstrap_metadata(self.name),
             spec: self.spec.clone(),
             ..PriorityLevelConfiguration::default()
         }
@@ -181,9 +181,9 @@ pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
 #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
-    use crate::test_support::{Json, vectors};
+    use crate::test_support::{Json, load_test_vectors};
 
-    fn stored(name: &str, case: &Json) -> ObjectMeta {
+    fn stored_metadata(name: &str, case: &Json) -> ObjectMeta {
         let mut metadata = ObjectMeta { name: name.to_owned(), ..ObjectMeta::default() };
         metadata.generation = case["generation"].as_i64().unwrap_or(2);
         if let Some(text) = case["annotation"].as_str() {
@@ -192,7 +192,7 @@ mod tests {
         metadata
     }
 
-    fn level(name: &str) -> BootstrapObject<PriorityLevelConfigurationSpec> {
+    fn bootstrap_level(name: &str) -> BootstrapObject<PriorityLevelConfigurationSpec> {
         priority_levels().find(|object| object.name == name).unwrap()
     }
 
@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn bootstrap_objects_are_as_recorded() {
-        let recorded = vectors("bootstrap-objects");
+        let recorded = load_test_vectors("bootstrap-objects");
         let schemas = flow_schemas().map(|object| {
             let mut json = without_status(object.build());
             drop_unset_namespaces(&mut json);
@@ -257,14 +257,14 @@ mod tests {
 
     #[test]
     fn stored_objects_are_reconciled_as_recorded() {
-        for case in vectors("bootstrap-ensurer")["existingObject"].as_array().unwrap() {
+        for case in load_test_vectors("bootstrap-ensurer")["existingObject"].as_array().unwrap() {
             let mandatory = case["class"] == "mandatory";
-            let object = level(if mandatory { "catch-all" } else { "workload-low" });
+            let object = bootstrap_level(if mandatory { "catch-all" } else { "workload-low" });
             let mut spec = object.spec.clone();
             if case["specEqualsBootstrap"] == false {
                 spec.limited.as_mut().unwrap().nominal_concurrency_shares = Some(77);
             }
-            let decision = object.decide(&stored(object.name, case), &spec);
+            let decision = object.decide(&stored_metadata(object.name, case), &spec);
             let expect = &case["expect"];
             match decision {
                 Decision::Keep => assert_eq!(expect["write"], false, "{case}"),
@@ -284,9 +284,9 @@ mod tests {
 
     #[test]
     fn spec_exempt_may_be_changed_but_not_removed() {
-        for case in vectors("bootstrap-ensurer")["exemptLevel"].as_array().unwrap() {
+        for case in load_test_vectors("bootstrap-ensurer")["exemptLevel"].as_array().unwrap() {
             let spec = serde_json::from_value(case["exemptLevelSpec"].clone()).unwrap();
-            let decision = level(EXEMPT).decide(&stored(EXEMPT, case), &spec);
+            let decision = bootstrap_level(EXEMPT).decide(&stored_metadata(EXEMPT, case), &spec);
             if case["expectWrite"] == true {
                 let expected = serde_json::from_value(case["expectSpec"].clone()).unwrap();
                 assert_eq!(decision, Decision::Update { spec: Some(expected), autoupdate: None });
@@ -298,17 +298,17 @@ mod tests {
 
     #[test]
     fn obsolete_objects_are_deleted_as_recorded() {
-        for case in vectors("bootstrap-ensurer")["deletion"].as_array().unwrap() {
-            let metadata = stored(case["name"].as_str().unwrap(), case);
+        for case in load_test_vectors("bootstrap-ensurer")["deletion"].as_array().unwrap() {
+            let metadata = stored_metadata(case["name"].as_str().unwrap(), case);
             let expected = case["expectDeleted"].as_bool().unwrap();
             assert_eq!(is_obsolete_priority_level(&metadata), expected, "{case}");
         }
     }
 
     #[test]
-    fn a_flow_schema_is_obsolete_if_it_is_updated_automatically_and_the_release_lacks_it() {
+    fn an_autoupdated_flow_schema_is_obsolete_if_the_kubernetes_version_lacks_it() {
         let is_obsolete = |release, name, annotation: Option<&str>| {
-            let metadata = stored(name, &serde_json::json!({ "annotation": annotation }));
+            let metadata = stored_metadata(name, &serde_json::json!({ "annotation": annotation }));
             is_obsolete_flow_schema_in(release, &metadata)
         };
         let oldest = Release::all().next().unwrap();

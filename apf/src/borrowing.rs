@@ -50,14 +50,14 @@ pub struct Adjustment {
 impl Borrower {
     /// The level's minimum demand (upstream: MinCurrentCL). This is its peak demand, raised to its
     /// lower limit if needed. Unless the level is exempt, it is also capped at the nominal limit.
-    fn min_current(&self) -> u64 {
+    fn minimum_demand(&self) -> u64 {
         let demand = self.demand.high_watermark;
         let needed = if self.exempt { demand } else { demand.min(self.limits.nominal) };
         needed.max(self.limits.min)
     }
 
     fn target(&self) -> f64 {
-        let min_current = self.min_current() as f64;
+        let min_current = self.minimum_demand() as f64;
         if self.exempt { min_current } else { min_current.max(self.demand.smoothed) }
     }
 }
@@ -68,15 +68,15 @@ impl Borrower {
 pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
     let limited = || levels.iter().filter(|level| !level.exempt);
     let exempt_sum: u64 =
-        levels.iter().filter(|level| level.exempt).map(Borrower::min_current).sum();
+        levels.iter().filter(|level| level.exempt).map(Borrower::minimum_demand).sum();
     let min_sum = limited().map(|level| level.limits.min).sum::<u64>() as f64;
-    let min_current_sum = limited().map(Borrower::min_current).sum::<u64>() as f64;
+    let min_current_sum = limited().map(Borrower::minimum_demand).sum::<u64>() as f64;
     let remaining = nominal_sum as f64 - exempt_sum as f64;
 
     let (currents, seat_fair_frac) = if remaining <= min_current_sum {
         (
             limited()
-                .map(|level| limit_when_scarce(level, remaining, min_sum, min_current_sum))
+                .map(|level| limit_when_seats_are_scarce(level, remaining, min_sum, min_current_sum))
                 .collect(),
             0.0,
         )
@@ -88,7 +88,7 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
     let mut currents = currents.into_iter();
     let adjusted = levels.iter().map(|level| {
         let current = if level.exempt { None } else { currents.next() };
-        let current = current.unwrap_or_else(|| level.min_current());
+        let current = current.unwrap_or_else(|| level.minimum_demand());
         AdjustedLevel { target: level.target(), current }
     });
     Adjustment { levels: adjusted.collect(), seat_fair_frac }
@@ -96,13 +96,13 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
 
 /// Computes a level's limit when there are too few seats for every level's minimum demand. The
 /// level gets its lower limit, plus a proportional share of the remaining seats.
-fn limit_when_scarce(level: &Borrower, remaining: f64, min_sum: f64, min_current_sum: f64) -> u64 {
+fn limit_when_seats_are_scarce(level: &Borrower, remaining: f64, min_sum: f64, min_current_sum: f64) -> u64 {
     let min = level.limits.min;
     if remaining <= min_sum {
         return min;
     }
     let share = (remaining - min_sum) / (min_current_sum - min_sum);
-    min + ((level.min_current() - min) as f64 * share).round() as u64
+    min + ((level.minimum_demand() - min) as f64 * share).round() as u64
 }
 
 fn limits_by_target(required_sum: f64, levels: &[&Borrower]) -> (Vec<u64>, f64) {
@@ -110,7 +110,7 @@ fn limits_by_target(required_sum: f64, levels: &[&Borrower]) -> (Vec<u64>, f64) 
         .iter()
         .map(|level| Item {
             target: level.target(),
-            lower: level.min_current() as f64,
+            lower: level.minimum_demand() as f64,
             upper: level.limits.max as f64,
         })
         .collect();

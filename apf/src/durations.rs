@@ -29,12 +29,12 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
         self.value
     }
 
-    /// Sets the value at `now`. A full buffer is flushed to `count`, as in [`Self::settle`].
+    /// Sets the value at `now`. A full buffer is flushed to `count`, as in [`Self::flush`].
     pub(crate) fn change(&mut self, now: Moment, value: T, count: impl FnMut(T, u64)) {
         if value == self.value {
             return;
         }
-        self.record(now);
+        self.record_elapsed_time(now);
         self.value = value;
         if self.buffer.len() >= VALUES_MAX {
             self.count(count);
@@ -43,12 +43,12 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
 
     /// Flushes the buffer: calls `count` with each value and the nanoseconds (possibly 0) for which
     /// it was held.
-    pub(crate) fn settle(&mut self, now: Moment, count: impl FnMut(T, u64)) {
-        self.record(now);
+    pub(crate) fn flush(&mut self, now: Moment, count: impl FnMut(T, u64)) {
+        self.record_elapsed_time(now);
         self.count(count);
     }
 
-    fn record(&mut self, now: Moment) {
+    fn record_elapsed_time(&mut self, now: Moment) {
         let passed = now.nanos_since(self.since);
         // Callers read the clock before taking the lock, so `now` can go backwards.
         self.since = self.since.max(now);
@@ -94,7 +94,7 @@ mod tests {
                 prop_assert!(durations.buffer.len() < VALUES_MAX);
             }
             *expected.entry(durations.value()).or_insert(0) += 5;
-            durations.settle(at(passed + 5), |value, nanos| {
+            durations.flush(at(passed + 5), |value, nanos| {
                 *counted.entry(value).or_insert(0) += nanos;
             });
             prop_assert_eq!(counted, expected);
@@ -108,7 +108,7 @@ mod tests {
         let mut durations = ValueDurations::new(at(10), 'a');
         let mut counted = Vec::new();
         durations.change(at(0), 'b', |value, nanos| counted.push((value, nanos)));
-        durations.settle(at(12), |value, nanos| counted.push((value, nanos)));
+        durations.flush(at(12), |value, nanos| counted.push((value, nanos)));
         assert_eq!(counted, [('a', 0), ('b', 2)]);
     }
 }

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
     use crate::durations::ValueDurations;
     use crate::moment::Moment;
-    use crate::test_support::{Json, seconds, vectors};
+    use crate::test_support::{Json, seconds, load_test_vectors};
 
     fn assert_statistics(actual: &Statistics, expected: &Json, case: &Json) {
         let pairs = [
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn integrals_are_as_recorded() {
-        for case in vectors("integrator").as_array().unwrap() {
+        for case in load_test_vectors("integrator").as_array().unwrap() {
             let start = Moment::now();
             let mut durations = ValueDurations::new(start, 0.0);
             let mut integrator = Integrator::new();
@@ -134,7 +134,7 @@ mod tests {
             }
             let end = start + seconds(&case["resetAtSecond"]);
             for period in ["result", "immediatelyAfterReset"] {
-                durations.settle(end, |value, nanos| integrator.count(value, nanos));
+                durations.flush(end, |value, nanos| integrator.count(value, nanos));
                 assert_statistics(&integrator.reset(), &case[period], case);
             }
         }

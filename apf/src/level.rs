@@ -64,23 +64,23 @@ impl<T> Level<T> {
         arrival: Arrival<T>,
         effects: &mut Effects<T>,
     ) -> Arrived<T> {
-        self.change(now, |queue_set| queue_set.arrive(now, arrival, effects))
+        self.update_queue_set(now, |queue_set| queue_set.arrive(now, arrival, effects))
     }
 
     /// Removes a waiting request from its queue. See [`QueueSet::cancel`].
     pub fn cancel(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Option<T> {
-        self.change(now, |queue_set| queue_set.cancel(now, id, effects))
+        self.update_queue_set(now, |queue_set| queue_set.cancel(now, id, effects))
     }
 
     /// Ends a request's execution. See [`QueueSet::finish`].
     pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
-        self.change(now, |queue_set| queue_set.finish(now, id, effects))
+        self.update_queue_set(now, |queue_set| queue_set.finish(now, id, effects))
     }
 
     /// Frees the seats of finished requests whose additional latency has passed. See
     /// [`QueueSet::advance`].
     pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
-        self.change(now, |queue_set| queue_set.advance(now, effects));
+        self.update_queue_set(now, |queue_set| queue_set.advance(now, effects));
     }
 
     /// Applies new limits and queue settings. See [`QueueSet::reconfigure`].
@@ -90,7 +90,7 @@ impl<T> Level<T> {
         configuration: Configuration,
         effects: &mut Effects<T>,
     ) {
-        self.change(now, |queue_set| queue_set.reconfigure(now, configuration, effects));
+        self.update_queue_set(now, |queue_set| queue_set.reconfigure(now, configuration, effects));
     }
 
     /// Records a 429 response and returns its `Retry-After` in seconds.
@@ -108,7 +108,7 @@ impl<T> Level<T> {
     }
 
     /// Changes the queue set, and then records its new totals as the level's demand and utilization.
-    fn change<R>(&mut self, now: Moment, change: impl FnOnce(&mut QueueSet<T>) -> R) -> R {
+    fn update_queue_set<R>(&mut self, now: Moment, change: impl FnOnce(&mut QueueSet<T>) -> R) -> R {
         let result = change(&mut self.queue_set);
         self.ratios.set(now, self.queue_set.totals());
         result

@@ -92,14 +92,14 @@ impl Drop for Permit {
 mod tests {
     use super::*;
 
-    fn limited(read_only: u32, mutating: u32) -> (MaxInFlight, Arc<InFlight>) {
+    fn new_limiter(read_only: u32, mutating: u32) -> (MaxInFlight, Arc<InFlight>) {
         let in_flight = Arc::new(InFlight::new(Moment::now()));
         (MaxInFlight::new(read_only, mutating, Arc::clone(&in_flight)).unwrap(), in_flight)
     }
 
     #[test]
     fn permits_are_limited_by_kind_and_freed_on_drop() {
-        let (limits, in_flight) = limited(1, 2);
+        let (limits, in_flight) = new_limiter(1, 2);
         let first = limits.try_acquire(RequestKind::ReadOnly, &[]).unwrap();
         assert!(limits.try_acquire(RequestKind::ReadOnly, &[]).is_err());
         let other = limits.try_acquire(RequestKind::Mutating, &[]).unwrap();
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn system_masters_bypass_the_limit_and_zero_is_unlimited() {
-        let (limits, in_flight) = limited(1, 0);
+        let (limits, in_flight) = new_limiter(1, 0);
         let _first = limits.try_acquire(RequestKind::ReadOnly, &[]).unwrap();
         let masters = ["system:masters".to_owned()];
         let _second = limits.try_acquire(RequestKind::ReadOnly, &masters).unwrap();

@@ -49,11 +49,11 @@ impl QueueWaitLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{epoch, seconds, vectors};
+    use crate::test_support::{epoch, seconds, load_test_vectors};
 
     #[test]
     fn waits_are_limited_as_recorded() {
-        for case in vectors("queue-wait-limit").as_array().unwrap() {
+        for case in load_test_vectors("queue-wait-limit").as_array().unwrap() {
             let start = epoch();
             if case["contextDone"] == true {
                 let limit = QueueWaitLimit::without_deadline(Duration::MAX);

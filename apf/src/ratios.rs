@@ -93,9 +93,9 @@ impl LevelRatios {
     }
 
     /// Flushes the buffered durations and returns the histograms.
-    fn settled(&mut self, now: Moment) -> &mut LevelHistograms {
+    fn flushed_histograms(&mut self, now: Moment) -> &mut LevelHistograms {
         let Self { durations, histograms } = self;
-        durations.settle(now, |level, nanos| histograms.count(level, nanos));
+        durations.flush(now, |level, nanos| histograms.count(level, nanos));
         histograms
     }
 
@@ -114,11 +114,11 @@ impl LevelRatios {
 
     /// Returns the statistics of seat demand since the last call.
     pub(crate) fn end_period(&mut self, now: Moment) -> Statistics {
-        self.settled(now).demand_of_period.reset()
+        self.flushed_histograms(now).demand_of_period.reset()
     }
 
     pub(crate) fn set_denominators(&mut self, now: Moment, waiting: u64, concurrency: u64) {
-        let histograms = self.settled(now);
+        let histograms = self.flushed_histograms(now);
         histograms.waiting.set_denominator(waiting as f64);
         let concurrency = concurrency as f64;
         histograms.demand.set_denominator(concurrency);
@@ -127,7 +127,7 @@ impl LevelRatios {
     }
 
     pub(crate) fn snapshot(mut self, now: Moment, priority_level: &str) -> LevelRatiosSnapshot {
-        let histograms = self.settled(now);
+        let histograms = self.flushed_histograms(now);
         LevelRatiosSnapshot {
             priority_level: priority_level.to_owned(),
             demand_seats: histograms.demand.snapshot(),
@@ -242,7 +242,7 @@ impl InFlight {
     /// A snapshot of `read_vs_write_current_requests`.
     #[must_use]
     pub fn snapshot(&self, now: Moment, phase: Phase, kind: RequestKind) -> HistogramSnapshot {
-        self.kinds[kind.index()].lock().settled(now)[phase.index()].snapshot()
+        self.kinds[kind.index()].lock().flushed_histograms(now)[phase.index()].snapshot()
     }
 
     /// Sets the capacity that utilization is measured against. With APF, read-only and mutating
@@ -255,7 +255,7 @@ impl InFlight {
         denominator: u64,
     ) {
         let mut counts = self.kinds[kind.index()].lock();
-        counts.settled(now)[phase.index()].set_denominator(denominator.max(1) as f64);
+        counts.flushed_histograms(now)[phase.index()].set_denominator(denominator.max(1) as f64);
     }
 }
 
@@ -274,9 +274,9 @@ impl InFlightCounts {
     }
 
     /// Flushes the buffered durations and returns the histograms.
-    fn settled(&mut self, now: Moment) -> &mut [TimingHistogram; 2] {
+    fn flushed_histograms(&mut self, now: Moment) -> &mut [TimingHistogram; 2] {
         let Self { durations, ratios, .. } = self;
-        durations.settle(now, |counts, nanos| count(ratios, counts, nanos));
+        durations.flush(now, |counts, nanos| count(ratios, counts, nanos));
         ratios
     }
 }

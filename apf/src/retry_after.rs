@@ -69,11 +69,11 @@ impl RetryAfter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::vectors;
+    use crate::test_support::load_test_vectors;
 
     #[test]
     fn retry_after_values_are_as_recorded() {
-        for scenario in vectors("retry-after").as_array().unwrap() {
+        for scenario in load_test_vectors("retry-after").as_array().unwrap() {
             let mut retry_after = RetryAfter::default();
             for step in scenario["steps"].as_array().unwrap() {
                 for _ in 0..step["drops"].as_u64().unwrap() {

@@ -98,7 +98,7 @@ impl fmt::Display for SeatSeconds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{Json, vectors};
+    use crate::test_support::{Json, load_test_vectors};
 
     fn units(case: &Json) -> SeatSeconds {
         SeatSeconds::from_units(case["raw"].as_str().unwrap().parse().unwrap())
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn seats_times_durations_are_as_recorded() {
-        for case in vectors("seat-seconds")["seatsTimesDuration"].as_array().unwrap() {
+        for case in load_test_vectors("seat-seconds")["seatsTimesDuration"].as_array().unwrap() {
             let seats = case["seats"].as_f64().unwrap();
             let nanos = case["durationNs"].as_i64().unwrap();
             let size = Duration::from_nanos(nanos.unsigned_abs());
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn estimated_work_is_that_of_the_estimated_duration() {
+    fn estimated_work_is_seats_times_the_estimated_duration() {
         for seats in [0, 1, 7, 100, u64::from(u32::MAX)] {
             let expected = SeatSeconds::new(seats as f64, ESTIMATED_SERVICE_DURATION);
             assert_eq!(SeatSeconds::estimated(seats), expected);
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn durations_per_seat_are_as_recorded() {
-        for case in vectors("seat-seconds")["durationPerSeat"].as_array().unwrap() {
+        for case in load_test_vectors("seat-seconds")["durationPerSeat"].as_array().unwrap() {
             let per_seat = units(case).duration_per_seat(case["seats"].as_f64().unwrap());
             assert_eq!(
                 per_seat.as_nanos(),
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn formatting_is_as_recorded() {
-        for case in vectors("seat-seconds")["strings"].as_array().unwrap() {
+        for case in load_test_vectors("seat-seconds")["strings"].as_array().unwrap() {
             assert_eq!(units(case).to_string(), case["string"].as_str().unwrap());
         }
     }

@@ -112,15 +112,15 @@ impl Dealer {
         let remainders = self.remainders(hash, size);
         let mut cards = [0; MAX_HAND_SIZE];
         for (position, card) in cards[..size].iter_mut().enumerate() {
-            *card = last_card(&remainders[..=position]);
+            *card = queue_index_of_last_pick(&remainders[..=position]);
         }
         Hand { cards, size }
     }
 
     /// Returns the queue index at `position` of `deal(hash)`, without computing the others.
     /// `position` must be less than the hand size.
-    pub(crate) fn card(self, hash: u64, position: usize) -> u32 {
-        last_card(&self.remainders(hash, position + 1)[..=position])
+    pub(crate) fn queue_index_at(self, hash: u64, position: usize) -> u32 {
+        queue_index_of_last_pick(&self.remainders(hash, position + 1)[..=position])
     }
 
     /// Derives the first `count` picks from `hash`. Each pick is an index among the queues that
@@ -139,7 +139,7 @@ impl Dealer {
 }
 
 /// Converts the last pick to an index among all queues, by skipping the queues picked before it.
-fn last_card(remainders: &[u32]) -> u32 {
+fn queue_index_of_last_pick(remainders: &[u32]) -> u32 {
     let backwards = remainders.iter().copied().rev();
     backwards.reduce(|card, earlier| card + u32::from(card >= earlier)).unwrap_or_default()
 }
@@ -166,7 +166,7 @@ pub fn flow_hash(flow_schema_name: &str, distinguisher: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{Json, vectors};
+    use crate::test_support::{Json, load_test_vectors};
 
     fn size(case: &Json, field: &str) -> i32 {
         i32::try_from(case[field].as_i64().unwrap()).unwrap()
@@ -179,13 +179,13 @@ mod tests {
     fn assert_hand(dealer: Dealer, hash: u64, expected: &Json) {
         let expected: Vec<u32> = serde_json::from_value(expected.clone()).unwrap();
         assert_eq!(dealer.deal(hash).cards(), expected);
-        let one_by_one = (0..expected.len()).map(|position| dealer.card(hash, position));
+        let one_by_one = (0..expected.len()).map(|position| dealer.queue_index_at(hash, position));
         assert_eq!(one_by_one.collect::<Vec<_>>(), expected);
     }
 
     #[test]
     fn required_bits_and_errors_are_as_recorded() {
-        for case in vectors("shuffle-sharding")["entropy"].as_array().unwrap() {
+        for case in load_test_vectors("shuffle-sharding")["entropy"].as_array().unwrap() {
             let deck_size = size(case, "deckSize");
             let hand_size = size(case, "handSize");
             let dealer = Dealer::new(deck_size, hand_size);
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn hands_are_as_recorded() {
-        for case in vectors("shuffle-sharding")["hands"].as_array().unwrap() {
+        for case in load_test_vectors("shuffle-sharding")["hands"].as_array().unwrap() {
             let dealer = Dealer::new(size(case, "deckSize"), size(case, "handSize")).unwrap();
             assert_hand(dealer, hash(case), &case["hand"]);
         }
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn flow_hashes_and_their_hands_are_as_recorded() {
-        for case in vectors("flow-hash").as_array().unwrap() {
+        for case in load_test_vectors("flow-hash").as_array().unwrap() {
             let schema = case["flowSchema"].as_str().unwrap();
             let hash_of_flow = flow_hash(schema, case["distinguisher"].as_str().unwrap());
             assert_eq!(hash_of_flow, hash(case), "{case}");

@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_is_written_six_times_a_minute() {
+    fn a_status_is_written_at_most_six_times_a_minute() {
         let start = epoch();
         let mut limiter = StatusWriteLimiter::default();
         for second in 0..6 {

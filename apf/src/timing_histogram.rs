@@ -40,7 +40,7 @@ impl TimingHistogram {
     pub(crate) fn count(&mut self, numerator: f64, nanos: u64) {
         if numerator != self.numerator {
             self.numerator = numerator;
-            self.find_bucket();
+            self.update_ratio_and_bucket();
         }
         self.nanos[self.bucket] += nanos;
         self.sum += self.value * nanos as f64;
@@ -49,7 +49,7 @@ impl TimingHistogram {
     pub(crate) fn set_denominator(&mut self, denominator: f64) {
         if denominator != self.denominator {
             self.denominator = denominator;
-            self.find_bucket();
+            self.update_ratio_and_bucket();
         }
     }
 
@@ -63,7 +63,7 @@ impl TimingHistogram {
         HistogramSnapshot { buckets, count: self.nanos.iter().sum(), sum: self.sum }
     }
 
-    fn find_bucket(&mut self) {
+    fn update_ratio_and_bucket(&mut self) {
         self.value = self.numerator / self.denominator;
         self.bucket = bucket_of(self.value, self.bounds);
     }
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_nanosecond_counts_with_the_ratio_of_its_time() {
+    fn each_ratio_is_weighted_by_how_long_it_was_held() {
         let mut histogram = TimingHistogram::new(&[0.0, 0.5, 1.0]);
         histogram.count(0.0, 10);
         histogram.set_denominator(4.0);

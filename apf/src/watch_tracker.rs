@@ -34,7 +34,7 @@ impl WatchTracker {
         if target.resource == "pods" && of_one_node {
             return None;
         }
-        let key = format!("{}{}\0{}", prefix(target), target.namespace, target.name);
+        let key = format!("{}{}\0{}", resource_key_prefix(target), target.namespace, target.name);
         *self.counts.write().entry(key.clone()).or_default() += 1;
         Some(WatchRegistration { tracker: Arc::clone(self), key })
     }
@@ -49,7 +49,7 @@ impl WatchTracker {
         if counts.is_empty() {
             return 0;
         }
-        let mut key = prefix(target);
+        let mut key = resource_key_prefix(target);
         let prefix_length = key.len();
         let mut count = |namespace: &str, name: &str| {
             key.truncate(prefix_length);
@@ -67,7 +67,7 @@ impl WatchTracker {
     }
 }
 
-fn prefix(target: &ResourceTarget<'_>) -> String {
+fn resource_key_prefix(target: &ResourceTarget<'_>) -> String {
     format!("{}\0{}\0", target.api_group, target.resource)
 }
 
@@ -87,7 +87,7 @@ impl Drop for WatchRegistration {
 mod tests {
     use super::*;
     use crate::digest::Target;
-    use crate::test_support::{RequestInfo, strings, vectors};
+    use crate::test_support::{RequestInfo, strings, load_test_vectors};
 
     fn target(info: &RequestInfo) -> ResourceTarget<'_> {
         match info.target() {
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn interested_watches_are_counted_as_recorded() {
-        for scenario in vectors("watch-tracker").as_array().unwrap() {
+        for scenario in load_test_vectors("watch-tracker").as_array().unwrap() {
             let tracker = Arc::new(WatchTracker::default());
             let mut registrations = Vec::new();
             for url in strings(&scenario["registeredWatches"]) {

@@ -11,7 +11,7 @@ pub enum Unit {
 }
 
 impl Unit {
-    fn check(self, text: &str, max: usize) -> Option<String> {
+    fn length_error(self, text: &str, max: usize) -> Option<String> {
         let unit = match self {
             Self::Characters => "characters",
             Self::Bytes => "bytes",
@@ -56,7 +56,7 @@ pub fn dns_subdomain(text: &str, unit: Unit) -> Vec<String> {
     if fits && text.len() <= SUBDOMAIN_BYTES_MAX {
         return Vec::new();
     }
-    let mut messages: Vec<String> = unit.check(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
+    let mut messages: Vec<String> = unit.length_error(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
     if !fits {
         messages.push(SUBDOMAIN.to_owned());
     }
@@ -68,7 +68,7 @@ pub fn dns_subdomain(text: &str, unit: Unit) -> Vec<String> {
 #[doc(hidden)]
 pub fn dns_subdomain_caseless(text: &str) -> Vec<String> {
     let mut messages: Vec<String> =
-        Unit::Bytes.check(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
+        Unit::Bytes.length_error(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
     if !is_subdomain(&text.to_lowercase()) {
         messages.push(SUBDOMAIN_CASELESS.to_owned());
     }
@@ -82,7 +82,7 @@ pub fn dns_label(text: &str, unit: Unit) -> Vec<String> {
     if fits && text.len() <= LABEL_BYTES_MAX {
         return Vec::new();
     }
-    let mut messages: Vec<String> = unit.check(text, LABEL_BYTES_MAX).into_iter().collect();
+    let mut messages: Vec<String> = unit.length_error(text, LABEL_BYTES_MAX).into_iter().collect();
     if !fits {
         let message = if is_subdomain(text) { "must not contain dots" } else { LABEL };
         messages.push(message.to_owned());
@@ -115,10 +115,10 @@ pub fn qualified_name(text: &str) -> Vec<String> {
     if name.is_empty() {
         messages.push("name part must be non-empty".to_owned());
     } else {
-        let wrong = Unit::Bytes.check(name, LABEL_BYTES_MAX);
+        let wrong = Unit::Bytes.length_error(name, LABEL_BYTES_MAX);
         messages.extend(wrong.map(|message| format!("name part {message}")));
     }
-    if !is_qualified(name) {
+    if !is_qualified_name_part(name) {
         messages.push(format!("name part {QUALIFIED}"));
     }
     messages
@@ -178,8 +178,8 @@ pub fn c_identifier(text: &str) -> Vec<String> {
 /// Checks a label value (Kubernetes' `IsValidLabelValue`).
 #[must_use]
 pub fn label_value(text: &str) -> Vec<String> {
-    let mut messages: Vec<String> = Unit::Bytes.check(text, LABEL_BYTES_MAX).into_iter().collect();
-    if !(text.is_empty() || is_qualified(text)) {
+    let mut messages: Vec<String> = Unit::Bytes.length_error(text, LABEL_BYTES_MAX).into_iter().collect();
+    if !(text.is_empty() || is_qualified_name_part(text)) {
         messages.push(LABEL_VALUE.to_owned());
     }
     messages
@@ -214,26 +214,26 @@ fn is_subdomain(text: &str) -> bool {
 }
 
 fn is_label(text: &[u8]) -> bool {
-    is_framed(text, LOWER, LOWER | DASH)
+    matches_character_classes(text, LOWER, LOWER | DASH)
 }
 
-fn is_qualified(text: &str) -> bool {
-    is_framed(text.as_bytes(), LOWER | UPPER, LOWER | UPPER | DASH | INNER)
+fn is_qualified_name_part(text: &str) -> bool {
+    matches_character_classes(text.as_bytes(), LOWER | UPPER, LOWER | UPPER | DASH | INNER)
 }
 
 /// Whether `text` is non-empty, its first and last bytes are in the character classes `end`, and
 /// all other bytes are in the classes `middle`. Both are bit masks.
-fn is_framed(text: &[u8], end: u8, middle: u8) -> bool {
+fn matches_character_classes(text: &[u8], end: u8, middle: u8) -> bool {
     match text {
         [] => false,
-        [only] => is(*only, end),
+        [only] => is_in_classes(*only, end),
         [first, rest @ .., last] => {
-            is(*first, end) && is(*last, end) && rest.iter().all(|byte| is(*byte, middle))
+            is_in_classes(*first, end) && is_in_classes(*last, end) && rest.iter().all(|byte| is_in_classes(*byte, middle))
         }
     }
 }
 
-fn is(byte: u8, classes: u8) -> bool {
+fn is_in_classes(byte: u8, classes: u8) -> bool {
     CLASSES[usize::from(byte)] & classes != 0
 }
 

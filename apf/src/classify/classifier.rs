@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use api::flowcontrol::v1::{FlowSchema, PolicyRulesWithSubjects};
 use tuning::Tunable;
 
-use super::target_index::{TargetIndex, is_wide};
+use super::target_index::{TargetIndex, is_too_large_to_index};
 use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, is_all, target_matches};
 use crate::digest::{RequestDigest, Target};
 
@@ -48,7 +48,7 @@ struct IndexedRule {
     /// and `None` if that depends on the request. This spares most rules an evaluation, which takes
     /// about ten dependent memory reads.
     of_resources: Option<bool>,
-    is_wide: bool,
+    is_too_large_to_index: bool,
 }
 
 /// Caches whether each large rule matches the current request, keyed by FlowSchema index and rule
@@ -89,8 +89,8 @@ impl Classifier {
                 let noted = IndexedRule {
                     schema: position,
                     number,
-                    of_resources: of_resources(rule),
-                    is_wide: is_wide(rule),
+                    of_resources: constant_resource_match(rule),
+                    is_too_large_to_index: is_too_large_to_index(rule),
                 };
                 for subject in &rule.subjects {
                     subjects.add(SubjectMatcher::new(subject), noted);
@@ -107,7 +107,7 @@ impl Classifier {
         let mut first = None;
         let mut evaluated = RuleMatchCache::new();
         let mut of_all_resources = matches!(digest.target, Target::Resource(_));
-        for rules in self.subjects.rules(digest.user_name, digest.groups) {
+        for rules in self.subjects.rules_for_user(digest.user_name, digest.groups) {
             let is_earlier = |rule: &&IndexedRule| first.is_none_or(|first| rule.schema < first);
             let mut found =
                 rules.list.iter().take(FEW_RULES.get()).take_while(is_earlier).find(|rule| {
@@ -116,7 +116,7 @@ impl Classifier {
                 });
             if found.is_none() && rules.list.get(FEW_RULES.get()).filter(is_earlier).is_some() {
                 of_all_resources = false;
-                found = self.look_up(rules, &digest.target, &mut evaluated).filter(is_earlier);
+                found = self.find_rule_in_index(rules, &digest.target, &mut evaluated).filter(is_earlier);
             }
             first = found.map(|rule| rule.schema).or(first);
         }
@@ -130,7 +130,7 @@ impl Classifier {
     }
 
     /// Finds the first matching rule through the subject's [`TargetIndex`].
-    fn look_up<'r>(
+    fn find_rule_in_index<'r>(
         &self,
         rules: &'r SubjectRules,
         target: &Target<'_>,
@@ -156,14 +156,14 @@ impl Classifier {
         }
         let evaluate =
             || target_matches(&self.schemas[rule.schema].spec.rules[rule.number], target);
-        match rule.is_wide {
+        match rule.is_too_large_to_index {
             true => *evaluated.entry((rule.schema, rule.number)).or_insert_with(evaluate),
             false => evaluate(),
         }
     }
 }
 
-fn of_resources(rule: &PolicyRulesWithSubjects) -> Option<bool> {
+fn constant_resource_match(rule: &PolicyRulesWithSubjects) -> Option<bool> {
     let matches_all = rule.resource_rules.iter().any(|rule| {
         let lists = [&rule.verbs, &rule.api_groups, &rule.resources, &rule.namespaces];
         rule.cluster_scope && lists.into_iter().all(|list| is_all(list))
@@ -186,7 +186,7 @@ impl SubjectIndex {
     }
 
     /// The rule lists that apply to a user: one for each subject that the user matches.
-    fn rules<'a>(
+    fn rules_for_user<'a>(
         &'a self,
         user_name: &str,
         groups: &'a [String],
@@ -255,19 +255,19 @@ mod tests {
         })
     }
 
-    fn some_of(values: &'static [&'static str]) -> impl Strategy<Value = Vec<&'static str>> {
+    fn wildcard_or_subset_of(values: &'static [&'static str]) -> impl Strategy<Value = Vec<&'static str>> {
         prop_oneof![1 => Just(vec!["*"]), 6 => prop::sample::subsequence(values, 0..3)]
     }
 
     fn rule_for_all_users() -> impl Strategy<Value = Arc<FlowSchema>> {
         let lists = (
-            some_of(&["get", "list", "create"]),
-            some_of(&["", "apps", "batch"]),
-            some_of(&["pods", "pods/status", "jobs"]),
-            some_of(&["a", "b", "c"]),
-            some_of(&["/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e"]),
+            wildcard_or_subset_of(&["get", "list", "create"]),
+            wildcard_or_subset_of(&["", "apps", "batch"]),
+            wildcard_or_subset_of(&["pods", "pods/status", "jobs"]),
+            wildcard_or_subset_of(&["a", "b", "c"]),
+            wildcard_or_subset_of(&["/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e"]),
         );
-        // Many copies make the rule too large to index (see `is_wide`).
+        // Many copies make the rule too large to index (see `is_too_large_to_index`).
         let copies = prop_oneof![9 => Just(1_usize), 1 => Just(20)];
         (lists, any::<bool>(), copies).prop_map(|(lists, scope, copies)| {
             let (verbs, groups, resources, namespaces, paths) = lists;
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_covers_all_resources_unless_a_rule_tells_them_apart() {
+    fn a_match_holds_for_all_resource_requests_unless_an_earlier_rule_matches_only_some() {
         let all = schema_for_user("a", "any");
         let only_paths = schema(&[(vec![(0, 0)], true)]);
         let mut only_lists = FlowSchema::clone(&all);

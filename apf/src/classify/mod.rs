@@ -164,7 +164,7 @@ impl ResourceField {
             Self::Verbs => list_matches(values, target.verb),
             Self::ApiGroups => list_matches(values, target.api_group),
             Self::Resources => {
-                is_all(values) || values.iter().any(|resource| names_resource(resource, target))
+                is_all(values) || values.iter().any(|resource| resource_name_matches(resource, target))
             }
         }
     }
@@ -201,7 +201,7 @@ pub fn list_matches(list: &[String], value: &str) -> bool {
     is_all(list) || list.iter().any(|item| item == value)
 }
 
-fn names_resource(resource: &str, target: &ResourceTarget<'_>) -> bool {
+fn resource_name_matches(resource: &str, target: &ResourceTarget<'_>) -> bool {
     if target.subresource.is_empty() {
         return resource == target.resource;
     }
@@ -214,11 +214,11 @@ fn names_resource(resource: &str, target: &ResourceTarget<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{RequestInfo, strings, vectors};
+    use crate::test_support::{RequestInfo, strings, load_test_vectors};
 
     #[test]
     fn subjects_match_as_recorded() {
-        for case in vectors("classification")["subject"].as_array().unwrap() {
+        for case in load_test_vectors("classification")["subject"].as_array().unwrap() {
             let subject: Subject = serde_json::from_value(case["subject"].clone()).unwrap();
             let user = case["user"].as_str().unwrap();
             let matches = SubjectMatcher::new(&subject).matches(user, &strings(&case["groups"]));
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn resource_rules_match_as_recorded() {
-        for case in vectors("classification")["resourceRule"].as_array().unwrap() {
+        for case in load_test_vectors("classification")["resourceRule"].as_array().unwrap() {
             let rule: ResourcePolicyRule = serde_json::from_value(case["rule"].clone()).unwrap();
             let method = case["method"].as_str().unwrap();
             let url = case["url"].as_str().unwrap();
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn patterns_match_paths_as_recorded() {
-        for case in vectors("classification")["nonResourceURL"].as_array().unwrap() {
+        for case in load_test_vectors("classification")["nonResourceURL"].as_array().unwrap() {
             let pattern = case["rule"].as_str().unwrap();
             let path = case["path"].as_str().unwrap();
             assert_eq!(Some(path_matches(pattern, path)), case["match"].as_bool(), "{case}");

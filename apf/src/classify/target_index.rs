@@ -12,7 +12,7 @@ const FEW_VALUE_BYTES: usize = 256;
 
 /// Whether a rule has both many subjects and long value lists. Indexing or evaluating such a rule
 /// once per subject would cost too much.
-pub(super) fn is_wide(rule: &PolicyRulesWithSubjects) -> bool {
+pub(super) fn is_too_large_to_index(rule: &PolicyRulesWithSubjects) -> bool {
     let of_resources = rule
         .resource_rules
         .iter()
@@ -37,30 +37,30 @@ pub(super) struct TargetIndex {
     of_any_resource: Vec<usize>,
     /// Non-resource rules, keyed by URL pattern without its trailing `/*`.
     by_path: BTreeMap<String, Vec<usize>>,
-    /// Rules that are too large to index (see [`is_wide`]). They are candidates for every request.
+    /// Unindexed rules (see [`is_too_large_to_index`]). They are candidates for every request.
     wide: Vec<usize>,
 }
 
 impl TargetIndex {
     pub(super) fn new(rules: &[&PolicyRulesWithSubjects]) -> Self {
         let mut uses: BTreeMap<(ResourceField, &str), usize> = BTreeMap::new();
-        for rule in rules.iter().filter(|rule| !is_wide(rule)).flat_map(|rule| &rule.resource_rules)
+        for rule in rules.iter().filter(|rule| !is_too_large_to_index(rule)).flat_map(|rule| &rule.resource_rules)
         {
             for field in ResourceField::ALL {
-                for key in keys(rule, field).unwrap_or_default() {
+                for key in index_keys(rule, field).unwrap_or_default() {
                     *uses.entry((field, key)).or_default() += 1;
                 }
             }
         }
         let mut index = Self::default();
         for (number, rule) in rules.iter().enumerate() {
-            if is_wide(rule) {
+            if is_too_large_to_index(rule) {
                 index.wide.push(number);
                 continue;
             }
             for rule in &rule.resource_rules {
                 let named = ResourceField::ALL.into_iter();
-                let named = named.filter_map(|field| Some((field, keys(rule, field)?)));
+                let named = named.filter_map(|field| Some((field, index_keys(rule, field)?)));
                 let rarest = named.min_by_key(|(field, keys)| {
                     keys.iter().filter_map(|key| uses.get(&(*field, *key))).max().copied()
                 });
@@ -91,7 +91,7 @@ impl TargetIndex {
         match target {
             Target::Resource(target) => {
                 let values =
-                    [target.namespace, target.verb, target.api_group, stem(target.resource)];
+                    [target.namespace, target.verb, target.api_group, without_subresource(target.resource)];
                 let lists = self.by_field.iter().zip(values);
                 let lists = lists.filter_map(|(lists, value)| lists.get(value));
                 lists.chain([&self.of_any_resource, &self.wide]).collect()
@@ -106,16 +106,16 @@ impl TargetIndex {
 }
 
 /// The index keys for one field of a rule; `None` if the field is the wildcard.
-fn keys(rule: &ResourcePolicyRule, field: ResourceField) -> Option<Vec<&str>> {
+fn index_keys(rule: &ResourcePolicyRule, field: ResourceField) -> Option<Vec<&str>> {
     let values = Some(field.values(rule)).filter(|values| !is_all(values))?;
     let values = values.iter().map(String::as_str);
     Some(match field {
         ResourceField::Scope => values.chain(rule.cluster_scope.then_some("")).collect(),
-        ResourceField::Resources => values.map(stem).collect(),
+        ResourceField::Resources => values.map(without_subresource).collect(),
         ResourceField::Verbs | ResourceField::ApiGroups => values.collect(),
     })
 }
 
-fn stem(resource: &str) -> &str {
+fn without_subresource(resource: &str) -> &str {
     resource.split('/').next().unwrap_or_default()
 }

@@ -81,14 +81,14 @@ impl LevelSpec {
     pub fn read(name: &str, spec: &PriorityLevelConfigurationSpec) -> Result<Self, BrokenLevel> {
         let spec = match (spec.level_type.as_str(), &spec.exempt, &spec.limited) {
             ("Exempt", Some(exempt), None) => Self {
-                nominal_concurrency_shares: natural(exempt.nominal_concurrency_shares),
-                lendable_percent: natural(exempt.lendable_percent),
+                nominal_concurrency_shares: non_negative_or_zero(exempt.nominal_concurrency_shares),
+                lendable_percent: non_negative_or_zero(exempt.lendable_percent),
                 kind: LevelKind::Exempt,
             },
             ("Limited", None, Some(limited)) => Self {
-                nominal_concurrency_shares: natural(limited.nominal_concurrency_shares),
-                lendable_percent: natural(limited.lendable_percent),
-                kind: read_limited(limited)?,
+                nominal_concurrency_shares: non_negative_or_zero(limited.nominal_concurrency_shares),
+                lendable_percent: non_negative_or_zero(limited.lendable_percent),
+                kind: parse_limited(limited)?,
             },
             _ => return Err(BrokenLevel::TypeMismatch),
         };
@@ -114,28 +114,28 @@ impl LevelSpec {
     }
 }
 
-fn read_limited(limited: &LimitedPriorityLevelConfiguration) -> Result<LevelKind, BrokenLevel> {
+fn parse_limited(limited: &LimitedPriorityLevelConfiguration) -> Result<LevelKind, BrokenLevel> {
     let response = &limited.limit_response;
     let response = match (response.response_type.as_str(), &response.queuing) {
         ("Reject", None) => LimitResponse::Reject,
-        ("Queue", Some(queuing)) => LimitResponse::Queue(read_queuing(queuing)?),
+        ("Queue", Some(queuing)) => LimitResponse::Queue(parse_queuing(queuing)?),
         _ => return Err(BrokenLevel::ResponseMismatch),
     };
     let borrowing_limit_percent =
-        limited.borrowing_limit_percent.map(|percent| natural(Some(percent)));
+        limited.borrowing_limit_percent.map(|percent| non_negative_or_zero(Some(percent)));
     Ok(LevelKind::Limited { borrowing_limit_percent, response })
 }
 
-fn read_queuing(queuing: &QueuingConfiguration) -> Result<Queuing, DealerError> {
+fn parse_queuing(queuing: &QueuingConfiguration) -> Result<Queuing, DealerError> {
     Ok(Queuing {
         dealer: Dealer::new(queuing.queues, queuing.hand_size)?,
-        queue_length_limit: natural(Some(queuing.queue_length_limit)),
+        queue_length_limit: non_negative_or_zero(Some(queuing.queue_length_limit)),
     })
 }
 
 /// Converts to `u32`, with 0 for a missing or negative number. Defaulting and validation should
 /// already have ruled out both cases.
-fn natural(number: Option<i32>) -> u32 {
+fn non_negative_or_zero(number: Option<i32>) -> u32 {
     number.and_then(|number| u32::try_from(number).ok()).unwrap_or_default()
 }
 

@@ -63,11 +63,11 @@ fn percent_of(seats: u64, percent: u32) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::vectors;
+    use crate::test_support::load_test_vectors;
 
     #[test]
     fn max_seats_are_as_recorded() {
-        for case in vectors("limits")["maxSeats"].as_array().unwrap() {
+        for case in load_test_vectors("limits")["maxSeats"].as_array().unwrap() {
             let hand_size = u32::try_from(case["handSize"].as_u64().unwrap()).unwrap();
             let seats = max_seats(case["nominalCL"].as_u64().unwrap(), hand_size);
             assert_eq!(Some(seats), case["maxSeats"].as_u64(), "{case}");

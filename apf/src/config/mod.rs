@@ -104,7 +104,7 @@ pub(crate) fn activate(
 ) -> Digested {
     let mut digested = Digested { levels, ..Digested::default() };
     digested.activate_flow_schemas(flow_schemas);
-    digested.keep_old_levels(previous, &mut is_idle);
+    digested.keep_or_remove_deleted_levels(previous, &mut is_idle);
     for (name, fallback) in &*FALLBACK_LEVELS {
         digested.levels.entry((*name).to_owned()).or_insert_with(|| fallback.clone());
     }
@@ -147,7 +147,7 @@ impl Digested {
         }
     }
 
-    fn keep_old_levels(
+    fn keep_or_remove_deleted_levels(
         &mut self,
         previous: &BTreeMap<String, LevelInUse>,
         is_idle: &mut impl FnMut(&str) -> bool,

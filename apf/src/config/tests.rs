@@ -1,5 +1,5 @@
 use super::*;
-use crate::test_support::{Json, strings, vectors};
+use crate::test_support::{Json, strings, load_test_vectors};
 
 pub(crate) fn level(name: &str, spec: &Json) -> Arc<PriorityLevelConfiguration> {
     let mut object = PriorityLevelConfiguration::default();
@@ -39,8 +39,8 @@ fn queue_level(name: &str) -> Arc<PriorityLevelConfiguration> {
 }
 
 #[test]
-fn configurations_digest_as_recorded() {
-    let cases = vectors("config-digest");
+fn active_configurations_match_kube_apiserver() {
+    let cases = load_test_vectors("config-digest");
     for case in cases.as_array().unwrap() {
         let schemas = case["flowSchemas"].as_array().unwrap().iter().map(schema).collect();
         let digested =
@@ -78,7 +78,7 @@ fn a_deleted_level_quiesces_if_busy_and_is_removed_if_idle() {
 }
 
 #[test]
-fn flow_schemas_of_a_quiescing_level_dangle_at_once() {
+fn flow_schemas_are_dangling_while_their_deleted_level_still_drains() {
     let item = serde_json::json!({"name": "s", "priorityLevel": "busy", "matchingPrecedence": 5});
     let schemas = || vec![schema(&item)];
     let before = digest(schemas(), vec![queue_level("busy")], &BTreeMap::new(), |_| false);

@@ -41,12 +41,12 @@ impl SaturatedServer {
         objects["schemas"][1]["spec"]["matchingPrecedence"] = json!(200);
         let harness = Arc::new(ControllerHarness::new(20));
         let mut busy = Self { harness, objects, executing: Vec::new(), waiting: Vec::new() };
-        busy.apply();
-        assert_eq!(busy.fill("a"), (5, 2, QueueFull));
+        busy.apply_configuration();
+        assert_eq!(busy.send_until_rejected("a"), (5, 2, QueueFull));
         busy
     }
 
-    fn apply(&self) {
+    fn apply_configuration(&self) {
         fn list<T: serde::de::DeserializeOwned>(items: &Value) -> Vec<Arc<T>> {
             let parse = |item| Arc::new(T::deserialize(item).unwrap());
             items.as_array().unwrap().iter().map(parse).collect()
@@ -57,10 +57,10 @@ impl SaturatedServer {
     }
 
     /// Sets a field of the object at a JSON pointer, and returns its former value.
-    fn set(&mut self, pointer: &str, field: &str, value: impl Into<Value>) -> Value {
+    fn set_field(&mut self, pointer: &str, field: &str, value: impl Into<Value>) -> Value {
         let object = self.objects.pointer_mut(pointer).unwrap();
         let former = std::mem::replace(&mut object[field], value.into());
-        self.apply();
+        self.apply_configuration();
         former
     }
 
@@ -75,7 +75,7 @@ impl SaturatedServer {
 
     /// Sends requests until one is rejected. Returns the total numbers of executing and waiting
     /// requests, and the reason for the rejection.
-    fn fill(&mut self, user: &str) -> (usize, usize, RejectReason) {
+    fn send_until_rejected(&mut self, user: &str) -> (usize, usize, RejectReason) {
         for admission in std::mem::take(&mut self.waiting) {
             assert!(!matches!(self.poll(admission), Poll::Ready(Err(_))), "a request was lost");
         }
@@ -93,104 +93,104 @@ impl SaturatedServer {
 
     /// Finishes the executing requests and fills the level again. A lowered limit can be observed
     /// only after the earlier requests have finished.
-    fn refill(&mut self) -> (usize, usize, RejectReason) {
+    fn finish_and_refill(&mut self) -> (usize, usize, RejectReason) {
         self.executing.clear();
-        self.fill("a")
+        self.send_until_rejected("a")
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn queue_length_limit() {
+async fn editing_queue_length_limit_takes_effect() {
     let mut busy = SaturatedServer::new();
-    busy.set(QUEUING, "queueLengthLimit", 9);
-    assert_eq!(busy.fill("a"), (5, 9, QueueFull));
-    busy.set(QUEUING, "queueLengthLimit", 2);
-    assert_eq!(busy.refill(), (5, 4, QueueFull), "those that waited before keep their places");
-    assert_eq!(busy.refill(), (5, 2, QueueFull));
+    busy.set_field(QUEUING, "queueLengthLimit", 9);
+    assert_eq!(busy.send_until_rejected("a"), (5, 9, QueueFull));
+    busy.set_field(QUEUING, "queueLengthLimit", 2);
+    assert_eq!(busy.finish_and_refill(), (5, 4, QueueFull), "those that waited before keep their places");
+    assert_eq!(busy.finish_and_refill(), (5, 2, QueueFull));
 }
 
 #[tokio::test(start_paused = true)]
-async fn queues() {
+async fn editing_the_number_of_queues_takes_effect() {
     let mut busy = SaturatedServer::new();
     let fill_by_many = |busy: &mut SaturatedServer| {
         for user in 0..30 {
-            busy.fill(&format!("user-{user}"));
+            busy.send_until_rejected(&format!("user-{user}"));
         }
         busy.waiting.len()
     };
-    busy.set(QUEUING, "queues", 2);
+    busy.set_field(QUEUING, "queues", 2);
     assert_eq!(fill_by_many(&mut busy), 4);
-    busy.set(QUEUING, "queues", 1);
-    busy.refill();
+    busy.set_field(QUEUING, "queues", 1);
+    busy.finish_and_refill();
     assert_eq!(fill_by_many(&mut busy), 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn hand_size() {
+async fn editing_hand_size_takes_effect() {
     let mut busy = SaturatedServer::new();
-    busy.set(QUEUING, "queues", 2);
-    assert_eq!(busy.refill(), (5, 2, QueueFull));
-    busy.set(QUEUING, "handSize", 2);
-    assert_eq!(busy.fill("a"), (5, 4, QueueFull));
-    busy.set(QUEUING, "handSize", 1);
-    assert_eq!(busy.refill(), (5, 2, QueueFull));
+    busy.set_field(QUEUING, "queues", 2);
+    assert_eq!(busy.finish_and_refill(), (5, 2, QueueFull));
+    busy.set_field(QUEUING, "handSize", 2);
+    assert_eq!(busy.send_until_rejected("a"), (5, 4, QueueFull));
+    busy.set_field(QUEUING, "handSize", 1);
+    assert_eq!(busy.finish_and_refill(), (5, 2, QueueFull));
 }
 
 #[tokio::test(start_paused = true)]
-async fn limit_response() {
+async fn editing_limit_response_takes_effect() {
     let mut busy = SaturatedServer::new();
-    let queue = busy.set("/levels/0/spec/limited", "limitResponse", json!({ "type": "Reject" }));
-    assert_eq!(busy.fill("a"), (5, 2, ConcurrencyLimit));
+    let queue = busy.set_field("/levels/0/spec/limited", "limitResponse", json!({ "type": "Reject" }));
+    assert_eq!(busy.send_until_rejected("a"), (5, 2, ConcurrencyLimit));
     busy.executing.pop();
-    assert_eq!(busy.fill("a"), (5, 1, ConcurrencyLimit));
-    busy.set("/levels/0/spec/limited", "limitResponse", queue);
-    assert_eq!(busy.fill("a"), (5, 2, QueueFull));
+    assert_eq!(busy.send_until_rejected("a"), (5, 1, ConcurrencyLimit));
+    busy.set_field("/levels/0/spec/limited", "limitResponse", queue);
+    assert_eq!(busy.send_until_rejected("a"), (5, 2, QueueFull));
 }
 
 #[tokio::test(start_paused = true)]
-async fn nominal_concurrency_shares() {
+async fn editing_nominal_concurrency_shares_takes_effect() {
     for (level, shares, seats) in
         [("/levels/0/spec/limited", 45, 15), ("/levels/2/spec/exempt", 80, 1)]
     {
         let mut busy = SaturatedServer::new();
-        busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 0);
-        let former = busy.set(level, "nominalConcurrencyShares", shares);
-        assert_eq!(busy.refill(), (seats, 2, QueueFull), "{level}");
-        busy.set(level, "nominalConcurrencyShares", former);
-        assert_eq!(busy.refill(), (5, 2, QueueFull), "{level}");
+        busy.set_field("/levels/0/spec/limited", "borrowingLimitPercent", 0);
+        let former = busy.set_field(level, "nominalConcurrencyShares", shares);
+        assert_eq!(busy.finish_and_refill(), (seats, 2, QueueFull), "{level}");
+        busy.set_field(level, "nominalConcurrencyShares", former);
+        assert_eq!(busy.finish_and_refill(), (5, 2, QueueFull), "{level}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn lendable_percent_and_borrowing_limit_percent() {
+async fn editing_lending_and_borrowing_limits_takes_effect() {
     let mut busy = SaturatedServer::new();
     tokio::time::advance(ADJUSTMENT_PERIOD).await;
-    busy.set("/levels/1/spec/limited", "lendablePercent", 20);
-    assert_eq!(busy.fill("a"), (7, 2, QueueFull));
-    busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 20);
-    assert_eq!(busy.refill(), (6, 2, QueueFull));
-    busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 40);
-    assert_eq!(busy.fill("a"), (7, 2, QueueFull));
-    busy.set("/levels/1/spec/limited", "lendablePercent", 0);
-    assert_eq!(busy.refill(), (5, 2, QueueFull));
+    busy.set_field("/levels/1/spec/limited", "lendablePercent", 20);
+    assert_eq!(busy.send_until_rejected("a"), (7, 2, QueueFull));
+    busy.set_field("/levels/0/spec/limited", "borrowingLimitPercent", 20);
+    assert_eq!(busy.finish_and_refill(), (6, 2, QueueFull));
+    busy.set_field("/levels/0/spec/limited", "borrowingLimitPercent", 40);
+    assert_eq!(busy.send_until_rejected("a"), (7, 2, QueueFull));
+    busy.set_field("/levels/1/spec/limited", "lendablePercent", 0);
+    assert_eq!(busy.finish_and_refill(), (5, 2, QueueFull));
 }
 
 #[tokio::test(start_paused = true)]
-async fn distinguisher_method() {
+async fn editing_distinguisher_method_takes_effect() {
     for one_flow in [Value::Null, json!({ "type": "ByNamespace" })] {
         let mut busy = SaturatedServer::new();
-        busy.set(QUEUING, "queues", 512);
-        let by_user = busy.set("/schemas/0/spec", "distinguisherMethod", one_flow);
-        busy.refill();
-        assert_eq!(busy.fill("b"), (5, 2, QueueFull), "both users share a queue");
-        busy.set("/schemas/0/spec", "distinguisherMethod", by_user);
-        busy.refill();
-        assert_eq!(busy.fill("b"), (5, 4, QueueFull));
+        busy.set_field(QUEUING, "queues", 512);
+        let by_user = busy.set_field("/schemas/0/spec", "distinguisherMethod", one_flow);
+        busy.finish_and_refill();
+        assert_eq!(busy.send_until_rejected("b"), (5, 2, QueueFull), "both users share a queue");
+        busy.set_field("/schemas/0/spec", "distinguisherMethod", by_user);
+        busy.finish_and_refill();
+        assert_eq!(busy.send_until_rejected("b"), (5, 4, QueueFull));
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn fields_that_send_requests_to_another_level() {
+async fn editing_a_flow_schema_sends_requests_to_another_level() {
     for (object, field, value) in [
         ("", "priorityLevelConfiguration", json!({ "name": "idle" })),
         ("", "matchingPrecedence", json!(300)),
@@ -202,15 +202,15 @@ async fn fields_that_send_requests_to_another_level() {
     ] {
         let mut busy = SaturatedServer::new();
         let object = format!("/schemas/0/spec{object}");
-        let former = busy.set(&object, field, value);
-        assert_eq!(busy.fill("a"), (5 + 10, 2 + 2, QueueFull), "{field}");
-        busy.set(&object, field, former);
-        assert_eq!(busy.refill(), (5 + 2, 2, QueueFull), "{field}: `idle` only drains its queue");
+        let former = busy.set_field(&object, field, value);
+        assert_eq!(busy.send_until_rejected("a"), (5 + 10, 2 + 2, QueueFull), "{field}");
+        busy.set_field(&object, field, former);
+        assert_eq!(busy.finish_and_refill(), (5 + 2, 2, QueueFull), "{field}: `idle` only drains its queue");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn fields_that_match_namespaces_and_paths() {
+async fn editing_namespaces_or_non_resource_rules_changes_classification() {
     let request = TestRequest::by("a");
     let namespaced = Target::Resource(ResourceTarget { namespace: "team", ..request.target() });
     let path = Target::NonResource { verb: "get", path: "/version" };
@@ -225,10 +225,10 @@ async fn fields_that_match_namespaces_and_paths() {
         };
         let mut busy = SaturatedServer::new();
         let rule = format!("/schemas/0/spec/rules/0/{rules}/0");
-        let former = busy.set(&rule, field, json!([value]));
+        let former = busy.set_field(&rule, field, json!([value]));
         assert_eq!(level(&busy), "idle", "{field}");
-        busy.set(&rule, field, former);
+        busy.set_field(&rule, field, former);
         assert_eq!(level(&busy), "busy", "{field}");
-        assert_eq!(busy.fill("a"), (5, 2, QueueFull), "{field}");
+        assert_eq!(busy.send_until_rejected("a"), (5, 2, QueueFull), "{field}");
     }
 }

@@ -64,9 +64,9 @@ impl FlowController {
                 .set(Moment::now(), &Totals::default());
         }
         *in_use = digested.levels;
-        self.limit(&mut levels);
+        self.configure_levels(&mut levels);
         self.adjust_levels(&mut levels);
-        self.set_server_denominators(&levels);
+        self.set_server_utilization_denominators(&levels);
         self.in_use.store(Arc::new(self.build_snapshot(digested.flow_schemas, &levels)));
     }
 
@@ -76,7 +76,7 @@ impl FlowController {
     }
 
     /// Sets every level's limits before borrowing, and creates gates for new levels.
-    fn limit(&self, levels: &mut PriorityLevels) {
+    fn configure_levels(&self, levels: &mut PriorityLevels) {
         let PriorityLevels { in_use, seating, states, ratios } = levels;
         seating.configure(in_use);
         for ((name, level), allotment) in in_use.iter().zip(seating.levels().values()) {
@@ -108,12 +108,12 @@ impl FlowController {
             let Some(state) = states.get(name) else { continue };
             let Allotment { target, current, .. } = *allotment;
             state.observer.adjusted(&AdjustedLevel { target, current }, &allotment.demand);
-            state.gate.reconfigure(allotment, self.ratio_denominator(current));
+            state.gate.reconfigure(allotment, self.utilization_denominator(current));
         }
         self.options.observer.seat_fair_frac(seat_fair_frac);
     }
 
-    fn ratio_denominator(&self, current: u64) -> u64 {
+    fn utilization_denominator(&self, current: u64) -> u64 {
         if current > 0 {
             return current;
         }
@@ -121,7 +121,7 @@ impl FlowController {
         (server_limit / DENOMINATOR_WITHOUT_SEATS).round().max(1.0) as u64
     }
 
-    fn set_server_denominators(&self, levels: &PriorityLevels) {
+    fn set_server_utilization_denominators(&self, levels: &PriorityLevels) {
         let now = Moment::now();
         let queuing = levels.in_use.values().filter_map(|level| level.spec.queuing());
         let waiting = queuing

@@ -96,12 +96,12 @@ impl ActiveConfig {
                 && earlier.generation == self.generation
                 && matches!(digest.target, Target::Resource(_))
         };
-        let precedent = earlier.filter(holds).or_else(|| self.decide(digest))?;
+        let precedent = earlier.filter(holds).or_else(|| self.classify_uncached(digest))?;
         let schema = self.schema(precedent.route.position)?;
         Some((schema, Classification { flow: Arc::clone(&schema.flow), precedent }))
     }
 
-    fn decide(&self, digest: &RequestDigest<'_>) -> Option<Precedent> {
+    fn classify_uncached(&self, digest: &RequestDigest<'_>) -> Option<Precedent> {
         Some(Precedent { generation: self.generation, route: self.router.route(digest)? })
     }
 

@@ -18,10 +18,10 @@ use crate::queueset::RejectReason;
 use crate::ratios::Phase;
 use crate::test_support::{
     ControllerHarness, RequestInfo, TestRequest, queue_level, reject_level, schema_for_user,
-    strings, vectors,
+    strings, load_test_vectors,
 };
 
-fn with_defaults(options: Options) -> FlowController {
+fn controller_with_bootstrap_objects(options: Options) -> FlowController {
     let controller = FlowController::new(options, &SystemClock);
     let schemas = bootstrap::flow_schemas().map(|object| Arc::new(object.build())).collect();
     let levels = bootstrap::priority_levels().map(|object| Arc::new(object.build())).collect();
@@ -36,8 +36,8 @@ fn poll_once<F: Future>(future: std::pin::Pin<&mut F>) -> bool {
 
 #[test]
 fn requests_are_classified_as_recorded() {
-    let controller = with_defaults(Options::default());
-    let recorded = vectors("classification");
+    let controller = controller_with_bootstrap_objects(Options::default());
+    let recorded = load_test_vectors("classification");
     for case in recorded["defaultConfig"].as_array().unwrap() {
         let info =
             RequestInfo::read(case["method"].as_str().unwrap(), case["url"].as_str().unwrap());
@@ -58,7 +58,7 @@ fn requests_are_classified_as_recorded() {
 }
 
 /// Classifies a request, optionally with a cached classification.
-fn classified(
+fn classify_with_cache(
     controller: &FlowController,
     digest: &RequestDigest<'_>,
     earlier: Option<Precedent>,
@@ -68,8 +68,8 @@ fn classified(
 
 #[test]
 fn a_cached_classification_never_changes_the_result() {
-    let controller = with_defaults(Options::default());
-    let recorded = vectors("classification");
+    let controller = controller_with_bootstrap_objects(Options::default());
+    let recorded = load_test_vectors("classification");
     let cases = recorded["defaultConfig"].as_array().unwrap();
     let read = |case: &serde_json::Value| {
         RequestInfo::read(case["method"].as_str().unwrap(), case["url"].as_str().unwrap())
@@ -81,7 +81,7 @@ fn a_cached_classification_never_changes_the_result() {
         let digests =
             || infos.iter().map(|info| RequestDigest { user_name, groups, target: info.target() });
         let alone: Vec<_> =
-            digests().map(|digest| classified(&controller, &digest, None)).collect();
+            digests().map(|digest| classify_with_cache(&controller, &digest, None)).collect();
         let mut distinct = Vec::new();
         for precedent in &alone {
             if !distinct.contains(precedent) {
@@ -91,7 +91,7 @@ fn a_cached_classification_never_changes_the_result() {
         for (digest, expected) in digests().zip(&alone) {
             for earlier in &distinct {
                 assert_eq!(
-                    classified(&controller, &digest, Some(*earlier)),
+                    classify_with_cache(&controller, &digest, Some(*earlier)),
                     *expected,
                     "{digest:?}"
                 );
@@ -104,11 +104,11 @@ fn a_cached_classification_never_changes_the_result() {
 fn a_configuration_change_invalidates_cached_classifications() {
     let controller = ControllerHarness::with_one_seat(1, &["alice"]).controller;
     let input = TestRequest::by("alice");
-    let earlier = classified(&controller, &input.digest(), None);
+    let earlier = classify_with_cache(&controller, &input.digest(), None);
     let schemas = ["aaron", "alice"].map(|user| schema_for_user(user, "narrow"));
     drop(controller.digest(schemas.into(), vec![reject_level("narrow", 5)]));
-    let expected = classified(&controller, &input.digest(), None);
-    assert_eq!(classified(&controller, &input.digest(), Some(earlier)), expected);
+    let expected = classify_with_cache(&controller, &input.digest(), None);
+    assert_eq!(classify_with_cache(&controller, &input.digest(), Some(earlier)), expected);
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn there_are_two_levels_before_anything_is_stored() {
 
 #[test]
 fn limits_of_the_default_levels_are_those_of_kube_apiserver() {
-    let limits = with_defaults(Options::default()).limits();
+    let limits = controller_with_bootstrap_objects(Options::default()).limits();
     let current = |name: &str| limits[name].current;
     let levels = ["exempt", "node-high", "system", "leader-election", "workload-high"];
     assert_eq!(levels.map(current), [0, 170, 117, 58, 114]);
@@ -183,7 +183,7 @@ async fn raising_the_limit_dispatches_waiting_requests() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_level_that_turns_to_reject_drains_its_queues() {
+async fn a_level_switched_to_reject_still_serves_its_queued_requests() {
     let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("a");
@@ -290,7 +290,7 @@ async fn rejections_raise_the_retry_after_of_their_level() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn exempt_requests_and_rejected_ones_are_observed_in_the_order_of_kube_apiserver() {
+async fn exempt_and_rejected_requests_emit_metric_events_in_upstream_order() {
     let harness = ControllerHarness::new(2);
     let schemas = vec![schema_for_user("a", "strict"), schema_for_user("root", "exempt")];
     let exempt = bootstrap::priority_levels().find(|object| object.name == "exempt").unwrap();

@@ -92,8 +92,8 @@ impl LevelRow {
     pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
         let names =
             ["PriorityLevelName", "WaitingRequests", "ExecutingRequests", "RejectedRequests"];
-        rows(text, names, |[level, waiting, executing, rejected]| {
-            let [waiting, executing, rejected] = [waiting, executing, rejected].map(count);
+        parse_rows(text, names, |[level, waiting, executing, rejected]| {
+            let [waiting, executing, rejected] = [waiting, executing, rejected].map(parse_count);
             Some(Self { level: level.to_owned(), waiting, executing, rejected })
         })
     }
@@ -106,14 +106,14 @@ impl QueueRow {
     ///
     /// [`NoDump`] if a column is missing.
     pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
-        rows(
+        parse_rows(
             text,
             ["PriorityLevelName", "PendingRequests", "SeatsInUse"],
             |[level, waiting, seats]| {
                 Some(Self {
                     level: level.to_owned(),
                     waiting: waiting.parse().ok()?,
-                    seats: count(seats),
+                    seats: parse_count(seats),
                 })
             },
         )
@@ -127,10 +127,10 @@ impl RequestRow {
     ///
     /// [`NoDump`] if a column is missing.
     pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
-        rows(text, REQUEST, Self::of_cells)
+        parse_rows(text, REQUEST, Self::from_cells)
     }
 
-    fn of_cells(
+    fn from_cells(
         [level, schema, distinguisher, arrived, initial, last, started]: [&str; 7],
     ) -> Option<Self> {
         Some(Self {
@@ -138,7 +138,7 @@ impl RequestRow {
             schema: schema.to_owned(),
             distinguisher: distinguisher.to_owned(),
             arrived: arrived.parse().ok()?,
-            seats: count(initial).max(count(last)),
+            seats: parse_count(initial).max(parse_count(last)),
             is_executing: started != NO_TIME,
         })
     }
@@ -154,14 +154,14 @@ impl SenderRow {
         let names =
             [&REQUEST[..], &["UserName", "Verb", "APIPath", "Resource", "SubResource"]].concat();
         let names: [_; 12] = std::array::from_fn(|at| names[at]);
-        rows(text, names, |[request @ .., user, verb, path, resource, subresource]| {
+        parse_rows(text, names, |[request @ .., user, verb, path, resource, subresource]| {
             let target = match (resource, subresource) {
                 ("", _) => path.to_owned(),
                 (_, "") => resource.to_owned(),
                 _ => format!("{resource}/{subresource}"),
             };
             Some(Self {
-                request: RequestRow::of_cells(request)?,
+                request: RequestRow::from_cells(request)?,
                 user: user.to_owned(),
                 verb: verb.to_owned(),
                 target,
@@ -172,13 +172,13 @@ impl SenderRow {
 
 /// Parses a count. A cell that is not a number counts as 0, because old servers write `<none>` for
 /// the exempt level.
-fn count(cell: &str) -> u64 {
+fn parse_count(cell: &str) -> u64 {
     cell.parse().map_or(0, |count: u64| count.min(COUNT_MAX))
 }
 
 /// Parses the columns `names` of each row. Malformed rows are skipped, such as both halves of a row
 /// whose user name contains a line break.
-fn rows<const N: usize, T>(
+fn parse_rows<const N: usize, T>(
     text: &str,
     names: [&'static str; N],
     row: impl Fn([&str; N]) -> Option<T>,
@@ -196,7 +196,7 @@ fn rows<const N: usize, T>(
     let widths: Vec<_> =
         header.iter().zip(padding).map(|(name, padding)| name.len() + 1 + padding).collect();
     let read = |line: &str| {
-        if let Some(cells) = aligned(line, &widths) {
+        if let Some(cells) = split_at_column_widths(line, &widths) {
             return row(wanted.map(|at| cells[at]));
         }
         let mut cells: Vec<&str> = line.splitn(free + 1, ',').collect();
@@ -214,7 +214,7 @@ fn rows<const N: usize, T>(
 /// Splits a row at the header's column positions. Splitting at commas would be ambiguous, because
 /// several cells may contain them. `widths` has the width in characters of every column but the
 /// last. Returns `None` if the row is not aligned with the header.
-fn aligned<'l>(mut line: &'l str, widths: &[usize]) -> Option<Vec<&'l str>> {
+fn split_at_column_widths<'l>(mut line: &'l str, widths: &[usize]) -> Option<Vec<&'l str>> {
     let mut cells = Vec::new();
     for width in widths {
         let (cell, rest) =
@@ -230,11 +230,11 @@ fn aligned<'l>(mut line: &'l str, widths: &[usize]) -> Option<Vec<&'l str>> {
 mod tests {
     use super::super::{DETAIL_COLUMNS, REQUEST_COLUMNS, render, row};
     use super::*;
-    use crate::test_support::vectors;
+    use crate::test_support::load_test_vectors;
 
     #[test]
     fn every_row_of_the_recorded_dumps_is_read() {
-        for case in vectors("debug-dumps")["endpoints"].as_array().unwrap() {
+        for case in load_test_vectors("debug-dumps")["endpoints"].as_array().unwrap() {
             let path = case["path"].as_str().unwrap();
             let text = case["text"].as_str().unwrap();
             let read = match path {
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn other_input_is_rejected() {
+    fn text_that_is_not_a_dump_is_rejected() {
         assert_eq!(LevelRow::read("<html>"), Err(NoDump("PriorityLevelName")));
         assert_eq!(QueueRow::read(""), Err(NoDump("PriorityLevelName")));
     }

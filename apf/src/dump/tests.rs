@@ -1,11 +1,11 @@
 use std::time::Duration;
 
 use super::*;
-use crate::test_support::{strings, vectors};
+use crate::test_support::{strings, load_test_vectors};
 
 #[test]
 fn rows_are_laid_out_as_recorded() {
-    for case in vectors("debug-dumps")["endpoints"].as_array().unwrap() {
+    for case in load_test_vectors("debug-dumps")["endpoints"].as_array().unwrap() {
         let rows: Vec<_> = case["rows"].as_array().unwrap().iter().map(strings).collect();
         assert_eq!(render(&rows), case["text"].as_str().unwrap(), "{}", case["path"]);
     }
@@ -13,7 +13,7 @@ fn rows_are_laid_out_as_recorded() {
 
 #[test]
 fn columns_are_named_as_recorded() {
-    for case in vectors("debug-dumps")["endpoints"].as_array().unwrap() {
+    for case in load_test_vectors("debug-dumps")["endpoints"].as_array().unwrap() {
         let path = case["path"].as_str().unwrap();
         let mut expected = match path {
             _ if path.ends_with("dump_priority_levels") => row(&LEVEL_COLUMNS),

@@ -27,16 +27,16 @@ struct ListCost {
 }
 
 impl Estimator<'_> {
-    pub(super) fn list(
+    pub(super) fn estimate_list(
         &self,
         release: Release,
         target: &ResourceTarget<'_>,
         query: &str,
     ) -> WorkEstimate {
         let by_size = self.config.size_based_list_cost_estimate;
-        let cap = self.cap(if by_size { MAX_SEATS_BY_SIZE } else { MAX_SEATS_BY_COUNT });
+        let cap = self.seat_cap(if by_size { MAX_SEATS_BY_SIZE } else { MAX_SEATS_BY_COUNT });
         let Ok(query) = ListQuery::decode(query) else {
-            return WorkEstimate::served_with(cap);
+            return WorkEstimate::with_initial_seats(cap);
         };
         let is_watch = target.verb == "watch";
         let is_charged = query.send_initial_events
@@ -59,16 +59,16 @@ impl Estimator<'_> {
             average_bytes,
             limit: u64::try_from(query.limit).unwrap_or_default(),
             single: !target.name.is_empty(),
-            from_cache: is_watch || !is_delegated(&query, self.config),
+            from_cache: is_watch || !is_served_from_storage(&query, self.config),
             selects: query.selects,
         };
         let seats = if by_size { cost.seats_by_size() } else { cost.seats_by_count() };
-        WorkEstimate::served_with(seats.clamp(1, cap))
+        WorkEstimate::with_initial_seats(seats.clamp(1, cap))
     }
 }
 
 /// Whether a list is served from storage and not from the watch cache.
-fn is_delegated(query: &ListQuery, config: EstimatorConfig) -> bool {
+fn is_served_from_storage(query: &ListQuery, config: EstimatorConfig) -> bool {
     match query.resource_version_match.as_str() {
         "NotOlderThan" => false,
         "" if query.continues => true,
@@ -80,15 +80,15 @@ fn is_delegated(query: &ListQuery, config: EstimatorConfig) -> bool {
 
 impl ListCost {
     /// The object count, capped by the request's `limit`.
-    fn limited(&self) -> u64 {
+    fn count_within_limit(&self) -> u64 {
         if self.limit > 0 { self.limit.min(self.count) } else { self.count }
     }
 
     fn seats_by_size(&self) -> u64 {
         let objects = match self {
             Self { single: true, .. } => 1,
-            Self { from_cache: false, selects: true, .. } => self.limited().max(self.count / 2),
-            _ => self.limited(),
+            Self { from_cache: false, selects: true, .. } => self.count_within_limit().max(self.count / 2),
+            _ => self.count_within_limit(),
         };
         let bytes = objects.saturating_mul(self.average_bytes);
         let bytes = if self.from_cache { bytes.min(CACHE_LIST_BYTES) } else { bytes };
@@ -99,8 +99,8 @@ impl ListCost {
         let objects = match self {
             Self { single: true, .. } => 1,
             Self { from_cache: true, .. } => self.count,
-            Self { selects: true, .. } => self.count + self.limited(),
-            _ => 2 * self.limited(),
+            Self { selects: true, .. } => self.count + self.count_within_limit(),
+            _ => 2 * self.count_within_limit(),
         };
         objects.div_ceil(OBJECTS_PER_SEAT)
     }

@@ -113,9 +113,9 @@ impl Default for EstimatorConfig {
 
 impl WorkEstimate {
     /// The minimum estimate: one seat and no work after the response.
-    pub const ONE_SEAT: Self = Self::served_with(1);
+    pub const ONE_SEAT: Self = Self::with_initial_seats(1);
 
-    const fn served_with(initial_seats: u64) -> Self {
+    const fn with_initial_seats(initial_seats: u64) -> Self {
         Self { initial_seats, final_seats: 0, additional_latency: Duration::ZERO }
     }
 
@@ -149,9 +149,9 @@ impl Estimator<'_> {
         let (work, watch_count) = match target {
             Target::NonResource { .. } => (WorkEstimate::ONE_SEAT, None),
             Target::Resource(resource) => match resource.verb {
-                "list" => (self.list(release, resource, query), None),
-                "watch" if self.config.watch_list => (self.list(release, resource, query), None),
-                "create" | "update" | "patch" | "delete" => self.mutating(resource),
+                "list" => (self.estimate_list(release, resource, query), None),
+                "watch" if self.config.watch_list => (self.estimate_list(release, resource, query), None),
+                "create" | "update" | "patch" | "delete" => self.estimate_mutating(resource),
                 _ => (WorkEstimate::ONE_SEAT, None),
             },
         };
@@ -160,7 +160,7 @@ impl Estimator<'_> {
 
     /// The most seats that a request may get: the lower of the priority level's cap and `of_verb`,
     /// the cap for the request's verb.
-    fn cap(&self, of_verb: u64) -> u64 {
+    fn seat_cap(&self, of_verb: u64) -> u64 {
         self.level_max_seats.filter(|seats| (1..=of_verb).contains(seats)).unwrap_or(of_verb)
     }
 }

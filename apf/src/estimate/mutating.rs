@@ -15,7 +15,7 @@ const EVENT_DURATION: Duration = Duration::from_millis(5);
 impl Estimator<'_> {
     /// Estimates the work of a write, and returns it with the number of watches to notify. That
     /// number is `None` for a service account token request, which stores nothing.
-    pub(super) fn mutating(&self, target: &ResourceTarget<'_>) -> (WorkEstimate, Option<u64>) {
+    pub(super) fn estimate_mutating(&self, target: &ResourceTarget<'_>) -> (WorkEstimate, Option<u64>) {
         if target.resource == "serviceaccounts" && target.subresource == "token" {
             return (WorkEstimate::ONE_SEAT, None);
         }
@@ -25,7 +25,7 @@ impl Estimator<'_> {
         }
         let uncapped = watches.div_ceil(WATCHES_PER_SEAT);
         let work = SeatSeconds::new(uncapped as f64, EVENT_DURATION);
-        let final_seats = uncapped.min(self.cap(MAX_SEATS));
+        let final_seats = uncapped.min(self.seat_cap(MAX_SEATS));
         let additional_latency = work.duration_per_seat(final_seats as f64);
         (WorkEstimate { initial_seats: 1, final_seats, additional_latency }, Some(watches))
     }

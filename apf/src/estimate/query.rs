@@ -37,13 +37,13 @@ impl ListQuery {
             let Some(position) = OPTIONS.iter().position(|option| *option == key) else { continue };
             if seen & 1 << position == 0 {
                 seen |= 1 << position;
-                decoded.take(&key, value.into_owned())?;
+                decoded.set_option(&key, value.into_owned())?;
             }
         }
         Ok(decoded)
     }
 
-    fn take(&mut self, key: &str, value: String) -> Result<(), UndecodableQuery> {
+    fn set_option(&mut self, key: &str, value: String) -> Result<(), UndecodableQuery> {
         match key {
             "limit" => self.limit = value.parse().map_err(|_| UndecodableQuery)?,
             "timeoutSeconds" => {

@@ -1,7 +1,7 @@
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use super::*;
-use crate::test_support::{Json, vectors};
+use crate::test_support::{Json, load_test_vectors};
 
 struct RecordedCase<'a>(&'a Json);
 
@@ -60,7 +60,7 @@ impl RecordedCase<'_> {
 
 #[test]
 fn work_is_estimated_as_recorded() {
-    for case in vectors("work-estimator").as_array().unwrap() {
+    for case in load_test_vectors("work-estimator").as_array().unwrap() {
         let recorded = RecordedCase(case);
         let work = recorded.estimate();
         assert_eq!(work.initial_seats, recorded.number("initialSeats"), "{case}");

@@ -226,10 +226,10 @@ impl LevelGate {
     ) {
         let GateState { level: Level { queue_set, .. }, stage, no_seats } = &mut *state;
         for effect in effects {
-            self.report(effect, queue_set, now);
+            self.report_effect(effect, queue_set, now);
         }
         let drained = *stage == RemovalStage::Quiescing && queue_set.is_idle();
-        let warning = no_seats.take_due(now, queue_set.totals().waiting);
+        let warning = no_seats.take_due_warning(now, queue_set.totals().waiting);
         drop(state);
         if let Some(cause) = warning {
             cause.log(&self.name);
@@ -240,7 +240,7 @@ impl LevelGate {
     }
 
     /// Records one effect of the queue set in the metrics. For a dispatch, this also wakes the request.
-    fn report(
+    fn report_effect(
         &self,
         effect: &Effect<TrackedRequest>,
         queue_set: &mut QueueSet<TrackedRequest>,
@@ -345,18 +345,18 @@ impl LevelGate {
         let idle = state.level.queue_set.is_idle();
         if idle {
             state.stage = RemovalStage::Retired;
-            self.report_progress(&state);
+            self.report_virtual_times(&state);
         }
         idle
     }
 
     /// Updates the level's fair queuing gauges: its virtual time, now and at the last dispatch.
     pub(crate) fn tell_progress(&self) {
-        self.report_progress(&self.state.lock());
+        self.report_virtual_times(&self.state.lock());
     }
 
     /// Like [`Self::tell_progress`], for a caller that already holds the lock.
-    fn report_progress(&self, state: &GateState) {
+    fn report_virtual_times(&self, state: &GateState) {
         self.listeners.observer.progressed(state.level.queue_set.progress());
         if let Some(order) = state.level.queue_set.order() {
             self.listeners.observer.ordered(order);

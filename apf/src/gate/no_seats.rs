@@ -32,7 +32,7 @@ impl NoSeatsWarning {
     }
 
     /// Returns the cause if a warning should be logged now, and remembers the time of that warning.
-    pub(super) fn take_due(&mut self, now: Moment, waiting: u64) -> Option<NoSeatsCause> {
+    pub(super) fn take_due_warning(&mut self, now: Moment, waiting: u64) -> Option<NoSeatsCause> {
         if waiting == 0 {
             return None;
         }

@@ -60,7 +60,7 @@ async fn a_request_is_rejected_at_once_when_its_queue_is_full() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deadline_that_has_passed_does_not_matter_to_a_request_that_need_not_wait() {
+async fn an_expired_queue_deadline_is_ignored_if_a_seat_is_free() {
     let harness = ControllerHarness::with_one_seat(1, &["a"]);
     let input = TestRequest { wait: Duration::ZERO, ..TestRequest::by("a") };
     let first = harness.admit(&input).await.unwrap();
@@ -161,7 +161,7 @@ async fn a_watch_releases_its_seats_early_and_only_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn seats_linger_while_watches_are_notified() {
+async fn a_finished_write_keeps_its_seats_while_watches_are_notified() {
     let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let input = TestRequest::by("a").verb("update");
     let _watches: Vec<_> = (0..10)
@@ -180,7 +180,7 @@ async fn seats_linger_while_watches_are_notified() {
 }
 
 #[test]
-fn seats_do_not_linger_without_a_runtime() {
+fn seats_are_freed_immediately_without_a_tokio_runtime() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let input = TestRequest::by("a").verb("update");
@@ -193,7 +193,7 @@ fn seats_do_not_linger_without_a_runtime() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_outcome_is_observed_in_the_order_of_kube_apiserver() {
+async fn every_outcome_emits_metric_events_in_upstream_order() {
     let harness = ControllerHarness::with_one_seat(1, &["a"]);
     let observer = &harness.observer;
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();

@@ -1,9 +1,9 @@
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use super::*;
-use crate::test_support::{Json, strings, vectors};
+use crate::test_support::{Json, strings, load_test_vectors};
 
-fn bounds(kind: Kind) -> Json {
+fn bucket_bounds(kind: Kind) -> Json {
     match kind {
         Kind::Counter | Kind::Gauge => Json::Array(vec![]),
         Kind::Histogram(bounds) | Kind::TimingHistogram(bounds) => bounds.into(),
@@ -22,8 +22,8 @@ fn floats(list: &Json) -> Vec<f64> {
 }
 
 #[test]
-fn metrics_are_those_recorded() {
-    let recorded = vectors("metrics");
+fn metric_definitions_match_kube_apiserver() {
+    let recorded = load_test_vectors("metrics");
     let recorded_metrics = recorded["metrics"].as_array().unwrap();
     assert_eq!(METRICS.len(), recorded_metrics.len());
     for expected in recorded_metrics {
@@ -32,7 +32,7 @@ fn metrics_are_those_recorded() {
         assert_eq!(type_of(metric), expected["type"], "{name}");
         assert_eq!(metric.stability.as_str(), expected["stability"], "{name}");
         assert_eq!(metric.labels, strings(&expected["labels"]), "{name}");
-        assert_eq!(floats(&bounds(metric.kind)), floats(&expected["buckets"]), "{name}");
+        assert_eq!(floats(&bucket_bounds(metric.kind)), floats(&expected["buckets"]), "{name}");
         let const_labels = expected["constLabels"].as_object();
         assert_eq!(metric.const_labels.len(), const_labels.map_or(0, serde_json::Map::len));
         for (label, value) in metric.const_labels {
@@ -51,7 +51,7 @@ fn metrics_are_those_recorded() {
 }
 
 #[test]
-fn label_values_are_those_recorded() {
+fn label_values_match_kube_apiserver() {
     use crate::digest::RequestKind;
     use crate::observe::ExecutionType;
     use crate::queueset::RejectReason;
@@ -71,7 +71,7 @@ fn label_values_are_those_recorded() {
         _ => None,
     };
     let mut compared = 0;
-    for metric in vectors("metrics")["metrics"].as_array().unwrap() {
+    for metric in load_test_vectors("metrics")["metrics"].as_array().unwrap() {
         for (label, values) in metric["labelValues"].as_object().into_iter().flatten() {
             if let Some(ours) = ours(label) {
                 assert_eq!(ours, strings(values), "{label}");

@@ -40,12 +40,12 @@ impl<T> QueueSet<T> {
         arrival: Arrival<T>,
         effects: &mut Effects<T>,
     ) -> Arrived<T> {
-        self.sync(now, effects);
+        self.sync_virtual_time(now, effects);
         match self.configuration.intake {
             Intake::Queue { dealer, queue_length_limit } => {
                 let index = self.choose_queue(dealer, arrival.hash);
-                if self.is_free_for(&arrival.work) {
-                    Arrived::Executing(self.pass_through_queue(now, arrival, index, effects))
+                if self.can_dispatch_immediately(&arrival.work) {
+                    Arrived::Executing(self.dispatch_without_waiting(now, arrival, index, effects))
                 } else {
                     self.arrive_at_queue(now, arrival, index, queue_length_limit, effects)
                 }
@@ -61,7 +61,7 @@ impl<T> QueueSet<T> {
         effects: &mut Effects<T>,
     ) -> Arrived<T> {
         let seats = arrival.work.max_seats();
-        if !self.fits(seats) {
+        if !self.can_accommodate_seats(seats) {
             self.totals.rejected += 1;
             return Arrived::Rejected(RejectReason::ConcurrencyLimit, arrival.data);
         }
@@ -74,14 +74,14 @@ impl<T> QueueSet<T> {
     }
 
     /// Whether no request is waiting and enough seats are free for `work`.
-    fn is_free_for(&self, work: &WorkEstimate) -> bool {
+    fn can_dispatch_immediately(&self, work: &WorkEstimate) -> bool {
         let seats = self.totals.seats_in_use + work.max_seats();
         self.totals.waiting == 0 && seats <= self.configuration.concurrency_limit
     }
 
     /// The fast path of [`Self::arrive_at_queue`] for the common case that the request need not
     /// wait. The resulting state is the same.
-    fn pass_through_queue(
+    fn dispatch_without_waiting(
         &mut self,
         now: Moment,
         arrival: Arrival<T>,
@@ -97,8 +97,8 @@ impl<T> QueueSet<T> {
             let chosen =
                 if queue.is_active() { queue.next_dispatch.max(progress) } else { progress };
             queue.next_dispatch = chosen;
-            let starts = Bounds::widen(None, chosen);
-            let discounted_starts = Bounds::widen(None, queue.discounted_start());
+            let starts = Bounds::extend_to_include(None, chosen);
+            let discounted_starts = Bounds::extend_to_include(None, queue.discounted_start());
             queue.start(seats, total_work);
             DispatchOrder { progress, chosen, starts, discounted_starts }
         });
@@ -127,7 +127,7 @@ impl<T> QueueSet<T> {
             effects.push(Effect::Enqueued { id, queue_length: queue_length + 1 });
             Ok(id)
         };
-        self.bound_next_dispatch(index);
+        self.clamp_virtual_start_time(index);
         self.dispatch(now, effects);
         match outcome {
             Err(data) => Arrived::Rejected(RejectReason::QueueFull, data),
@@ -144,7 +144,7 @@ impl<T> QueueSet<T> {
         self.enqueues += 1;
         if self.totals.waiting == 0 {
             // All queues are empty, so skip reading them and avoid the cache misses.
-            return dealer.card(hash, offset) as usize;
+            return dealer.queue_index_at(hash, offset) as usize;
         }
         let hand = dealer.deal(hash);
         let (before, after) = hand.cards().split_at(offset);
@@ -196,7 +196,7 @@ impl<T> QueueSet<T> {
 
     /// Removes a request from its queue and returns the caller's data; `None` if it is not waiting.
     pub fn cancel(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Option<T> {
-        self.sync(now, effects);
+        self.sync_virtual_time(now, effects);
         if !self.is_waiting(id) {
             return None;
         }
@@ -206,7 +206,7 @@ impl<T> QueueSet<T> {
                 queue.waiting.retain(|other| *other != id);
                 queue.sums.subtract(&request.work, request.total_work);
             });
-            self.bound_next_dispatch(index);
+            self.clamp_virtual_start_time(index);
         }
         self.totals.waiting -= 1;
         self.totals.seats_waiting -= request.work.max_seats();
@@ -248,7 +248,7 @@ mod tests {
                 let work = WorkEstimate { initial_seats, final_seats, ..WorkEstimate::ONE_SEAT };
                 let arrival = || Arrival { work, hash, data: () };
                 short.arrive(now, arrival(), &mut fast_effects);
-                long.sync(now, &mut slow_effects);
+                long.sync_virtual_time(now, &mut slow_effects);
                 let index = long.choose_queue(dealer, hash);
                 long.arrive_at_queue(now, arrival(), index, 2, &mut slow_effects);
                 prop_assert_eq!(format!("{short:?}"), format!("{long:?}"));

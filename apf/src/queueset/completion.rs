@@ -26,7 +26,7 @@ impl<T> QueueSet<T> {
     /// `finishRequestLocked`). The request's queue was charged for an estimated duration, so this
     /// also corrects the queue's virtual start time to reflect the actual one.
     pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
-        self.sync(now, effects);
+        self.sync_virtual_time(now, effects);
         let Some(request) = self.requests.get_mut(id) else { return Finished::NotExecuting };
         let RequestPhase::Executing { started } = request.phase else {
             return Finished::NotExecuting;
@@ -42,7 +42,7 @@ impl<T> QueueSet<T> {
                 queue.executing -= 1;
                 queue.next_dispatch = queue.next_dispatch.minus(overestimate);
             });
-            self.bound_next_dispatch(index);
+            self.clamp_virtual_start_time(index);
         }
         let finished = if work.additional_latency.is_zero() {
             self.free_seats(id, effects);
@@ -61,7 +61,7 @@ impl<T> QueueSet<T> {
     pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
         while let Some(entry) = self.lingering.first_entry().filter(|entry| entry.key().0 <= now) {
             let id = entry.remove();
-            self.sync(now, effects);
+            self.sync_virtual_time(now, effects);
             self.free_seats(id, effects);
             self.dispatch(now, effects);
         }
@@ -97,7 +97,7 @@ impl<T> QueueSet<T> {
         self.queues_seats_in_use -= queue.seats_in_use;
         let robin_moves = self.robin_index >= removed.cast_signed();
         self.robin_index -= isize::from(robin_moves);
-        self.non_empty.move_down_after(removed);
+        self.non_empty.decrement_indexes_after(removed);
         for request in self.requests.values_mut() {
             request.queue_ref = match request.queue_ref {
                 QueueRef::Queue(index) if index == removed => QueueRef::RemovedQueue,

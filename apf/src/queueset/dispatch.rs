@@ -28,14 +28,14 @@ impl<T> QueueSet<T> {
         else {
             return false;
         };
-        if !self.fits(seats) {
+        if !self.can_accommodate_seats(seats) {
             effects.push(Effect::NotAccommodated { id: choice.id });
             return false;
         }
         self.order = Some(order);
         self.robin_index = choice.index.cast_signed();
         self.start(now, &choice, effects);
-        self.bound_next_dispatch(choice.index);
+        self.clamp_virtual_start_time(choice.index);
         true
     }
 
@@ -51,8 +51,8 @@ impl<T> QueueSet<T> {
             let queue = self.queues.get(index)?;
             let id = *queue.waiting.front()?;
             let start = queue.next_dispatch;
-            starts = Some(Bounds::widen(starts, start));
-            discounted_starts = Some(Bounds::widen(discounted_starts, queue.discounted_start()));
+            starts = Some(Bounds::extend_to_include(starts, start));
+            discounted_starts = Some(Bounds::extend_to_include(discounted_starts, queue.discounted_start()));
             let finish = start.plus(self.requests.get(id)?.total_work);
             if best.as_ref().is_none_or(|best| finish < best.finish) {
                 best = Some(DispatchChoice { index, id, finish });

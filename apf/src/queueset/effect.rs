@@ -98,7 +98,7 @@ impl RejectReason {
 }
 
 impl Bounds {
-    pub(super) fn widen(bounds: Option<Self>, time: SeatSeconds) -> Self {
+    pub(super) fn extend_to_include(bounds: Option<Self>, time: SeatSeconds) -> Self {
         bounds.map_or(Self { min: time, max: time }, |Self { min, max }| Self {
             min: min.min(time),
             max: max.max(time),

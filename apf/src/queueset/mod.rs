@@ -139,7 +139,7 @@ impl<T> QueueSet<T> {
             enqueues: 0,
             order: None,
         };
-        set.apply(configuration);
+        set.set_configuration(configuration);
         set
     }
 
@@ -200,7 +200,7 @@ impl<T> QueueSet<T> {
     }
 
     /// Advances virtual time to `now` (kube-apiserver's `syncTimeLocked`).
-    fn sync(&mut self, now: Moment, effects: &mut Effects<T>) {
+    fn sync_virtual_time(&mut self, now: Moment, effects: &mut Effects<T>) {
         let elapsed_nanos = now.nanos_since(self.synced);
         self.synced = self.synced.max(now);
         if self.active_queues == 0 || elapsed_nanos == 0 {
@@ -211,14 +211,14 @@ impl<T> QueueSet<T> {
         let rate = seats as f64 / self.active_queues as f64;
         self.progress = self.progress.plus(SeatSeconds::from_nanos(rate, elapsed_nanos as f64));
         if self.progress >= SeatSeconds::EPOCH_END {
-            let success = self.advance_epoch();
+            let success = self.rewind_virtual_times();
             effects.push(Effect::EpochAdvanced { success });
         }
     }
 
     /// Rewinds all virtual times before they overflow, and returns whether none underflowed
     /// (kube-apiserver's `advanceEpoch`).
-    fn advance_epoch(&mut self) -> bool {
+    fn rewind_virtual_times(&mut self) -> bool {
         let mut success = self.progress.rewind();
         for queue in &mut self.queues {
             if queue.is_active() {
@@ -228,7 +228,7 @@ impl<T> QueueSet<T> {
             }
         }
         for request in self.requests.values_mut() {
-            if let Some(arrival) = request.arrival_progress_if_waiting() {
+            if let Some(arrival) = request.virtual_arrival_time_if_waiting() {
                 success &= arrival.rewind();
             }
         }
@@ -261,7 +261,7 @@ impl<T> QueueSet<T> {
     /// Ensures that a queue's virtual start time is not before the arrival of its oldest request.
     /// Otherwise a flow could save up credit for seats that it did not use (kube-apiserver's
     /// `boundNextDispatchLocked`).
-    fn bound_next_dispatch(&mut self, index: usize) {
+    fn clamp_virtual_start_time(&mut self, index: usize) {
         let Some(queue) = self.queues.get_mut(index) else { return };
         let oldest = queue.waiting.front().and_then(|id| self.requests.get(*id));
         if let Some(oldest) = oldest {
@@ -272,7 +272,7 @@ impl<T> QueueSet<T> {
     /// Whether a request that needs `seats` seats can execute now (kube-apiserver's
     /// `canAccommodateSeatsLocked`). If it needs more than the level's limit, it can start only
     /// when no other request is executing.
-    fn fits(&self, seats: u64) -> bool {
+    fn can_accommodate_seats(&self, seats: u64) -> bool {
         let limit = self.configuration.concurrency_limit;
         if self.configuration.intake == Intake::Exempt {
             true

@@ -30,7 +30,7 @@ impl NonEmptyQueues {
     }
 
     /// Shifts indexes down after the empty queue `removed` is deleted.
-    pub(super) fn move_down_after(&mut self, removed: usize) {
+    pub(super) fn decrement_indexes_after(&mut self, removed: usize) {
         for index in self.0.iter_mut().filter(|index| **index > removed) {
             *index -= 1;
         }
@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(non_empty.cycle_from(0).collect::<Vec<_>>(), [1, 5, 9]);
         assert_eq!(non_empty.cycle_from(10).collect::<Vec<_>>(), [1, 5, 9]);
         non_empty.remove(5);
-        non_empty.move_down_after(3);
+        non_empty.decrement_indexes_after(3);
         assert_eq!(non_empty.cycle_from(0).collect::<Vec<_>>(), [1, 8]);
         assert_eq!(non_empty.len(), 2);
     }

@@ -12,12 +12,12 @@ impl<T> QueueSet<T> {
         configuration: Configuration,
         effects: &mut Effects<T>,
     ) {
-        self.sync(now, effects);
-        self.apply(configuration);
+        self.sync_virtual_time(now, effects);
+        self.set_configuration(configuration);
         self.dispatch(now, effects);
     }
 
-    pub(super) fn apply(&mut self, configuration: Configuration) {
+    pub(super) fn set_configuration(&mut self, configuration: Configuration) {
         self.configuration = configuration;
         if let Intake::Queue { queue_length_limit, .. } = configuration.intake {
             self.queue_length_limit = queue_length_limit;

@@ -35,7 +35,7 @@ pub(super) enum QueueRef {
 }
 
 impl<T> RequestEntry<T> {
-    pub(super) fn arrival_progress_if_waiting(&mut self) -> Option<&mut SeatSeconds> {
+    pub(super) fn virtual_arrival_time_if_waiting(&mut self) -> Option<&mut SeatSeconds> {
         (self.phase == RequestPhase::Waiting).then_some(&mut self.arrival_progress)
     }
 

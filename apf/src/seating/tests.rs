@@ -8,7 +8,7 @@ use crate::config;
 use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::ratios::LevelRatios;
-use crate::test_support::{Json, seconds, vectors};
+use crate::test_support::{Json, seconds, load_test_vectors};
 
 struct SeatingFixture {
     now: Moment,
@@ -31,15 +31,15 @@ impl SeatingFixture {
             object.spec = serde_json::from_value(item["spec"].clone()).unwrap();
             object.into()
         });
-        self.digest_objects(levels.collect());
+        self.apply_levels(levels.collect());
     }
 
-    fn digest_defaults(&mut self) {
+    fn apply_default_levels(&mut self) {
         let levels = crate::bootstrap::priority_levels().map(|object| object.build().into());
-        self.digest_objects(levels.collect());
+        self.apply_levels(levels.collect());
     }
 
-    fn digest_objects(
+    fn apply_levels(
         &mut self,
         levels: Vec<std::sync::Arc<api::flowcontrol::v1::PriorityLevelConfiguration>>,
     ) {
@@ -124,14 +124,14 @@ fn run_scenario(scenario: &Json) {
 
 #[test]
 fn seats_are_lent_and_borrowed_as_recorded() {
-    for scenario in vectors("borrowing").as_array().unwrap() {
+    for scenario in load_test_vectors("borrowing").as_array().unwrap() {
         run_scenario(scenario);
     }
 }
 
 #[test]
-fn limits_after_the_first_digestion_are_as_recorded() {
-    let vectors = vectors("limits");
+fn initial_limits_match_kube_apiserver() {
+    let vectors = load_test_vectors("limits");
     for case in vectors["custom"].as_array().unwrap() {
         let mut server = SeatingFixture::new(case["serverCL"].as_u64().unwrap());
         server.digest(&case["config"]);
@@ -142,7 +142,7 @@ fn limits_after_the_first_digestion_are_as_recorded() {
         let mut server = SeatingFixture::new(case["serverCL"].as_u64().unwrap());
         server.digest(&Json::Array(vec![]));
         server.assert_levels(&case["beforeAnyConfig"], "before any configuration");
-        server.digest_defaults();
+        server.apply_default_levels();
         server.assert_levels(&case["levels"], "defaults");
         assert_eq!(Some(server.seating.nominal_sum()), case["nominalCLSum"].as_u64());
     }

@@ -14,7 +14,7 @@ pub(crate) use harness::{
 pub(crate) use request_info::RequestInfo;
 
 /// Loads the recorded test vectors in `tests/data/{name}.json`.
-pub(crate) fn vectors(name: &str) -> Json {
+pub(crate) fn load_test_vectors(name: &str) -> Json {
     let path = format!("{}/tests/data/{name}.json", env!("CARGO_MANIFEST_DIR"));
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }

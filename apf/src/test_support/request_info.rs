@@ -43,12 +43,12 @@ impl RequestInfo {
             info.verb = verb.to_owned();
         }
         let rest: Vec<&str> = parts.collect();
-        info.read_names(&rest);
-        info.refine();
+        info.parse_resource_path(&rest);
+        info.resolve_collection_verb_and_name();
         info
     }
 
-    fn read_names(&mut self, parts: &[&str]) {
+    fn parse_resource_path(&mut self, parts: &[&str]) {
         let mut parts = parts;
         if let ["namespaces", namespace, rest @ ..] = parts {
             self.namespace = (*namespace).to_owned();
@@ -62,7 +62,7 @@ impl RequestInfo {
         self.subresource = part(2);
     }
 
-    fn refine(&mut self) {
+    fn resolve_collection_verb_and_name(&mut self) {
         if !self.name.is_empty() {
             return;
         }

@@ -258,35 +258,35 @@ impl Error {
     /// A `Too long` error for a string of more than `bytes_max` bytes.
     #[must_use]
     pub fn too_long(path: &impl fmt::Display, bytes_max: usize) -> Self {
-        let detail = format!("may not be more than {}", counted(bytes_max, "byte"));
+        let detail = format!("may not be more than {}", count_with_unit(bytes_max, "byte"));
         Self::new(ErrorType::TooLong, path, Shown::null(), detail)
     }
 
     /// A `Too long` error for a string of more than `characters_max` characters.
     #[must_use]
     pub fn too_many_characters(path: &impl fmt::Display, characters_max: usize) -> Self {
-        let detail = format!("may not be more than {}", counted(characters_max, "character"));
+        let detail = format!("may not be more than {}", count_with_unit(characters_max, "character"));
         Self::new(ErrorType::TooLong, path, Shown::null(), detail)
     }
 
     /// A `Too short` error for a string of fewer than `characters_min` characters.
     #[must_use]
     pub fn too_short(path: &impl fmt::Display, characters_min: usize) -> Self {
-        let detail = format!("must be at least {}", counted(characters_min, "character"));
+        let detail = format!("must be at least {}", count_with_unit(characters_min, "character"));
         Self::new(ErrorType::TooShort, path, Shown::null(), detail)
     }
 
     /// A `Too many` error for a collection of more than `items_max` items.
     #[must_use]
     pub fn too_many(path: &impl fmt::Display, count: usize, items_max: usize) -> Self {
-        let detail = format!("must have at most {}", counted(items_max, "item"));
+        let detail = format!("must have at most {}", count_with_unit(items_max, "item"));
         Self::new(ErrorType::TooMany, path, count.into(), detail)
     }
 
     /// A `Too few` error for a collection of fewer than `items_min` items.
     #[must_use]
     pub fn too_few(path: &impl fmt::Display, count: usize, items_min: usize) -> Self {
-        let detail = format!("must have at least {}", counted(items_min, "item"));
+        let detail = format!("must have at least {}", count_with_unit(items_min, "item"));
         Self::new(ErrorType::TooFew, path, count.into(), detail)
     }
 
@@ -335,7 +335,7 @@ impl Error {
     }
 }
 
-fn counted(count: usize, unit: &str) -> String {
+fn count_with_unit(count: usize, unit: &str) -> String {
     let plural = if count == 1 { "" } else { "s" };
     format!("{count} {unit}{plural}")
 }

@@ -32,7 +32,7 @@ impl Path {
     /// The path of a child field.
     #[must_use]
     pub fn child(&self, field: &str) -> Self {
-        if self.0.is_empty() { Self::new(field) } else { self.followed_by(&[".", clipped(field)]) }
+        if self.0.is_empty() { Self::new(field) } else { self.with_suffix(&[".", clipped(field)]) }
     }
 
     /// The path of a list item.
@@ -44,11 +44,11 @@ impl Path {
     /// The path of a map value.
     #[must_use]
     pub fn key(&self, key: &str) -> Self {
-        self.followed_by(&["[", clipped(key), "]"])
+        self.with_suffix(&["[", clipped(key), "]"])
     }
 
     /// Appends `parts` with a single allocation, because a path is built for every validated field.
-    fn followed_by(&self, parts: &[&str]) -> Self {
+    fn with_suffix(&self, parts: &[&str]) -> Self {
         let bytes = parts.iter().map(|part| part.len()).sum::<usize>();
         let mut path = String::with_capacity(self.0.len() + bytes);
         path.push_str(&self.0);

@@ -47,7 +47,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     {
         errors.push(Error::invalid(
             &path,
-            internal::bad_value::<FlowSchemaSpec>(spec),
+            internal::format_as_go_type::<FlowSchemaSpec>(spec),
             format!("spec of '{name}' must equal the fixed value"),
         ));
     }

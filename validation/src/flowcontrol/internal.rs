@@ -7,17 +7,17 @@ use serde_json::{Map, Value};
 use crate::field::Shown;
 
 /// Formats `value`, of type `T`, as its internal Go type.
-pub(super) fn bad_value<T: Described>(value: &Value) -> Shown {
+pub(super) fn format_as_go_type<T: Described>(value: &Value) -> Shown {
     match T::type_def() {
-        Some(type_def) => Shown::json(&internal_form(type_def, value)),
+        Some(type_def) => Shown::json(&to_go_struct(type_def, value)),
         None => Shown::json(value),
     }
 }
 
 /// Renames the fields to their Go names and fills in absent ones with `null` or the zero value.
-fn internal_form(type_def: &TypeDef, value: &Value) -> Value {
+fn to_go_struct(type_def: &TypeDef, value: &Value) -> Value {
     let field_value = |field: &Field| match value.get(&field.name) {
-        Some(present) if !present.is_null() => internal_value(&field.shape, present),
+        Some(present) if !present.is_null() => to_go_value(&field.shape, present),
         _ if field.presence == Presence::OmitZero => field.shape.zero(),
         _ => Value::Null,
     };
@@ -29,11 +29,11 @@ fn internal_form(type_def: &TypeDef, value: &Value) -> Value {
     Value::Object(fields)
 }
 
-fn internal_value(shape: &Shape, value: &Value) -> Value {
+fn to_go_value(shape: &Shape, value: &Value) -> Value {
     match (shape, value) {
-        (Shape::Struct(type_def), value) => internal_form(type_def, value),
+        (Shape::Struct(type_def), value) => to_go_struct(type_def, value),
         (Shape::List(list), Value::Array(items)) => {
-            items.iter().map(|item| internal_value(&list.item, item)).collect()
+            items.iter().map(|item| to_go_value(&list.item, item)).collect()
         }
         (_, scalar) => scalar.clone(),
     }

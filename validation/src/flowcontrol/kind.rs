@@ -45,7 +45,7 @@ impl FlowControlKind {
     #[must_use]
     pub fn create(&self, object: &Value, context: Context<'_>) -> ErrorList {
         let metadata = Metadata::of(object);
-        let mut handwritten = self.handwritten(&metadata, object);
+        let mut handwritten = self.run_handwritten_rules(&metadata, object);
         if handwritten.is_empty() {
             // Of the metadata checks common to all kinds, only one has not run yet: the name must
             // be a valid URL path segment.
@@ -68,7 +68,7 @@ impl FlowControlKind {
         handwritten.extend(object_meta::validate_update(&metadata, &Metadata::of(old)));
         handwritten.extend(match subresource {
             STATUS => conditions::validate(object),
-            _ => self.handwritten(&metadata, object),
+            _ => self.run_handwritten_rules(&metadata, object),
         });
         let errors = self.combine(handwritten, (object, Some(old)), subresource, context);
         for repetition in errors.repetitions() {
@@ -78,7 +78,7 @@ impl FlowControlKind {
     }
 
     /// Runs the handwritten rules, including those for metadata and status.
-    fn handwritten(&self, metadata: &Metadata<'_>, object: &Value) -> ErrorList {
+    fn run_handwritten_rules(&self, metadata: &Metadata<'_>, object: &Value) -> ErrorList {
         match self.name.as_str() {
             "FlowSchema" => flow_schema::validate(metadata, object),
             _ => priority_level::validate(metadata, object),

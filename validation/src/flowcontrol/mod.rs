@@ -35,15 +35,15 @@ impl Default for Gates {
 
 /// Returns the validator for the kind `name`. It uses the validation tags on the Rust type, which
 /// match Kubernetes 1.37.
-fn kind_named(name: &str) -> &'static FlowControlKind {
-    static FLOW_SCHEMA: LazyLock<FlowControlKind> = LazyLock::new(kind_of::<FlowSchema>);
+fn validator_for_kind(name: &str) -> &'static FlowControlKind {
+    static FLOW_SCHEMA: LazyLock<FlowControlKind> = LazyLock::new(build_validator::<FlowSchema>);
     static PRIORITY_LEVEL: LazyLock<FlowControlKind> =
-        LazyLock::new(kind_of::<PriorityLevelConfiguration>);
+        LazyLock::new(build_validator::<PriorityLevelConfiguration>);
     if name == "FlowSchema" { &FLOW_SCHEMA } else { &PRIORITY_LEVEL }
 }
 
 #[expect(clippy::expect_used, reason = "both kinds are structs")]
-fn kind_of<K: Described>() -> FlowControlKind {
+fn build_validator<K: Described>() -> FlowControlKind {
     FlowControlKind::new(K::type_def().expect("a struct"))
 }
 
@@ -77,7 +77,7 @@ pub fn validate_status_update(kind: &str, object: &Value, old: &Value, gates: Ga
 /// Like [`validate_create`], but reports mismatches to an observer.
 #[must_use]
 pub fn validate_create_observed(kind: &str, object: &Value, context: Context<'_>) -> ErrorList {
-    kind_named(kind).create(object, context)
+    validator_for_kind(kind).create(object, context)
 }
 
 /// Like [`validate_update`], but reports mismatches to an observer.
@@ -88,7 +88,7 @@ pub fn validate_update_observed(
     old: &Value,
     context: Context<'_>,
 ) -> ErrorList {
-    kind_named(kind).update(object, old, "", context)
+    validator_for_kind(kind).update(object, old, "", context)
 }
 
 /// Like [`validate_status_update`], but reports mismatches to an observer.
@@ -99,7 +99,7 @@ pub fn validate_status_update_observed(
     old: &Value,
     context: Context<'_>,
 ) -> ErrorList {
-    kind_named(kind).update(object, old, STATUS, context)
+    validator_for_kind(kind).update(object, old, STATUS, context)
 }
 
 const STATUS: &str = "status";

@@ -42,10 +42,10 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
         ));
     }
     let path = PathRef::new("spec");
-    match read(get_field(object, "spec")) {
+    match parse_spec(get_field(object, "spec")) {
         Ok(spec) => {
             validate_spec(&mut errors, &spec, metadata.name, &path);
-            validate_mandatory(&mut errors, &spec, metadata.name, object, &path);
+            validate_mandatory_level_spec(&mut errors, &spec, metadata.name, object, &path);
         }
         // A canonical object always deserializes, so a failure is a bug in the server.
         Err(error) => errors.push(Error::internal(&path, error.to_string())),
@@ -54,7 +54,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     errors
 }
 
-fn read(spec: &Value) -> Result<PriorityLevelConfigurationSpec, serde_json::Error> {
+fn parse_spec(spec: &Value) -> Result<PriorityLevelConfigurationSpec, serde_json::Error> {
     let spec = optional(spec).map(PriorityLevelConfigurationSpec::deserialize).transpose()?;
     Ok(spec.unwrap_or_default())
 }
@@ -212,7 +212,7 @@ fn entropy_bits(queues: i32, hand_size: i32) -> i32 {
     (f64::from(queues).log2() * f64::from(hand_size)).ceil() as i32
 }
 
-fn validate_mandatory(
+fn validate_mandatory_level_spec(
     errors: &mut ErrorList,
     spec: &PriorityLevelConfigurationSpec,
     name: &str,
@@ -231,7 +231,7 @@ fn validate_mandatory(
     if !same {
         errors.push(Error::invalid(
             path,
-            internal::bad_value::<PriorityLevelConfigurationSpec>(&object["spec"]),
+            internal::format_as_go_type::<PriorityLevelConfigurationSpec>(&object["spec"]),
             detail,
         ));
     }

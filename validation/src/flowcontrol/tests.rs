@@ -46,7 +46,7 @@ fn type_def(kind: &str) -> &'static TypeDef {
     }
 }
 
-fn canonical(kind: &str, object: &Value) -> Value {
+fn decode_with_defaults(kind: &str, object: &Value) -> Value {
     let mut object = decode(type_def(kind), Tree::from(object.clone())).unwrap().value;
     type_def(kind).apply_defaults(&mut object);
     object
@@ -54,7 +54,7 @@ fn canonical(kind: &str, object: &Value) -> Value {
 
 /// Prepares a new object as the server does before validating it.
 fn prepared_for_create(kind: &str, object: &Value) -> Value {
-    let mut object = canonical(kind, object);
+    let mut object = decode_with_defaults(kind, object);
     let metadata = object["metadata"].as_object_mut().unwrap();
     for field in
         ["creationTimestamp", "uid", "deletionTimestamp", "deletionGracePeriodSeconds", "namespace"]
@@ -75,7 +75,7 @@ fn prepared_for_create(kind: &str, object: &Value) -> Value {
 
 /// Prepares an updated object as the server does before validating it.
 fn prepared_for_update(kind: &str, object: &Value, old: &Value, status: bool) -> Value {
-    let mut object = canonical(kind, object);
+    let mut object = decode_with_defaults(kind, object);
     if status {
         object["spec"] = old["spec"].clone();
         object["metadata"] = old["metadata"].clone();
@@ -99,10 +99,10 @@ fn prepared_for_update(kind: &str, object: &Value, old: &Value, status: bool) ->
     object
 }
 
-fn stored(case: &Value, kind: &str) -> Value {
+fn stored_object(case: &Value, kind: &str) -> Value {
     let mut old = prepared_for_create(kind, &case["oldObject"]);
     if case["oldObject"].get("status").is_some() {
-        old["status"] = canonical(kind, &case["oldObject"])["status"].clone();
+        old["status"] = decode_with_defaults(kind, &case["oldObject"])["status"].clone();
     }
     let metadata = old["metadata"].as_object_mut().unwrap();
     metadata.insert("uid".to_owned(), json!("3c0a7f9e-3f0c-4f3a-9d6e-0f1f5d8f7c11"));
@@ -114,14 +114,14 @@ fn stored(case: &Value, kind: &str) -> Value {
     old
 }
 
-fn run(case: &Value, context: Context<'_>) -> ErrorList {
+fn validate_case(case: &Value, context: Context<'_>) -> ErrorList {
     let kind = case["kind"].as_str().unwrap();
     match case["operation"].as_str().unwrap() {
         "create" => {
             validate_create_observed(kind, &prepared_for_create(kind, &case["object"]), context)
         }
         operation => {
-            let old = stored(case, kind);
+            let old = stored_object(case, kind);
             let status = operation == "status";
             let object = prepared_for_update(kind, &case["object"], &old, status);
             if status {
@@ -134,7 +134,7 @@ fn run(case: &Value, context: Context<'_>) -> ErrorList {
 }
 
 /// The causes of `errors`, normalized for comparison with the recorded case.
-fn found(errors: &ErrorList, case: &Value) -> Vec<(String, String, String)> {
+fn actual_causes(errors: &ErrorList, case: &Value) -> Vec<(String, String, String)> {
     let random = |text: &str| {
         if case.get("dynamicName").is_some() {
             text.replace("zzzzz", "{random}")
@@ -153,7 +153,7 @@ fn found(errors: &ErrorList, case: &Value) -> Vec<(String, String, String)> {
     causes
 }
 
-fn expected(case: &Value) -> Vec<(String, String, String)> {
+fn expected_causes(case: &Value) -> Vec<(String, String, String)> {
     let text = |cause: &Map<String, Value>, field: &str| cause[field].as_str().unwrap().to_owned();
     let mut causes: Vec<_> = case["expected"]
         .as_array()
@@ -168,13 +168,13 @@ fn expected(case: &Value) -> Vec<(String, String, String)> {
     causes
 }
 
-fn check(case: &Value, gates: Gates) {
+fn assert_case_matches(case: &Value, gates: Gates) {
     let observer = CountingObserver::default();
-    let errors = run(case, Context { gates, observer: &observer });
+    let errors = validate_case(case, Context { gates, observer: &observer });
     let name = format!("{} {}", case["id"], case["name"]);
     let mismatches = case["mismatchIncrements"].as_u64().unwrap_or(0);
     assert_eq!(observer.mismatches.into_inner(), mismatches, "{name}: mismatches");
-    assert_eq!(found(&errors, case), expected(case), "{name}");
+    assert_eq!(actual_causes(&errors, case), expected_causes(case), "{name}");
     if let Some(message) = case.pointer("/expectedStatus/message").and_then(Value::as_str)
         && case.get("unordered").is_none()
         && case.get("dynamicName").is_none()
@@ -189,7 +189,7 @@ fn recorded_requests_have_the_recorded_causes() {
     let cases = cases(RECORDED);
     assert_eq!(cases.len(), 348);
     for case in &cases {
-        check(case, Gates::default());
+        assert_case_matches(case, Gates::default());
     }
 }
 
@@ -202,14 +202,14 @@ fn without_the_beta_gate_only_handwritten_rules_are_enforced() {
             case["expected"] = other["expected"].clone();
             case["expectedStatus"] = other["expectedStatus"].clone();
         }
-        check(&case, GATE_OFF_GATES);
+        assert_case_matches(&case, GATE_OFF_GATES);
     }
 }
 
 #[test]
 fn updates_of_stored_invalid_objects_have_the_recorded_causes() {
     for case in &cases(STORED_INVALID) {
-        check(case, Gates::default());
+        assert_case_matches(case, Gates::default());
     }
 }
 
@@ -220,7 +220,7 @@ fn accepted_requests_store_the_recorded_object() {
         let kind = case["kind"].as_str().unwrap();
         let mut object = prepared_for_create(kind, &case["object"]);
         type_def(kind).prune(&mut object);
-        let expected = canonical(kind, &json!({ "spec": expected["spec"] }));
+        let expected = decode_with_defaults(kind, &json!({ "spec": expected["spec"] }));
         assert_eq!(object["spec"], expected["spec"], "{} {}", case["id"], case["name"]);
     }
 }
@@ -234,18 +234,18 @@ fn recorded_causes(causes: &Value) -> Vec<(String, String, String)> {
         .collect()
 }
 
-fn created(kind: &str, object: &Value) -> Vec<(String, String, String)> {
+fn causes_on_create(kind: &str, object: &Value) -> Vec<(String, String, String)> {
     let errors = validate_create(kind, &prepared_for_create(kind, object), Gates::default());
     errors.causes().into_iter().map(|cause| (cause.reason, cause.field, cause.message)).collect()
 }
 
 #[test]
-fn requests_recorded_around_priority_and_fairness_have_the_recorded_causes() {
+fn apf_validation_cases_have_the_recorded_causes() {
     let cases = cases(APF);
     assert_eq!(cases.len(), 67);
     for case in &cases {
         let kind = case["kind"].as_str().unwrap();
-        let causes = created(kind, &case["object"]);
+        let causes = causes_on_create(kind, &case["object"]);
         assert_eq!(causes, recorded_causes(&case["expect"]["causes"]), "{}", case["case"]);
         let rejected = case["expect"]["code"] == 422;
         assert_eq!(!causes.is_empty(), rejected, "{}", case["case"]);
@@ -253,7 +253,7 @@ fn requests_recorded_around_priority_and_fairness_have_the_recorded_causes() {
 }
 
 /// Expands the placeholder `{repeat:x:3}` to `xxx`.
-fn expanded(object: &Value) -> Value {
+fn expand_repeat_placeholder(object: &Value) -> Value {
     let text = object.to_string();
     let Some((before, rest)) = text.split_once("{repeat:") else { return object.clone() };
     let (pattern, after) = rest.split_once('}').unwrap();
@@ -272,7 +272,7 @@ fn rejected_http_requests_have_the_recorded_causes() {
         if case["code"] != 422 || case["request"]["method"] == "PATCH" || !known {
             continue;
         }
-        let causes = created(kind, &expanded(&case["request"]["body"]));
+        let causes = causes_on_create(kind, &expand_repeat_placeholder(&case["request"]["body"]));
         assert_eq!(causes, recorded_causes(&details["causes"]), "{} {}", case["id"], case["case"]);
         checked += 1;
     }

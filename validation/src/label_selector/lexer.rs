@@ -40,7 +40,7 @@ impl<'a> SelectorToken<'a> {
 
     /// Turns the keywords `in` and `notin` into identifiers, for positions where a key or value is
     /// expected.
-    pub(super) fn as_name(self) -> Self {
+    pub(super) fn keyword_as_identifier(self) -> Self {
         match self {
             Self::In | Self::NotIn => Self::Identifier(self.text()),
             other => other,
@@ -54,7 +54,7 @@ pub(super) fn tokens(selector: &str) -> Vec<SelectorToken<'_>> {
     let mut rest = selector.trim_start_matches(is_space);
     // As in kube-apiserver, NUL ends the input, unless it terminates an identifier.
     while let Some(first) = rest.chars().next().filter(|first| *first != '\0') {
-        let (token, length) = if is_symbol(first) { symbol(rest) } else { identifier(rest) };
+        let (token, length) = if is_symbol(first) { lex_symbol(rest) } else { lex_identifier(rest) };
         tokens.push(token);
         rest = &rest[length..];
         if !is_symbol(first) {
@@ -66,7 +66,7 @@ pub(super) fn tokens(selector: &str) -> Vec<SelectorToken<'_>> {
     tokens
 }
 
-fn symbol(text: &str) -> (SelectorToken<'_>, usize) {
+fn lex_symbol(text: &str) -> (SelectorToken<'_>, usize) {
     let two = [("==", SelectorToken::DoubleEquals), ("!=", SelectorToken::NotEquals)];
     if let Some((symbol, token)) = two.iter().find(|(symbol, _)| text.starts_with(symbol)) {
         return (*token, symbol.len());
@@ -83,7 +83,7 @@ fn symbol(text: &str) -> (SelectorToken<'_>, usize) {
     (token, 1)
 }
 
-fn identifier(text: &str) -> (SelectorToken<'_>, usize) {
+fn lex_identifier(text: &str) -> (SelectorToken<'_>, usize) {
     let ends = |character| is_symbol(character) || is_space(character) || character == '\0';
     let end = text.find(ends).unwrap_or(text.len());
     let token = match &text[..end] {

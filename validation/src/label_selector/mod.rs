@@ -62,12 +62,12 @@ struct SelectorParser<'a> {
 }
 
 impl<'a> SelectorParser<'a> {
-    fn look(&self) -> SelectorToken<'a> {
+    fn peek(&self) -> SelectorToken<'a> {
         self.tokens.get(self.at).copied().unwrap_or(SelectorToken::End)
     }
 
-    fn take(&mut self) -> SelectorToken<'a> {
-        let token = self.look();
+    fn next_token(&mut self) -> SelectorToken<'a> {
+        let token = self.peek();
         self.at += 1;
         token
     }
@@ -75,58 +75,58 @@ impl<'a> SelectorParser<'a> {
     fn requirements(mut self) -> Result<Vec<Requirement>, String> {
         let mut requirements = Vec::new();
         loop {
-            match self.look().as_name() {
+            match self.peek().keyword_as_identifier() {
                 SelectorToken::Identifier(_) | SelectorToken::Not => {
                     let requirement = self
                         .requirement()
                         .map_err(|error| format!("unable to parse requirement: {error}"))?;
                     requirements.push(requirement);
-                    match self.take().as_name() {
+                    match self.next_token().keyword_as_identifier() {
                         SelectorToken::End => return Ok(requirements),
-                        SelectorToken::Comma => self.expect_another()?,
+                        SelectorToken::Comma => self.expect_requirement_after_comma()?,
                         other => {
-                            return Err(found(other, "expected: ',' or 'end of string'"));
+                            return Err(unexpected_token_error(other, "expected: ',' or 'end of string'"));
                         }
                     }
                 }
                 SelectorToken::End => return Ok(requirements),
                 other => {
-                    return Err(found(other, "expected: !, identifier, or 'end of string'"));
+                    return Err(unexpected_token_error(other, "expected: !, identifier, or 'end of string'"));
                 }
             }
         }
     }
 
     /// Requires another requirement after a comma.
-    fn expect_another(&self) -> Result<(), String> {
-        match self.look().as_name() {
+    fn expect_requirement_after_comma(&self) -> Result<(), String> {
+        match self.peek().keyword_as_identifier() {
             SelectorToken::Identifier(_) | SelectorToken::Not => Ok(()),
-            other => Err(found(other, "expected: identifier after ','")),
+            other => Err(unexpected_token_error(other, "expected: identifier after ','")),
         }
     }
 
     fn requirement(&mut self) -> Result<Requirement, String> {
-        let mut token = self.take().as_name();
+        let mut token = self.next_token().keyword_as_identifier();
         let negated = token == SelectorToken::Not;
         if negated {
-            token = self.take().as_name();
+            token = self.next_token().keyword_as_identifier();
         }
         let SelectorToken::Identifier(key) = token else {
-            return Err(found(token, "expected: identifier"));
+            return Err(unexpected_token_error(token, "expected: identifier"));
         };
         check_key(key)?;
-        let ends = matches!(self.look(), SelectorToken::End | SelectorToken::Comma);
+        let ends = matches!(self.peek(), SelectorToken::End | SelectorToken::Comma);
         if negated || ends {
             let condition = if negated { Condition::DoesNotExist } else { Condition::Exists };
             return Ok(Requirement { key: key.to_owned(), condition });
         }
         let (operator, values) = self.operator_and_values()?;
-        let condition = condition(key, operator, values)?;
+        let condition = build_condition(key, operator, values)?;
         Ok(Requirement { key: key.to_owned(), condition })
     }
 
     fn operator_and_values(&mut self) -> Result<(SelectorOperator, BTreeSet<String>), String> {
-        let token = self.take();
+        let token = self.next_token();
         let operator = match token {
             SelectorToken::In | SelectorToken::Equals | SelectorToken::DoubleEquals => {
                 SelectorOperator::In
@@ -134,7 +134,7 @@ impl<'a> SelectorParser<'a> {
             SelectorToken::NotIn | SelectorToken::NotEquals => SelectorOperator::NotIn,
             SelectorToken::GreaterThan => SelectorOperator::GreaterThan,
             SelectorToken::LessThan => SelectorOperator::LessThan,
-            other => return Err(found(other, "expected: in, notin, =, ==, !=, gt, lt")),
+            other => return Err(unexpected_token_error(other, "expected: in, notin, =, ==, !=, gt, lt")),
         };
         let values = match token {
             SelectorToken::In | SelectorToken::NotIn => self.value_list()?,
@@ -144,35 +144,35 @@ impl<'a> SelectorParser<'a> {
     }
 
     fn single_value(&mut self) -> Result<String, String> {
-        match self.look().as_name() {
+        match self.peek().keyword_as_identifier() {
             SelectorToken::End | SelectorToken::Comma => Ok(String::new()),
-            _ => match self.take().as_name() {
+            _ => match self.next_token().keyword_as_identifier() {
                 SelectorToken::Identifier(value) => Ok(value.to_owned()),
-                other => Err(found(other, "expected: identifier")),
+                other => Err(unexpected_token_error(other, "expected: identifier")),
             },
         }
     }
 
     fn value_list(&mut self) -> Result<BTreeSet<String>, String> {
-        let token = self.take().as_name();
+        let token = self.next_token().keyword_as_identifier();
         if token != SelectorToken::Open {
             return Err(format!("found '{}' expected: '('", token.text()));
         }
-        let first = self.look().as_name();
+        let first = self.peek().keyword_as_identifier();
         match first {
             SelectorToken::Identifier(_) | SelectorToken::Comma => {
                 let values = self.values()?;
-                match self.take() {
+                match self.next_token() {
                     SelectorToken::Close => Ok(values),
-                    _ => Err(found(first, "expected: ')'")),
+                    _ => Err(unexpected_token_error(first, "expected: ')'")),
                 }
             }
             SelectorToken::Close => {
-                self.take();
+                self.next_token();
                 // `()` is the set with one empty string.
                 Ok(BTreeSet::from([String::new()]))
             }
-            other => Err(found(other, "expected: ',', ')' or identifier")),
+            other => Err(unexpected_token_error(other, "expected: ',', ')' or identifier")),
         }
     }
 
@@ -180,38 +180,38 @@ impl<'a> SelectorParser<'a> {
     fn values(&mut self) -> Result<BTreeSet<String>, String> {
         let mut values = BTreeSet::new();
         loop {
-            match self.take().as_name() {
+            match self.next_token().keyword_as_identifier() {
                 SelectorToken::Identifier(value) => {
                     values.insert(value.to_owned());
-                    match self.look().as_name() {
+                    match self.peek().keyword_as_identifier() {
                         SelectorToken::Comma => {}
                         SelectorToken::Close => return Ok(values),
-                        other => return Err(found(other, "expected: ',' or ')'")),
+                        other => return Err(unexpected_token_error(other, "expected: ',' or ')'")),
                     }
                 }
                 SelectorToken::Comma => {
                     if values.is_empty() {
                         values.insert(String::new());
                     }
-                    match self.look() {
+                    match self.peek() {
                         SelectorToken::Close => {
                             values.insert(String::new());
                             return Ok(values);
                         }
                         SelectorToken::Comma => {
-                            self.take();
+                            self.next_token();
                             values.insert(String::new());
                         }
                         _ => {}
                     }
                 }
-                other => return Err(found(other, "expected: ',', or identifier")),
+                other => return Err(unexpected_token_error(other, "expected: ',', or identifier")),
             }
         }
     }
 }
 
-fn found(token: SelectorToken<'_>, expected: &str) -> String {
+fn unexpected_token_error(token: SelectorToken<'_>, expected: &str) -> String {
     format!("found '{}', {expected}", token.text())
 }
 
@@ -226,7 +226,7 @@ fn check_key(key: &str) -> Result<(), String> {
     ErrorList::from_iter([error]).aggregate().map_or(Ok(()), Err)
 }
 
-fn condition(
+fn build_condition(
     key: &str,
     operator: SelectorOperator,
     values: BTreeSet<String>,
@@ -276,14 +276,14 @@ fn condition(
 mod tests {
     use super::*;
 
-    fn selects(selector: &str, labels: &[(&str, &str)]) -> bool {
+    fn selector_matches(selector: &str, labels: &[(&str, &str)]) -> bool {
         let labels =
             labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         LabelSelector::parse(selector).unwrap().matches(&labels)
     }
 
     #[test]
-    fn nul_ends_a_name_or_else_the_selector() {
+    fn nul_ends_the_selector_unless_it_follows_an_identifier() {
         assert_eq!(
             LabelSelector::parse("a\0,,").unwrap_err(),
             "found ',', expected: identifier after ','"
@@ -302,29 +302,29 @@ mod tests {
     #[test]
     fn negative_requirements_hold_for_objects_without_the_key() {
         for selector in ["a!=b", "a notin (b)", "!a", "a notin (b),c!=d"] {
-            assert!(selects(selector, &[]), "{selector}");
+            assert!(selector_matches(selector, &[]), "{selector}");
         }
-        assert!(!selects("a!=b", &[("a", "b")]));
+        assert!(!selector_matches("a!=b", &[("a", "b")]));
     }
 
     #[test]
-    fn bounds_compare_numbers_and_fail_for_other_values() {
-        assert!(selects("n>1", &[("n", "10")]));
-        assert!(!selects("n<10", &[("n", "10")]));
-        assert!(!selects("n>1", &[("n", "x")]));
+    fn greater_and_less_than_match_only_numeric_labels() {
+        assert!(selector_matches("n>1", &[("n", "10")]));
+        assert!(!selector_matches("n<10", &[("n", "10")]));
+        assert!(!selector_matches("n>1", &[("n", "x")]));
     }
 
     #[test]
     fn nothing_between_commas_is_the_empty_value() {
-        assert!(selects("a in (,b)", &[("a", "")]));
-        assert!(selects("a in (b,)", &[("a", "")]));
-        assert!(selects("a in ()", &[("a", "")]));
-        assert!(selects("a=", &[("a", "")]));
+        assert!(selector_matches("a in (,b)", &[("a", "")]));
+        assert!(selector_matches("a in (b,)", &[("a", "")]));
+        assert!(selector_matches("a in ()", &[("a", "")]));
+        assert!(selector_matches("a=", &[("a", "")]));
     }
 
     #[test]
     fn keywords_are_names_where_a_name_is_expected() {
-        assert!(selects("in in (notin)", &[("in", "notin")]));
+        assert!(selector_matches("in in (notin)", &[("in", "notin")]));
     }
 
     #[test]
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_required_if_no_other_one_matches() {
+    fn required_values_lists_labels_with_exactly_one_allowed_value() {
         let selector = LabelSelector::parse("a=1,b==2,c in (3),d in (4,5),e!=6,f,!g,h>7").unwrap();
         let required: Vec<_> = selector.required_values().collect();
         assert_eq!(required, [("a", "1"), ("b", "2"), ("c", "3")]);

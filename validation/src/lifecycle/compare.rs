@@ -23,12 +23,12 @@ type MatchKey<'e> = (ErrorType, Origin, Cow<'e, str>);
 /// has no key, and matches no other error.
 fn match_key<'e>(error: &'e Error, normalizations: &[Normalization]) -> Option<MatchKey<'e>> {
     let unnamed = error.error_type == ErrorType::Invalid && error.origin.is_empty();
-    let field = normalized(&error.field, normalizations);
+    let field = normalized_path(&error.field, normalizations);
     (!unnamed).then_some((error.error_type, error.origin, field))
 }
 
 /// Rewrites a field path with the first normalization that applies to it, if any.
-fn normalized<'e>(field: &'e str, normalizations: &[Normalization]) -> Cow<'e, str> {
+fn normalized_path<'e>(field: &'e str, normalizations: &[Normalization]) -> Cow<'e, str> {
     let changes = |rule: &&Normalization| field.contains(&rule.from);
     match normalizations.iter().find(changes) {
         Some(rule) => Cow::Owned(field.replace(&rule.from, &rule.to)),
@@ -48,7 +48,7 @@ impl<'e> MatchSet<'e> {
     }
 
     /// Whether a handwritten error matches one in the set.
-    pub(super) fn match_error(&self, handwritten: &Error) -> bool {
+    pub(super) fn contains_match_for(&self, handwritten: &Error) -> bool {
         match_key(handwritten, &[]).is_some_and(|match_key| self.0.contains(&match_key))
     }
 }
@@ -73,11 +73,11 @@ impl ErrorComparison<'_> {
         let compared: Vec<&Error> =
             declarative.iter().filter(|error| error.level != Level::Standard).collect();
         let keys = MatchSet::of(compared.iter().copied(), self.normalizations);
-        let stopped = self.stopped_fields(&compared);
+        let stopped = self.short_circuited_fields(&compared);
         let mut messages = Vec::new();
         for error in &covered {
-            if !keys.match_error(error) && !has_ancestor(&stopped, &error.field) {
-                messages.push(self.message("unmatched", error, &error.field));
+            if !keys.contains_match_for(error) && !has_ancestor(&stopped, &error.field) {
+                messages.push(self.mismatch_message("unmatched", error, &error.field));
             }
         }
         let covered: BTreeSet<MatchKey<'_>> =
@@ -85,8 +85,8 @@ impl ErrorComparison<'_> {
         for error in compared {
             let key = match_key(error, self.normalizations);
             if !key.is_some_and(|match_key| covered.contains(&match_key)) {
-                let field = normalized(&error.field, self.normalizations);
-                messages.push(self.message("extra", error, &field));
+                let field = normalized_path(&error.field, self.normalizations);
+                messages.push(self.mismatch_message("extra", error, &field));
             }
         }
         messages
@@ -94,13 +94,13 @@ impl ErrorComparison<'_> {
 
     /// The fields where a declarative error caused the remaining rules to be skipped. Empty unless
     /// `ancestors_match` is set.
-    fn stopped_fields<'e>(&self, compared: &[&'e Error]) -> BTreeSet<Cow<'e, str>> {
+    fn short_circuited_fields<'e>(&self, compared: &[&'e Error]) -> BTreeSet<Cow<'e, str>> {
         let stops = |error: &&&Error| self.ancestors_match && error.short_circuit;
         let fields = compared.iter().filter(stops);
-        fields.map(|error| normalized(&error.field, self.normalizations)).collect()
+        fields.map(|error| normalized_path(&error.field, self.normalizations)).collect()
     }
 
-    fn message(&self, what: &str, error: &Error, field: &str) -> String {
+    fn mismatch_message(&self, what: &str, error: &Error, field: &str) -> String {
         let also = if field == error.field {
             String::new()
         } else {

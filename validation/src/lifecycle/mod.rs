@@ -45,7 +45,7 @@ impl Lifecycle<'_> {
         handwritten: ErrorList,
         declarative: impl FnOnce() -> ErrorList,
     ) -> ErrorList {
-        self.merge(handwritten, self.run(declarative), |_| true)
+        self.merge(handwritten, self.run_catching_panics(declarative), |_| true)
     }
 
     /// Merges both lists into the errors that the client sees, and reports mismatches between them.
@@ -75,7 +75,7 @@ impl Lifecycle<'_> {
             .iter()
             .filter(|error| error.level == Level::Beta && self.is_enforced(error));
         let keys = MatchSet::of(replacing, self.normalizations);
-        let replaced = |error: &Error| error.covered && keys.match_error(error);
+        let replaced = |error: &Error| error.covered && keys.contains_match_for(error);
         let handwritten = handwritten.without_repetitions();
         let mut errors: ErrorList =
             handwritten.into_iter().filter(|error| !replaced(error)).collect();
@@ -92,7 +92,7 @@ impl Lifecycle<'_> {
         handwritten: ErrorList,
         declarative: impl FnOnce() -> ErrorList,
     ) -> ErrorList {
-        let declarative = self.run(declarative);
+        let declarative = self.run_catching_panics(declarative);
         let mut handwritten: Vec<Error> = handwritten.without_repetitions().into_iter().collect();
         let mut by_field: BTreeMap<(ErrorType, String), Vec<usize>> = BTreeMap::new();
         for (index, error) in handwritten.iter_mut().enumerate() {
@@ -122,7 +122,7 @@ impl Lifecycle<'_> {
             }
     }
 
-    fn run(&self, declarative: impl FnOnce() -> ErrorList) -> ErrorList {
+    fn run_catching_panics(&self, declarative: impl FnOnce() -> ErrorList) -> ErrorList {
         // Unwind safety: a panic drops the closure's partial results, so no caller sees them.
         catch_unwind(AssertUnwindSafe(declarative)).unwrap_or_else(|panic| {
             let value = panic_message(&*panic);

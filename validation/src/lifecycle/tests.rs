@@ -89,7 +89,7 @@ fn errors(recorded: &Value) -> ErrorList {
     recorded.as_array().unwrap().iter().map(error).collect()
 }
 
-fn check(case: &Value) {
+fn assert_case_matches(case: &Value) {
     let name = format!("{} {}", case["id"], case["description"]);
     let normalizations: Vec<Normalization> = case["normalization"]
         .as_array()
@@ -166,11 +166,11 @@ fn handwritten_and_declarative_errors_combine_as_recorded() {
     let document: Value = serde_json::from_str(CASES).unwrap();
     let cases = document["cases"].as_array().unwrap();
     assert_eq!(cases.len(), 64);
-    cases.iter().for_each(check);
+    cases.iter().for_each(assert_case_matches);
 }
 
 #[test]
-fn without_the_gate_nothing_is_compared_but_everything_runs() {
+fn with_comparison_off_tags_still_run_but_no_mismatch_is_reported() {
     let (sender, reports) = sync_channel(REPORTS_MAX);
     let lifecycle = Lifecycle {
         compare: false,

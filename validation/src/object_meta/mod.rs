@@ -321,22 +321,22 @@ mod tests {
 
     use super::*;
 
-    fn texts(errors: &ErrorList) -> Vec<String> {
+    fn error_messages(errors: &ErrorList) -> Vec<String> {
         errors.iter().map(ToString::to_string).collect()
     }
 
     #[test]
-    fn a_prefix_may_end_with_a_dash() {
+    fn generate_name_may_end_with_a_dash() {
         let object = json!({"metadata": {"generateName": "a-", "name": "a-x"}});
         let errors = validate(&Metadata::of(&object), NameRule::DnsSubdomain);
-        assert_eq!(texts(&errors), Vec::<String>::new());
+        assert_eq!(error_messages(&errors), Vec::<String>::new());
     }
 
     #[test]
     fn an_object_needs_a_name() {
         let errors = validate(&Metadata::of(&json!({})), NameRule::DnsSubdomain);
         assert_eq!(
-            texts(&errors),
+            error_messages(&errors),
             ["metadata.name: Required value: name or generateName is required"]
         );
     }
@@ -346,7 +346,7 @@ mod tests {
         let owner = |kind: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "name": name, "uid": "u", "controller": true});
         let owners = [owner("ConfigMap", "x"), owner("Deployment", "d")];
         let object = json!({"metadata": {"name": "a", "ownerReferences": owners}});
-        let errors = texts(&validate(&Metadata::of(&object), NameRule::DnsSubdomain));
+        let errors = error_messages(&validate(&Metadata::of(&object), NameRule::DnsSubdomain));
         assert_eq!(errors.len(), 1);
         assert!(
             errors[0].ends_with("in references for ConfigMap/x and Deployment/d"),
@@ -361,7 +361,7 @@ mod tests {
         let mut new = old.clone();
         new["metadata"]["finalizers"] = json!(["a/b", "a/c"]);
         assert_eq!(
-            texts(&validate_update(&Metadata::of(&new), &Metadata::of(&old))),
+            error_messages(&validate_update(&Metadata::of(&new), &Metadata::of(&old))),
             ["metadata.finalizers: Forbidden: no new finalizers can be added if the object is \
               being deleted, found new finalizers []string{\"a/c\"}"]
         );
@@ -377,7 +377,7 @@ mod tests {
     fn unprintable_characters_of_a_manager_are_reported_with_their_position() {
         let errors = validate_field_manager("a\u{7}b", &PathRef::new("fieldManager"));
         assert_eq!(
-            texts(&errors),
+            error_messages(&errors),
             ["fieldManager: Invalid value: \"a\\ab\": invalid character U+0007 (at position 1)"]
         );
     }

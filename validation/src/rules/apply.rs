@@ -14,10 +14,10 @@ use crate::text::go_quote;
 impl RuleEngine<'_> {
     pub(super) fn apply(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         match rule {
-            Rule::Alpha(rule) => self.apply_at(Level::Alpha, rule, node),
-            Rule::Beta(rule) => self.apply_at(Level::Beta, rule, node),
-            Rule::IfEnabled(option, payload) => self.apply_if(option, true, payload, node),
-            Rule::IfDisabled(option, payload) => self.apply_if(option, false, payload, node),
+            Rule::Alpha(rule) => self.apply_with_stability_level(Level::Alpha, rule, node),
+            Rule::Beta(rule) => self.apply_with_stability_level(Level::Beta, rule, node),
+            Rule::IfEnabled(option, payload) => self.apply_if_option(option, true, payload, node),
+            Rule::IfDisabled(option, payload) => self.apply_if_option(option, false, payload, node),
             Rule::EachVal(payload) => {
                 self.collect(|check| self.for_each_value(node, check), payload)
             }
@@ -30,11 +30,11 @@ impl RuleEngine<'_> {
                 error.with_origin("immutable").into()
             }
             Rule::Immutable => RuleOutcome::default(),
-            Rule::Update(constraint) => self.apply_constraint(*constraint, node),
-            Rule::CustomValidation => self.apply_function(node),
+            Rule::Update(constraint) => self.apply_update_constraint(*constraint, node),
+            Rule::CustomValidation => self.apply_custom_function(node),
             Rule::Monotonic => self.check_monotonic(node).into(),
-            Rule::Custom(tag) => self.apply_custom(tag, node),
-            _ => self.apply_to_target(rule, node),
+            Rule::Custom(tag) => self.apply_custom_tag(tag, node),
+            _ => self.apply_value_rule(rule, node),
         }
     }
 
@@ -48,7 +48,7 @@ impl RuleEngine<'_> {
         outcome
     }
 
-    fn apply_if(
+    fn apply_if_option(
         &self,
         option: &str,
         wanted: bool,
@@ -61,7 +61,7 @@ impl RuleEngine<'_> {
             // A condition on an undefined option is normally an error. `optional` never reports
             // errors, so it only skips the remaining rules.
             None if *payload.unconditional() == Rule::Optional => RuleOutcome::stop(),
-            None => undefined(option, node.path).into(),
+            None => undefined_option_error(option, node.path).into(),
         }
     }
 
@@ -110,7 +110,7 @@ impl RuleEngine<'_> {
             keys.iter().all(|(name, literal)| {
                 fields.iter().find(|field| field.name == *name).is_some_and(|field| {
                     let value = self.values().field(&field.value_type, slot, name);
-                    self.values().is(&field.value_type, value, literal)
+                    self.values().equals_literal(&field.value_type, value, literal)
                 })
             })
         };
@@ -138,7 +138,7 @@ impl RuleEngine<'_> {
         self.apply(rule, &subfield)
     }
 
-    fn apply_function(&self, node: &ValueNode<'_>) -> RuleOutcome {
+    fn apply_custom_function(&self, node: &ValueNode<'_>) -> RuleOutcome {
         let Some((owner, field)) = node.function else { return RuleOutcome::default() };
         let Some(function) = self.custom.find(owner, field) else { return RuleOutcome::default() };
         let json = |slot: MaybeNil<'_>| self.values().json(node.value_type, slot);
@@ -148,7 +148,7 @@ impl RuleEngine<'_> {
         RuleOutcome { errors: errors.into_iter().collect(), stop: false }
     }
 
-    fn apply_custom(&self, tag: &Tag, node: &ValueNode<'_>) -> RuleOutcome {
+    fn apply_custom_tag(&self, tag: &Tag, node: &ValueNode<'_>) -> RuleOutcome {
         let (Some(custom), Some(_)) = (self.custom.tag(&tag.name), node.new) else {
             return RuleOutcome::default();
         };
@@ -173,7 +173,7 @@ impl RuleEngine<'_> {
 
     /// Applies a rule that checks only the new value, such as `minimum` or `format`. Pointers are
     /// dereferenced, and a nil pointer is valid.
-    fn apply_to_target(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
+    fn apply_value_rule(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         // A nil list or map counts as empty, so only a pointer can be nil here.
         let Some(non_nil) = node.new else { return RuleOutcome::default() };
         let error = |origin, error: Error| RuleOutcome::from(error.with_origin(origin));
@@ -216,7 +216,7 @@ impl RuleEngine<'_> {
                 let errors = formats::check(*format, non_nil.text(), path, &shown);
                 RuleOutcome { errors: errors.into_iter().collect(), stop: false }
             }
-            Rule::Neq(value) if self.values().is(node.value_type, node.new, value) => {
+            Rule::Neq(value) if self.values().equals_literal(node.value_type, node.new, value) => {
                 let shown_value = match value {
                     Literal::Text(text) => go_quote(text),
                     other => other.to_string(),
@@ -229,13 +229,13 @@ impl RuleEngine<'_> {
     }
 
     fn apply_enum(&self, non_nil: NonNil<'_>, node: &ValueNode<'_>) -> Option<Error> {
-        let Type::Named(id) = self.values().target(node.value_type) else { return None };
+        let Type::Named(id) = self.values().dereferenced_type(node.value_type) else { return None };
         let named = self.plan.model.get(*id)?;
         debug_assert!(matches!(named.definition, Definition::Alias(_)), "enums are strings");
         let mut is_supported = false;
         for constant in &named.constants {
             match self.is_excluded(&constant.rules) {
-                Err(option) => return Some(undefined(option, node.path)),
+                Err(option) => return Some(undefined_option_error(option, node.path)),
                 Ok(excluded) => is_supported |= !excluded && constant.value == non_nil.text(),
             }
         }
@@ -258,19 +258,19 @@ impl RuleEngine<'_> {
         for rule in rules {
             excluded |= match rule.without_level() {
                 Rule::EnumExclude => true,
-                Rule::IfEnabled(option, _) => self.option(option)?,
-                Rule::IfDisabled(option, _) => !self.option(option)?,
+                Rule::IfEnabled(option, _) => self.is_option_enabled(option)?,
+                Rule::IfDisabled(option, _) => !self.is_option_enabled(option)?,
                 _ => false,
             };
         }
         Ok(excluded)
     }
 
-    fn option<'r>(&self, option: &'r str) -> Result<bool, &'r str> {
+    fn is_option_enabled<'r>(&self, option: &'r str) -> Result<bool, &'r str> {
         self.options.get(option).copied().ok_or(option)
     }
 }
 
-fn undefined(option: &str, path: &PathRef<'_>) -> Error {
+fn undefined_option_error(option: &str, path: &PathRef<'_>) -> Error {
     Error::internal(path, format!("undefined validation option {}", go_quote(option)))
 }

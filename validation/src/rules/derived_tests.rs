@@ -28,21 +28,21 @@ struct Parcel {
     route: String,
 }
 
-fn texts(validator: &Validator, new: &Value, old: Option<&Value>) -> Vec<String> {
+fn error_messages(validator: &Validator, new: &Value, old: Option<&Value>) -> Vec<String> {
     let options = BTreeMap::new();
     let request = Request { object: new, old, subresource: "", options: &options };
     validator.validate(request).iter().map(ToString::to_string).collect()
 }
 
-fn parcels() -> Validator {
+fn parcel_validator() -> Validator {
     Validator::new(Parcel::type_def().unwrap(), CustomRules::default()).unwrap()
 }
 
 #[test]
-fn attributes_of_a_struct_are_its_rules() {
+fn validate_attributes_on_a_derived_struct_are_enforced() {
     let parcel =
         json!({"to": "Abcdef", "weight": 30, "contents": ["a", "bb", "bb"], "route": "<>"});
-    let errors = texts(&parcels(), &parcel, None);
+    let errors = error_messages(&parcel_validator(), &parcel, None);
     assert!(errors[0].starts_with("to: Invalid value: \"Abcdef\": a lowercase RFC 1123 label"));
     assert_eq!(
         errors[1..],
@@ -58,7 +58,7 @@ fn attributes_of_a_struct_are_its_rules() {
 
 #[test]
 fn an_unset_field_gets_only_the_required_error() {
-    let errors = texts(&parcels(), &json!({"to": ""}), None);
+    let errors = error_messages(&parcel_validator(), &json!({"to": ""}), None);
     assert_eq!(errors, ["to: Required value", "route: Required value"]);
 }
 
@@ -66,7 +66,7 @@ fn an_unset_field_gets_only_the_required_error() {
 fn unchanged_values_are_ratcheted() {
     let old = json!({"to": "Abcdef", "contents": ["a"], "route": "?"});
     let new = json!({"to": "Abcdef", "contents": ["bb", "a", "c"], "route": "?"});
-    let errors = texts(&parcels(), &new, Some(&old));
+    let errors = error_messages(&parcel_validator(), &new, Some(&old));
     assert_eq!(errors, ["contents[2]: Too short: must be at least 2 characters"]);
 }
 
@@ -75,7 +75,7 @@ fn a_subresource_that_the_type_does_not_support_is_an_internal_error() {
     let options = BTreeMap::new();
     let request = Request { object: &json!({}), old: None, subresource: "x", options: &options };
     assert_eq!(
-        parcels().validate(request).aggregate().unwrap(),
+        parcel_validator().validate(request).aggregate().unwrap(),
         "<nil>: Internal error: no validation found for *v1.Parcel, subresource: /x"
     );
 }
@@ -108,7 +108,7 @@ fn struct_type(name: &str, fields: Vec<Field>, tags: &[&str]) -> TypeDef {
 }
 
 /// A type built at run time, as for a CRD.
-fn crate_type() -> TypeDef {
+fn bottle_crate_type() -> TypeDef {
     let bottle = struct_type(
         "Bottle",
         vec![
@@ -136,7 +136,7 @@ fn crate_type() -> TypeDef {
 
 #[test]
 fn a_type_made_at_run_time_is_validated_the_same() {
-    let validator = Validator::new(&crate_type(), CustomRules::default()).unwrap();
+    let validator = Validator::new(&bottle_crate_type(), CustomRules::default()).unwrap();
     let options = BTreeMap::from([("Heavy".to_owned(), true)]);
     let old = json!({"bottles": [{"name": "a", "litres": 0}], "sealed": true});
     let new = json!({"bottles": [

@@ -34,7 +34,7 @@ pub fn describe(type_def: &TypeDef) -> Vec<DescribedRule> {
 }
 
 /// Whether a tag uses `opaqueType` to disable the tags declared on the field's type or item type.
-fn hides_type(tag: &Tag) -> bool {
+fn disables_type_tags(tag: &Tag) -> bool {
     let has = |name| tag.chain().any(|tag| tag.name == name);
     has("opaqueType") && !has("eachKey") && !has("subfield")
 }
@@ -53,7 +53,7 @@ impl RuleCollector<'_> {
         for field in &type_def.fields {
             let path = path.child(&field.name);
             self.push(&path, &field.rules);
-            if field.rules.iter().any(hides_type) {
+            if field.rules.iter().any(disables_type_tags) {
                 continue;
             }
             if let Some(value_type) = &field.value_type {

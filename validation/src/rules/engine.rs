@@ -86,7 +86,7 @@ impl<'a> RuleEngine<'a> {
             errors.extend(self.check_struct(check, &node));
         }
         self.run_remaining(&plan.checks, &node, &mut errors);
-        if let Some(fields_of) = self.struct_of(id) {
+        if let Some(fields_of) = self.resolve_struct_type(id) {
             self.check_fields(fields_of, &node, &mut errors);
         } else {
             errors.extend(self.check_contents(&plan.checks, &node));
@@ -95,10 +95,10 @@ impl<'a> RuleEngine<'a> {
     }
 
     /// Follows aliases from `id` to a struct type, if there is one.
-    fn struct_of(&self, id: TypeId) -> Option<TypeId> {
+    fn resolve_struct_type(&self, id: TypeId) -> Option<TypeId> {
         match &self.plan.model.get(id)?.definition {
             Definition::Struct(_) => Some(id),
-            Definition::Alias(Type::Named(id)) => self.struct_of(*id),
+            Definition::Alias(Type::Named(id)) => self.resolve_struct_type(*id),
             Definition::Alias(_) | Definition::Unknown => None,
         }
     }
@@ -151,7 +151,7 @@ impl<'a> RuleEngine<'a> {
         }
         self.run_remaining(checks, node, &mut errors);
         if !checks.is_opaque {
-            match self.values().target(node.value_type) {
+            match self.values().dereferenced_type(node.value_type) {
                 Type::Named(id) => {
                     let node = ValueNode { value_type: &Type::Named(*id), ..*node };
                     errors.extend(self.check_type(*id, &node));
@@ -235,7 +235,7 @@ impl<'a> RuleEngine<'a> {
     fn check_contents(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let mut errors = ErrorList::default();
         let mut check = |node: &ValueNode<'_>| {
-            if let Type::Named(id) = self.values().target(node.value_type) {
+            if let Type::Named(id) = self.values().dereferenced_type(node.value_type) {
                 let node = ValueNode { value_type: &Type::Named(*id), ..*node };
                 errors.extend(self.check_type(*id, &node));
             }
@@ -371,7 +371,7 @@ impl<'a> RuleEngine<'a> {
     }
 
     /// Applies a rule and sets the stability level of its errors.
-    pub(super) fn apply_at(&self, level: Level, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
+    pub(super) fn apply_with_stability_level(&self, level: Level, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         let mut outcome = self.apply(rule, node);
         outcome.errors.for_each_mut(|error| error.level = level);
         outcome

@@ -86,7 +86,7 @@ impl ValidationPlan {
 
     /// Whether `value_type` is or contains a named type that has checks.
     pub(super) fn is_validated(&self, value_type: &Type) -> bool {
-        has_validated(&|id| self.types.get(id.0).is_some_and(|plan| plan.is_validated), value_type)
+        contains_validated_type(&|id| self.types.get(id.0).is_some_and(|plan| plan.is_validated), value_type)
     }
 }
 
@@ -108,11 +108,11 @@ fn plan_type(
         fields: fields
             .iter()
             .map(|field| {
-                let rules = with_default(model, field);
+                let rules = rules_adjusted_for_default(model, field);
                 let checks = ValueChecks::new(model, &field.value_type, &rules, Some(&field.name));
                 FieldPlan {
                     is_validated: !field.rules.is_empty()
-                        || has_validated(&is_validated, &field.value_type),
+                        || contains_validated_type(&is_validated, &field.value_type),
                     checks,
                 }
             })
@@ -131,7 +131,7 @@ fn validated_types(model: &Model<Rule>) -> Vec<bool> {
                 Definition::Struct(fields) => fields.as_slice(),
                 Definition::Alias(_) | Definition::Unknown => &[],
             };
-            named.rules.iter().any(is_check) || fields.iter().any(|field| !field.rules.is_empty())
+            named.rules.iter().any(checks_single_value) || fields.iter().any(|field| !field.rules.is_empty())
         })
         .collect();
     loop {
@@ -140,9 +140,9 @@ fn validated_types(model: &Model<Rule>) -> Vec<bool> {
         for (validated, named) in validated.iter_mut().zip(&model.types) {
             *validated |= match &named.definition {
                 Definition::Struct(fields) => {
-                    fields.iter().any(|field| has_validated(&known, &field.value_type))
+                    fields.iter().any(|field| contains_validated_type(&known, &field.value_type))
                 }
-                Definition::Alias(target) => has_validated(&known, target),
+                Definition::Alias(target) => contains_validated_type(&known, target),
                 Definition::Unknown => false,
             };
         }
@@ -152,13 +152,13 @@ fn validated_types(model: &Model<Rule>) -> Vec<bool> {
     }
 }
 
-fn has_validated(known: &impl Fn(TypeId) -> bool, value_type: &Type) -> bool {
+fn contains_validated_type(known: &impl Fn(TypeId) -> bool, value_type: &Type) -> bool {
     match value_type {
         Type::Named(id) => known(*id),
         Type::Pointer(inner) | Type::List(inner) | Type::Array(_, inner) => {
-            has_validated(known, inner)
+            contains_validated_type(known, inner)
         }
-        Type::Map(key, value) => has_validated(known, key) || has_validated(known, value),
+        Type::Map(key, value) => contains_validated_type(known, key) || contains_validated_type(known, value),
         Type::String | Type::Bool | Type::Int(_) | Type::Float | Type::Opaque(_) => false,
     }
 }
@@ -166,7 +166,7 @@ fn has_validated(known: &impl Fn(TypeId) -> bool, value_type: &Type) -> bool {
 /// Returns the field's rules, adjusted for its default. Defaulting always sets such a field, so
 /// `optional` becomes `required`. If the default is a zero value that cannot be told from unset,
 /// `optional` is dropped instead.
-fn with_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
+fn rules_adjusted_for_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
     let Some(default) = field.default else { return field.rules.clone() };
     let nilable =
         matches!(model.kind(&field.value_type), Kind::Pointer(_) | Kind::List(_) | Kind::Map(..));
@@ -181,7 +181,7 @@ fn with_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
 
 /// Whether a rule checks a single value. Other rules only describe the type, or relate several
 /// fields to each other.
-fn is_check(rule: &Rule) -> bool {
+fn checks_single_value(rule: &Rule) -> bool {
     match rule.unconditional() {
         Rule::CustomUnique
         | Rule::DependentForbidden(_)
@@ -214,16 +214,16 @@ impl ValueChecks {
             first: Vec::new(),
             then: Vec::new(),
             groups: Vec::new(),
-            identity: identity(model, value_type, rules),
-            values_are_opaque: has(rules, &Rule::EachVal(Box::new(Rule::OpaqueType))),
-            keys_are_opaque: has(rules, &Rule::EachKey(Box::new(Rule::OpaqueType))),
-            is_opaque: has(rules, &Rule::OpaqueType),
+            identity: item_identity(model, value_type, rules),
+            values_are_opaque: has_rule(rules, &Rule::EachVal(Box::new(Rule::OpaqueType))),
+            keys_are_opaque: has_rule(rules, &Rule::EachKey(Box::new(Rule::OpaqueType))),
+            is_opaque: has_rule(rules, &Rule::OpaqueType),
         };
-        let custom_unique = has(rules, &Rule::CustomUnique);
+        let custom_unique = has_rule(rules, &Rule::CustomUnique);
         let mut item_unions = structs::item_unions(rules, field_name);
-        for rule in in_order(rules) {
+        for rule in in_execution_order(rules) {
             match rule.unconditional() {
-                Rule::Item { rule: payload, .. } if structs::is_member(payload) => {
+                Rule::Item { rule: payload, .. } if structs::is_union_member(payload) => {
                     // Add all union checks when the first member is seen. For later members,
                     // `item_unions` is already empty.
                     checks.then.extend(item_unions.drain(..).map(ValueCheck::ItemUnion));
@@ -233,9 +233,9 @@ impl ValueChecks {
                 }
                 Rule::ListType(_) | Rule::Unique(_) if custom_unique => {}
                 Rule::ListType(ListKind::Set | ListKind::Map) | Rule::Unique(_) => {
-                    checks.then.push(ValueCheck::Unique(structs::level_of(rule)));
+                    checks.then.push(ValueCheck::Unique(structs::stability_level_of(rule)));
                 }
-                _ if !is_check(rule) => {}
+                _ if !checks_single_value(rule) => {}
                 _ if rule.short_circuits() => checks.first.push(ValueCheck::Rule(rule.clone())),
                 _ => checks.then.push(ValueCheck::Rule(rule.clone())),
             }
@@ -253,7 +253,7 @@ impl ValueChecks {
         };
         let at = self.groups.iter().position(|group| group.selector == selector);
         let at = at.unwrap_or_else(|| {
-            let inherited = inherited(model, value_type, &selector);
+            let inherited = inherited_short_circuit_rules(model, value_type, &selector);
             self.groups.push(CheckGroup {
                 selector,
                 inherited,
@@ -269,11 +269,11 @@ impl ValueChecks {
 }
 
 /// The short-circuiting rules declared on the subfield itself, wrapped in `subfield`.
-fn inherited(model: &Model<Rule>, value_type: &Type, selector: &Rule) -> Vec<Rule> {
+fn inherited_short_circuit_rules(model: &Model<Rule>, value_type: &Type, selector: &Rule) -> Vec<Rule> {
     let Rule::Subfield(name, _) = selector else { return Vec::new() };
     let mut fields = model.fields(value_type).into_iter().flatten();
     let Some(field) = fields.find(|field| field.name == *name) else { return Vec::new() };
-    if has(&field.rules, &Rule::OpaqueType) {
+    if has_rule(&field.rules, &Rule::OpaqueType) {
         return Vec::new();
     }
     let stops = |rule: &&Rule| rule.short_circuits() && !matches!(rule, Rule::EachVal(_));
@@ -281,22 +281,22 @@ fn inherited(model: &Model<Rule>, value_type: &Type, selector: &Rule) -> Vec<Rul
     field.rules.iter().filter(stops).map(wrapped).collect()
 }
 
-fn has(rules: &[Rule], wanted: &Rule) -> bool {
+fn has_rule(rules: &[Rule], wanted: &Rule) -> bool {
     rules.iter().any(|rule| rule.unconditional() == wanted)
 }
 
-fn identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> ItemIdentity {
-    let own = own_identity(rules);
+fn item_identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> ItemIdentity {
+    let own = item_identity_from_rules(rules);
     match (own, value_type) {
         // The field has no tags that identify its items, so use the tags on its named list type.
         (ItemIdentity::None, Type::Named(id)) => {
-            model.get(*id).map_or(ItemIdentity::None, |named| own_identity(&named.rules))
+            model.get(*id).map_or(ItemIdentity::None, |named| item_identity_from_rules(&named.rules))
         }
         (own, _) => own,
     }
 }
 
-fn own_identity(rules: &[Rule]) -> ItemIdentity {
+fn item_identity_from_rules(rules: &[Rule]) -> ItemIdentity {
     let mut identity = ItemIdentity::None;
     let mut keys = Vec::new();
     for rule in rules {
@@ -311,8 +311,9 @@ fn own_identity(rules: &[Rule]) -> ItemIdentity {
     if keys.is_empty() { identity } else { ItemIdentity::Keys(keys) }
 }
 
-/// Sorts rules by [`round`], then by name, then in source order. `update` rules sort by constraint.
-fn in_order(rules: &[Rule]) -> Vec<&Rule> {
+/// Sorts rules by [`execution_rank`], then by name, then in source order.
+/// `update` rules sort by constraint.
+fn in_execution_order(rules: &[Rule]) -> Vec<&Rule> {
     let mut rules: Vec<&Rule> = rules.iter().collect();
     rules.sort_by_key(|rule| {
         let rule = *rule;
@@ -320,14 +321,14 @@ fn in_order(rules: &[Rule]) -> Vec<&Rule> {
             Rule::Update(constraint) => Some(*constraint),
             _ => None,
         };
-        (round(rule), rule.name(), constraint)
+        (execution_rank(rule), rule.name(), constraint)
     });
     rules
 }
 
 /// A rule's rank in the execution order; lower ranks come first. Each tag that depends on other
 /// tags, such as `eachVal` or `listType`, adds 1, also when it is nested in another tag.
-fn round(rule: &Rule) -> usize {
+fn execution_rank(rule: &Rule) -> usize {
     let own = match rule {
         Rule::EachVal(_)
         | Rule::Item { .. }
@@ -337,5 +338,5 @@ fn round(rule: &Rule) -> usize {
         | Rule::Update(_) => 1,
         _ => 0,
     };
-    own + rule.inner().map_or(0, round)
+    own + rule.inner().map_or(0, execution_rank)
 }

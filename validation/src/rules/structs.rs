@@ -65,7 +65,7 @@ impl FieldRef {
     }
 }
 
-pub(super) fn level_of(rule: &Rule) -> Level {
+pub(super) fn stability_level_of(rule: &Rule) -> Level {
     match rule {
         Rule::Alpha(_) => Level::Alpha,
         Rule::Beta(_) => Level::Beta,
@@ -74,13 +74,13 @@ pub(super) fn level_of(rule: &Rule) -> Level {
 }
 
 /// The stability level shared by all `levels`, or `Standard` if they differ.
-fn common(levels: impl IntoIterator<Item = Level>) -> Level {
+fn common_stability_level(levels: impl IntoIterator<Item = Level>) -> Level {
     let mut levels = levels.into_iter();
     let first = levels.next().unwrap_or_default();
     if levels.all(|level| level == first) { first } else { Level::Standard }
 }
 
-pub(super) fn is_member(rule: &Rule) -> bool {
+pub(super) fn is_union_member(rule: &Rule) -> bool {
     matches!(rule.without_level(), Rule::UnionMember { .. } | Rule::ZeroOrOneOfMember { .. })
 }
 
@@ -88,15 +88,15 @@ pub(super) fn is_member(rule: &Rule) -> bool {
 pub(super) fn plan(model: &Model<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
     let mut checks: Vec<(usize, StructCheck)> = Vec::new();
     for (index, field) in fields.iter().enumerate() {
-        checks.extend(dependents(field, fields).into_iter().map(|check| (index, check)));
+        checks.extend(plan_dependent_checks(field, fields).into_iter().map(|check| (index, check)));
     }
-    checks.extend(unions(fields));
-    checks.extend(modes(model, fields));
+    checks.extend(plan_union_checks(fields));
+    checks.extend(plan_mode_checks(model, fields));
     checks.sort_by_key(|(index, _)| *index);
     checks.into_iter().map(|(_, check)| check).collect()
 }
 
-fn dependents(field: &Field<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
+fn plan_dependent_checks(field: &Field<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
     let check = |rule: &Rule| {
         let (name, required) = match rule.without_level() {
             Rule::DependentForbidden(name) => (name, false),
@@ -108,7 +108,7 @@ fn dependents(field: &Field<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
             trigger: FieldRef::of(field),
             other,
             required,
-            level: level_of(rule),
+            level: stability_level_of(rule),
         })
     };
     let mut checks: Vec<StructCheck> = field.rules.iter().filter_map(check).collect();
@@ -126,7 +126,7 @@ struct UnionDeclaration {
 
 /// Builds the checks for a struct's unions, sorted by union kind and name. All get the same
 /// position in the execution order: the index of the first field that belongs to any union.
-fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
+fn plan_union_checks(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
     let mut unions: BTreeMap<(UnionKind, &str), UnionDeclaration> = BTreeMap::new();
     for (index, field) in fields.iter().enumerate() {
         for rule in &field.rules {
@@ -142,7 +142,7 @@ fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
             };
             let union = unions.entry(key).or_default();
             union.first.get_or_insert(index);
-            union.levels.push(level_of(rule));
+            union.levels.push(stability_level_of(rule));
             match member_name {
                 None => union.discriminator = Some(FieldRef::of(field)),
                 Some(name) => union.members.push(UnionMember {
@@ -154,7 +154,7 @@ fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
     }
     let first = unions.values().filter_map(|union| union.first).min().unwrap_or(0);
     let check = |((kind, _), union): ((UnionKind, &str), UnionDeclaration)| {
-        let level = common(union.levels);
+        let level = common_stability_level(union.levels);
         let members = union.members;
         let check = match union.discriminator {
             Some(discriminator) => StructCheck::Discriminated { discriminator, members, level },
@@ -165,7 +165,7 @@ fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
     unions.into_iter().map(check).collect()
 }
 
-fn modes(model: &Model<Rule>, fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
+fn plan_mode_checks(model: &Model<Rule>, fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
     let mut groups: BTreeMap<&str, (usize, &Field<Rule>)> = BTreeMap::new();
     for (index, field) in fields.iter().enumerate() {
         for rule in &field.rules {
@@ -197,7 +197,7 @@ fn mode_member(field: &Field<Rule>, wanted: &str) -> Option<(String, ModeMember)
             continue;
         }
         let payload = payload.clone();
-        let level = level_of(rule);
+        let level = stability_level_of(rule);
         levels.push(level);
         rules.push((
             mode.clone(),
@@ -211,7 +211,7 @@ fn mode_member(field: &Field<Rule>, wanted: &str) -> Option<(String, ModeMember)
     if rules.is_empty() {
         return None;
     }
-    let member = ModeMember { field: FieldRef::of(field), rules, level: common(levels) };
+    let member = ModeMember { field: FieldRef::of(field), rules, level: common_stability_level(levels) };
     Some((field.go_name(), member))
 }
 
@@ -228,10 +228,10 @@ pub(super) fn item_unions(rules: &[Rule], field_name: Option<&str>) -> Vec<ItemU
             (ItemUnion { kind: key.0, members: Vec::new(), level: Level::Standard }, Vec::new())
         });
         union.members.push((item_name(field_name.unwrap_or_default(), keys), keys.clone()));
-        levels.push(level_of(rule));
+        levels.push(stability_level_of(rule));
     }
     let finish = |(mut union, levels): (ItemUnion, Vec<Level>)| {
-        union.level = common(levels);
+        union.level = common_stability_level(levels);
         union
     };
     unions.into_values().map(finish).collect()

@@ -80,7 +80,7 @@ fn must_be_even(path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> ErrorL
     errors
 }
 
-fn must_not_exceed(path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> ErrorList {
+fn lo_must_not_exceed_hi(path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> ErrorList {
     let number = |name: &str| new[name].as_i64().unwrap_or_default();
     let path = path.child("lo");
     let mut errors = ErrorList::default();
@@ -92,14 +92,14 @@ fn must_not_exceed(path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> Err
 }
 
 fn custom_rules() -> CustomRules {
-    CustomRules::default().with("Custom_Even", must_be_even).with("Custom", must_not_exceed)
+    CustomRules::default().with("Custom_Even", must_be_even).with("Custom", lo_must_not_exceed_hi)
 }
 
 /// The parts of an error that are compared with the recording: reason, field, message, origin,
 /// stability level and short-circuit flag.
 type ErrorSummary = (String, String, String, String, String, bool);
 
-fn found(error: &Error) -> ErrorSummary {
+fn summarize_error(error: &Error) -> ErrorSummary {
     let level = match error.level {
         Level::Standard => "",
         Level::Alpha => "alpha",
@@ -115,7 +115,7 @@ fn found(error: &Error) -> ErrorSummary {
     )
 }
 
-fn expected(error: &Value) -> ErrorSummary {
+fn summarize_recorded_error(error: &Value) -> ErrorSummary {
     let text = |name: &str| error[name].as_str().unwrap_or_default().to_owned();
     (
         text("reason"),
@@ -208,15 +208,15 @@ fn every_tag_makes_the_recorded_errors() {
             subresource: "",
             options: &options,
         };
-        let found: Vec<ErrorSummary> = validator.validate(request).iter().map(found).collect();
+        let found: Vec<ErrorSummary> = validator.validate(request).iter().map(summarize_error).collect();
         let expected: Vec<ErrorSummary> =
-            case["expected"].as_array().unwrap().iter().map(expected).collect();
+            case["expected"].as_array().unwrap().iter().map(summarize_recorded_error).collect();
         assert_eq!(found, expected, "{} {}: {}", case["id"], case["type"], case["description"]);
     }
 }
 
 #[test]
-fn a_tag_that_only_describes_a_list_does_not_make_its_nil_items_errors() {
+fn null_items_are_rejected_only_if_a_tag_checks_the_list() {
     let errors = |tag: &str| {
         let definition = Definition::Struct(vec![Field {
             name: "list".to_owned(),

@@ -43,17 +43,17 @@ impl RuleEngine<'_> {
         if self.is_update { node.old } else { None }
     }
 
-    fn field_slot<'v>(&self, field: &FieldRef, parent: MaybeNil<'v>) -> MaybeNil<'v> {
+    fn field_value<'v>(&self, field: &FieldRef, parent: MaybeNil<'v>) -> MaybeNil<'v> {
         self.values().field(&field.value_type, parent, &field.name)
     }
 
     fn is_field_set(&self, field: &FieldRef, parent: MaybeNil<'_>) -> bool {
-        self.values().is_set(&field.value_type, self.field_slot(field, parent))
+        self.values().is_set(&field.value_type, self.field_value(field, parent))
     }
 
     fn is_field_equal(&self, field: &FieldRef, node: &ValueNode<'_>) -> bool {
-        let new = self.field_slot(field, node.new);
-        let old = self.field_slot(field, node.old);
+        let new = self.field_value(field, node.new);
+        let old = self.field_value(field, node.old);
         self.values().equal(&field.value_type, new, old)
     }
 
@@ -71,7 +71,7 @@ impl RuleEngine<'_> {
             return ErrorList::default();
         }
         let selected =
-            self.field_slot(discriminator, node.new).map_or("", |non_nil| non_nil.text());
+            self.field_value(discriminator, node.new).map_or("", |non_nil| non_nil.text());
         let check = |member: &UnionMember| {
             let detail = match (member.value == selected, is_set(member, node.new)) {
                 (false, true) => "may only be specified when",
@@ -101,7 +101,7 @@ impl RuleEngine<'_> {
             return ErrorList::default();
         }
         let mode =
-            self.field_slot(discriminator, node.new).map_or("", |non_nil| match non_nil.flag() {
+            self.field_value(discriminator, node.new).map_or("", |non_nil| match non_nil.as_bool() {
                 _ if !is_bool => non_nil.text(),
                 true => "true",
                 false => "false",
@@ -109,8 +109,8 @@ impl RuleEngine<'_> {
         let member_node = ValueNode {
             path: &node.path.child(&member.field.name),
             value_type: &member.field.value_type,
-            new: self.field_slot(&member.field, node.new),
-            old: self.field_slot(&member.field, node.old),
+            new: self.field_value(&member.field, node.new),
+            old: self.field_value(&member.field, node.old),
             identity: &ItemIdentity::None,
             function: None,
         };

@@ -8,7 +8,7 @@ use super::value::NonNil;
 use crate::field::{Error, ErrorList, PathRef, Shown};
 
 impl RuleEngine<'_> {
-    pub(super) fn apply_constraint(
+    pub(super) fn apply_update_constraint(
         &self,
         constraint: Constraint,
         node: &ValueNode<'_>,
@@ -23,14 +23,14 @@ impl RuleEngine<'_> {
             (Constraint::NoUnset, true, false) => "field cannot be cleared once set",
             (Constraint::NoModify, true, true) => "field cannot be modified once set",
             (Constraint::NoAddItem | Constraint::NoRemoveItem, ..) => {
-                return RuleOutcome { errors: self.check_items(constraint, node), stop: false };
+                return RuleOutcome { errors: self.check_added_or_removed_items(constraint, node), stop: false };
             }
             _ => return RuleOutcome::default(),
         };
         Error::invalid(node.path, Shown::null(), detail).with_origin("update").into()
     }
 
-    fn check_items(&self, constraint: Constraint, node: &ValueNode<'_>) -> ErrorList {
+    fn check_added_or_removed_items(&self, constraint: Constraint, node: &ValueNode<'_>) -> ErrorList {
         let nothing = NonNil::ZERO;
         let new = node.new.unwrap_or(nothing);
         let old = node.old.unwrap_or(nothing);
@@ -42,18 +42,18 @@ impl RuleEngine<'_> {
                 missing.map(|(key, _)| item_error(&node.path.key(key), added)).collect()
             }
             Kind::List(item) if added => {
-                let missing = self.missing(node, item, new, old);
+                let missing = self.missing_item_indexes(node, item, new, old);
                 missing.map(|index| item_error(&node.path.index(index), true)).collect()
             }
             Kind::List(item) => {
-                self.missing(node, item, old, new).map(|_| item_error(node.path, false)).collect()
+                self.missing_item_indexes(node, item, old, new).map(|_| item_error(node.path, false)).collect()
             }
             _ => ErrorList::default(),
         }
     }
 
     /// The indexes of the items in `these` for which `others` has no item with the same key.
-    fn missing<'v>(
+    fn missing_item_indexes<'v>(
         &'v self,
         node: &'v ValueNode<'_>,
         item: &'v Type,

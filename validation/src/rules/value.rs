@@ -28,7 +28,7 @@ impl<'a> NonNil<'a> {
         self.0.and_then(Value::as_str).unwrap_or_default()
     }
 
-    pub(super) fn flag(self) -> bool {
+    pub(super) fn as_bool(self) -> bool {
         self.0.and_then(Value::as_bool).unwrap_or_default()
     }
 
@@ -98,7 +98,7 @@ impl<'a> TypedValues<'a> {
             Kind::Pointer(_) | Kind::Struct(_) => true,
             Kind::List(_) | Kind::Map(..) => non_nil.len() > 0,
             Kind::String => !non_nil.text().is_empty(),
-            Kind::Bool => non_nil.flag(),
+            Kind::Bool => non_nil.as_bool(),
             Kind::Int(_) => non_nil.int() != 0,
             Kind::Float => non_nil.float() != 0.0,
             Kind::Opaque | Kind::Unknown => non_nil.0.is_some(),
@@ -115,7 +115,7 @@ impl<'a> TypedValues<'a> {
         match self.0.kind(value_type) {
             Kind::Pointer(target) => self.equal(target, Some(a), Some(b)),
             Kind::String => a.text() == b.text(),
-            Kind::Bool => a.flag() == b.flag(),
+            Kind::Bool => a.as_bool() == b.as_bool(),
             Kind::Int(_) => a.int() == b.int(),
             Kind::Float => a.float().to_bits() == b.float().to_bits(),
             Kind::Opaque if is_quantity(value_type) => {
@@ -152,7 +152,7 @@ impl<'a> TypedValues<'a> {
         match self.0.kind(value_type) {
             Kind::Pointer(target) => self.json(target, slot),
             Kind::String => non_nil.text().into(),
-            Kind::Bool => non_nil.flag().into(),
+            Kind::Bool => non_nil.as_bool().into(),
             Kind::Int(_) | Kind::Float => non_nil.0.cloned().unwrap_or_else(|| 0.into()),
             Kind::Opaque | Kind::Unknown => non_nil.0.cloned().unwrap_or_default(),
             Kind::Struct(fields) => {
@@ -195,11 +195,11 @@ impl<'a> TypedValues<'a> {
     }
 
     /// Whether a value equals a tag's literal.
-    pub(super) fn is(self, value_type: &Type, slot: MaybeNil<'_>, literal: &Literal) -> bool {
+    pub(super) fn equals_literal(self, value_type: &Type, slot: MaybeNil<'_>, literal: &Literal) -> bool {
         let Some(non_nil) = slot else { return false };
         match literal {
             Literal::Text(text) => non_nil.text() == text,
-            Literal::Bool(flag) => non_nil.flag() == *flag,
+            Literal::Bool(flag) => non_nil.as_bool() == *flag,
             Literal::Int(digits) => {
                 matches!(self.0.target_kind(value_type), Kind::Int(_) | Kind::Float)
                     && non_nil.int().to_string() == *digits
@@ -209,14 +209,14 @@ impl<'a> TypedValues<'a> {
 
     /// Whether an integer or a quantity is less than `bound`.
     pub(super) fn is_below(self, value_type: &'a Type, value: NonNil<'_>, bound: i128) -> bool {
-        if is_quantity(self.target(value_type)) {
+        if is_quantity(self.dereferenced_type(value_type)) {
             return bound.to_string().parse().is_ok_and(|bound: Quantity| value.quantity() < bound);
         }
         value.int() < bound
     }
 
     /// Dereferences a pointer type, and returns any other type unchanged.
-    pub(super) fn target(self, value_type: &'a Type) -> &'a Type {
+    pub(super) fn dereferenced_type(self, value_type: &'a Type) -> &'a Type {
         match self.0.kind(value_type) {
             Kind::Pointer(target) => target,
             _ => value_type,

@@ -31,7 +31,7 @@ fn all_virtual_times_are_rewound_together() {
 
     // Two queues share one seat for two seconds. That advances virtual time to `EPOCH_END`, where
     // it is rewound.
-    set.sync(start + Duration::from_secs(2), &mut effects);
+    set.sync_virtual_time(start + Duration::from_secs(2), &mut effects);
     assert_eq!(effects[..], [Effect::EpochAdvanced { success: true }]);
     let expected = before.plus(SeatSeconds::from_units(100_000_000)).minus(SeatSeconds::EPOCH_STEP);
     assert_eq!(set.progress, expected);
@@ -51,6 +51,6 @@ fn an_underflow_while_rewinding_is_reported() {
     arrive(&mut set, start, 0, &mut effects);
     set.progress = SeatSeconds::EPOCH_END;
     effects.clear();
-    set.sync(start + Duration::from_secs(1), &mut effects);
+    set.sync_virtual_time(start + Duration::from_secs(1), &mut effects);
     assert_eq!(effects[..], [Effect::EpochAdvanced { success: false }]);
 }

@@ -7,7 +7,7 @@ use crate::estimate::WorkEstimate;
 
 /// Builds a queue set with two queues and two seats, and sends one request to each queue index in
 /// `queues`. Each request's data is its position in that slice.
-fn after_arrivals(work: WorkEstimate, queues: &[u64]) -> QueueSet<usize> {
+fn queue_set_after_arrivals(work: WorkEstimate, queues: &[u64]) -> QueueSet<usize> {
     let now = Moment::now();
     let intake = Intake::Queue { dealer: Dealer::new(2, 1).unwrap(), queue_length_limit: 5 };
     let mut set = QueueSet::new(now, Configuration { intake, concurrency_limit: 2 });
@@ -20,27 +20,27 @@ fn after_arrivals(work: WorkEstimate, queues: &[u64]) -> QueueSet<usize> {
 
 #[test]
 fn requests_are_listed_by_queue_with_the_waiting_ones_first() {
-    let set = after_arrivals(WorkEstimate::ONE_SEAT, &[1, 0, 1, 0, 0]);
+    let set = queue_set_after_arrivals(WorkEstimate::ONE_SEAT, &[1, 0, 1, 0, 0]);
     let listed: Vec<_> =
         set.requests().iter().map(|request| (*request.data, request.position)).collect();
     assert_eq!(listed, [(3, Some(0)), (4, Some(1)), (1, None), (2, Some(0)), (0, None)]);
 }
 
 #[test]
-fn the_last_dispatch_starts_in_virtual_time_after_the_earlier_work_of_its_queue() {
+fn virtual_start_time_includes_earlier_work_of_the_same_queue() {
     let work = WorkEstimate::ONE_SEAT;
-    let start = |queues| after_arrivals(work, queues).order().map(|order| order.chosen);
+    let start = |queues| queue_set_after_arrivals(work, queues).order().map(|order| order.chosen);
     assert_eq!(start(&[]), None);
     assert_eq!(start(&[0, 1]), Some(SeatSeconds::ZERO));
     assert_eq!(start(&[0, 0]), Some(work.total_work()));
 }
 
 #[test]
-fn final_seats_that_just_fit_keep_their_exact_latency() {
+fn final_seats_equal_to_the_limit_leave_the_estimate_unchanged() {
     // Capping the final seats would recompute this latency from seat-seconds and lose the last
     // nanosecond. An unchanged latency shows that they were not capped.
     let additional_latency = Duration::from_nanos(5_000_001);
     let work = WorkEstimate { initial_seats: 3, final_seats: 2, additional_latency };
-    let set = after_arrivals(work, &[0]);
+    let set = queue_set_after_arrivals(work, &[0]);
     assert_eq!((set.totals().executing, set.requests()[0].work), (1, work));
 }

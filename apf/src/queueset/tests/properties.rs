@@ -40,7 +40,7 @@ fn dealer(queues: i32, hand_size: i32) -> Dealer {
     Dealer::new(queues, hand_size).unwrap()
 }
 
-fn queues(count: i32, hand_size: i32, limit: u64, seats: u64) -> Configuration {
+fn queuing_configuration(count: i32, hand_size: i32, limit: u64, seats: u64) -> Configuration {
     let dealer = dealer(count, hand_size);
     let intake = Intake::Queue { dealer, queue_length_limit: limit };
     Configuration { intake, concurrency_limit: seats }
@@ -49,7 +49,7 @@ fn queues(count: i32, hand_size: i32, limit: u64, seats: u64) -> Configuration {
 fn configurations() -> impl Strategy<Value = Configuration> {
     prop_oneof![
         4 => (1..6_i32, 1..4_i32, 1..5_u64, 0..6_u64)
-            .prop_map(|(count, hand, limit, seats)| queues(count, hand.min(count), limit, seats)),
+            .prop_map(|(count, hand, limit, seats)| queuing_configuration(count, hand.min(count), limit, seats)),
         1 => (0..6_u64).prop_map(|concurrency_limit| Configuration {
             intake: Intake::Reject,
             concurrency_limit,
@@ -109,14 +109,14 @@ impl QueueSetModel {
                 self.cancel(id);
             }
             ModelStep::Finish(_) | ModelStep::Cancel(_) => {}
-            ModelStep::Pass { millis } => self.pass(Duration::from_millis(millis)),
+            ModelStep::Pass { millis } => self.advance_time(Duration::from_millis(millis)),
             ModelStep::Reconfigure(configuration) => {
                 let mut effects = Effects::new();
                 self.set.reconfigure(self.now, configuration, &mut effects);
-                self.take(effects);
+                self.apply_effects(effects);
             }
         }
-        self.check();
+        self.assert_invariants();
     }
 
     fn arrive(&mut self, flow: u64, work: WorkEstimate) {
@@ -127,7 +127,7 @@ impl QueueSetModel {
         let arrived = self.set.arrive(self.now, arrival, &mut effects);
         let rejected = matches!(arrived, Arrived::Rejected(..));
         self.rejected += u64::from(rejected);
-        self.take(effects);
+        self.apply_effects(effects);
         match arrived {
             Arrived::Executing(id) => assert!(self.executing.contains_key(&id)),
             Arrived::Queued(id) => assert!(self.waiting.contains_key(&id)),
@@ -140,7 +140,7 @@ impl QueueSetModel {
         self.executing.remove(&id).unwrap();
         self.finished += 1;
         assert_ne!(self.set.finish(self.now, id, &mut effects), Finished::NotExecuting);
-        self.take(effects);
+        self.apply_effects(effects);
         assert_eq!(self.set.finish(self.now, id, &mut Effects::new()), Finished::NotExecuting);
     }
 
@@ -149,23 +149,23 @@ impl QueueSetModel {
         self.waiting.remove(&id).unwrap();
         self.rejected += 1;
         assert!(self.set.cancel(self.now, id, &mut effects).is_some());
-        self.take(effects);
+        self.apply_effects(effects);
         assert!(self.set.cancel(self.now, id, &mut Effects::new()).is_none());
     }
 
-    fn pass(&mut self, duration: Duration) {
+    fn advance_time(&mut self, duration: Duration) {
         let end = self.now + duration;
         while let Some(at) = self.set.next_event().filter(|at| *at <= end) {
             self.now = at;
             let mut effects = Effects::new();
             self.set.advance(at, &mut effects);
-            self.take(effects);
+            self.apply_effects(effects);
         }
         self.now = end;
     }
 
     /// Applies `effects` to the model, and checks that each dispatch respected the limit.
-    fn take(&mut self, effects: Effects<RequestData>) {
+    fn apply_effects(&mut self, effects: Effects<RequestData>) {
         for effect in effects {
             match effect {
                 Effect::Enqueued { id, .. } => {
@@ -194,7 +194,7 @@ impl QueueSetModel {
         }
     }
 
-    fn check(&self) {
+    fn assert_invariants(&self) {
         let totals = self.set.totals();
         let waiting = self.waiting.len() as u64;
         let executing = self.executing.len() as u64;
@@ -229,15 +229,15 @@ impl QueueSetModel {
     /// Finishes all remaining requests, and checks that none starves.
     fn drain(&mut self) {
         let mut effects = Effects::new();
-        self.set.reconfigure(self.now, queues(3, 1, 5, 2), &mut effects);
-        self.take(effects);
+        self.set.reconfigure(self.now, queuing_configuration(3, 1, 5, 2), &mut effects);
+        self.apply_effects(effects);
         for _ in 0..=self.arrived {
-            self.pass(Duration::from_secs(3600));
+            self.advance_time(Duration::from_secs(3600));
             let Some(id) = self.executing.keys().next().copied() else { break };
             self.finish(id);
-            self.check();
+            self.assert_invariants();
         }
-        self.pass(Duration::from_secs(3600));
+        self.advance_time(Duration::from_secs(3600));
         assert!(self.waiting.is_empty() && self.executing.is_empty());
         assert_eq!(self.seats_in_use, 0);
     }
@@ -245,7 +245,7 @@ impl QueueSetModel {
 
 /// Computes the time step at which each request would finish under ideal bit-by-bit round robin,
 /// where all flows with requests share one seat equally.
-fn bit_by_bit(arrivals: &[(u64, u64)], steps_of_service: u64) -> Vec<u64> {
+fn ideal_finish_times(arrivals: &[(u64, u64)], steps_of_service: u64) -> Vec<u64> {
     let mut left: Vec<f64> = arrivals.iter().map(|_| steps_of_service as f64).collect();
     let mut done = vec![0; arrivals.len()];
     let mut step = 0;
@@ -270,8 +270,8 @@ fn bit_by_bit(arrivals: &[(u64, u64)], steps_of_service: u64) -> Vec<u64> {
 
 /// Computes the time step at which each request finishes in a real queue set with one seat and one
 /// queue per flow.
-fn by_queue_set(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
-    let mut model = QueueSetModel::new(queues(8, 1, 1_000, 1));
+fn actual_finish_times(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
+    let mut model = QueueSetModel::new(queuing_configuration(8, 1, 1_000, 1));
     let start = model.now;
     let mut done = vec![0; arrivals.len()];
     let mut coming = arrivals.iter().peekable();
@@ -305,7 +305,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn requests_are_conserved_and_seats_respected(
+    fn no_request_is_lost_and_dispatch_respects_the_seat_limit(
         configuration in configurations(),
         steps in steps(),
     ) {
@@ -318,7 +318,7 @@ proptest! {
 
     #[test]
     fn a_flow_is_served_in_the_order_of_its_arrivals(steps in steps()) {
-        let mut model = QueueSetModel::new(queues(4, 1, 1_000, 3));
+        let mut model = QueueSetModel::new(queuing_configuration(4, 1, 1_000, 3));
         for step in steps.iter().filter(|step| !matches!(step, ModelStep::Reconfigure(_))) {
             model.step(step);
         }
@@ -348,8 +348,8 @@ proptest! {
         // With 0.1 ms steps, a request takes exactly the estimated 3 ms.
         let step = Duration::from_micros(100);
         let service = 30;
-        let ideal = bit_by_bit(&arrivals, service);
-        let actual = by_queue_set(&arrivals, step);
+        let ideal = ideal_finish_times(&arrivals, service);
+        let actual = actual_finish_times(&arrivals, step);
         for (index, (ideal, actual)) in ideal.iter().zip(&actual).enumerate() {
             prop_assert!(*actual <= ideal + FAIRNESS_BOUND * service, "{index}: {actual} {ideal}");
         }
@@ -360,10 +360,10 @@ proptest! {
 /// queue then becomes idle for an instant, which resets its virtual start time and forgets that
 /// lead.
 #[test]
-fn a_queue_that_empties_is_not_charged_for_its_lead() {
+fn a_briefly_idle_queue_can_get_more_than_its_fair_share() {
     let arrivals = [(4, 4), (4, 2), (4, 0), (7, 1), (9, 1), (34, 4), (34, 4), (122, 2)];
-    assert_eq!(bit_by_bit(&arrivals, 30)[7], 213);
-    assert_eq!(by_queue_set(&arrivals, Duration::from_micros(100))[6..], [214, 244]);
+    assert_eq!(ideal_finish_times(&arrivals, 30)[7], 213);
+    assert_eq!(actual_finish_times(&arrivals, Duration::from_micros(100))[6..], [214, 244]);
 }
 
 /// How much later than under ideal round robin a request may finish, in multiples of one request's

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::super::*;
 use crate::estimate::WorkEstimate;
-use crate::test_support::{Json, strings, vectors};
+use crate::test_support::{Json, strings, load_test_vectors};
 
 struct TraceReplay {
     start: Moment,
@@ -18,7 +18,7 @@ fn number(json: &Json, field: &str) -> u64 {
     json[field].as_u64().unwrap_or_else(|| panic!("{field} of {json}"))
 }
 
-fn units(json: &Json, field: &str) -> u64 {
+fn parse_u64_string(json: &Json, field: &str) -> u64 {
     json[field].as_str().unwrap().parse().unwrap()
 }
 
@@ -66,7 +66,7 @@ impl TraceReplay {
                 left.extend(self.set.cancel(now, id, &mut effects));
             }
             "reconfigure" => self.set.reconfigure(now, configuration(step), &mut effects),
-            "look" => self.set.sync(now, &mut effects),
+            "look" => self.set.sync_virtual_time(now, &mut effects),
             "lingering-seats-released" => {}
             other => panic!("no such operation: {other}"),
         }
@@ -87,9 +87,9 @@ impl TraceReplay {
             additional_latency: Duration::from_nanos(number(step, "additionalLatencyNs")),
         };
         if step["totalWork"].is_string() {
-            assert_eq!(work.total_work().units(), units(step, "totalWork"));
+            assert_eq!(work.total_work().units(), parse_u64_string(step, "totalWork"));
         }
-        let arrival = Arrival { work, hash: units(step, "hash"), data: name.clone() };
+        let arrival = Arrival { work, hash: parse_u64_string(step, "hash"), data: name.clone() };
         let (result, id) = match self.set.arrive(now, arrival, effects) {
             Arrived::Executing(id) => ("dispatched", Some(id)),
             Arrived::Queued(id) => ("queued", Some(id)),
@@ -111,7 +111,7 @@ impl TraceReplay {
         let state = &step["stateAfter"];
         let snapshot = self.set.snapshot();
         let when = format!("{} at {} ns: {}", self.name, step["tNs"], step["op"]);
-        assert_eq!(snapshot.progress.units(), units(state, "currentR"), "{when}");
+        assert_eq!(snapshot.progress.units(), parse_u64_string(state, "currentR"), "{when}");
         assert_eq!(Some(snapshot.robin_index as i64), state["robinIndex"].as_i64(), "{when}");
         assert_eq!(state["idle"], self.set.is_idle(), "{when}");
         for (field, actual) in [
@@ -157,13 +157,13 @@ fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
     for (field, actual) in actual {
         assert_eq!(actual, number(queue, field), "{when}: {field} of {queue}");
     }
-    assert_eq!(view.next_dispatch.units(), units(queue, "nextDispatchR"), "{when}: {queue}");
-    assert_eq!(view.sums.total_work.units(), units(queue, "totalWorkSum"), "{when}: {queue}");
+    assert_eq!(view.next_dispatch.units(), parse_u64_string(queue, "nextDispatchR"), "{when}: {queue}");
+    assert_eq!(view.sums.total_work.units(), parse_u64_string(queue, "totalWorkSum"), "{when}: {queue}");
 }
 
 #[test]
 fn all_traces_are_replayed_step_by_step() {
-    let traces = vectors("queueset-traces");
+    let traces = load_test_vectors("queueset-traces");
     let traces = traces.as_array().unwrap();
     assert_eq!(traces.len(), 22);
     for trace in traces {
