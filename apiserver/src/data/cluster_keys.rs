@@ -38,7 +38,7 @@ pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), O
 
 /// Stores these keys unless the store has some, and returns the stored ones. So replicas that start
 /// together all get the keys of the first.
-pub(crate) async fn offer(
+pub(crate) async fn store_unless_present(
     backend: &dyn Backend,
     offered: &ClusterKeys,
 ) -> Result<ClusterKeys, OpenStoreError> {

@@ -13,7 +13,7 @@ use registry::catalog::Catalog;
 use serde_json::{Map, Value, from_value, json};
 use storage::Backend;
 
-use super::installation::{events_expire_since, update_note};
+use super::installation::{events_expire_since, update_installation_record};
 
 /// The fields of the installation record that hold an [`EventHistory`].
 const EVENT_TTLS: &str = "eventTtls";
@@ -25,7 +25,7 @@ const DEFAULT_PERIOD: (u64, u64) = (0, 3600);
 
 /// Records in the store that Events are written with `ttl` from now on. Returns the history of
 /// TTLs, from which the expiry of the stored Events is computed.
-pub(crate) async fn note(
+pub(crate) async fn record_ttl_and_load_history(
     backend: &dyn Backend,
     catalog: &Catalog,
     clock: &dyn Clock,
@@ -45,9 +45,9 @@ pub(crate) async fn note(
     // This fallback is returned if the installation record cannot be read. Its TTL of 0 means that
     // the Events already stored do not expire.
     let mut history = EventHistory { seen: None, periods: vec![(0, 0), (newest, ttl.as_secs())] };
-    let noted = update_note(backend, |note| {
-        history.periods = note_ttl(note, newest, ttl.as_secs(), backend.is_shared());
-        history.seen = oldest.map(|oldest| note_age(note, oldest, newest, now));
+    let noted = update_installation_record(backend, |note| {
+        history.periods = record_ttl_period(note, newest, ttl.as_secs(), backend.is_shared());
+        history.seen = oldest.map(|oldest| record_event_age(note, oldest, newest, now));
     });
     if let Err(error) = noted.await {
         tracing::warn!(%error, "the value of --event-ttl cannot be stored");
@@ -56,35 +56,35 @@ pub(crate) async fn note(
 }
 
 /// Returns the longest Event TTL that any replica has used, or `None` if the store fails.
-pub(crate) async fn longest(backend: &dyn Backend) -> Option<Duration> {
+pub(crate) async fn longest_recorded_ttl(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
-    update_note(backend, |note| ttl = longest_of(&periods(note))).await.ok()?;
+    update_installation_record(backend, |note| ttl = longest_ttl_of(&recorded_ttl_periods(note))).await.ok()?;
     Some(Duration::from_secs(ttl))
 }
 
-fn longest_of(periods: &[(u64, u64)]) -> u64 {
+fn longest_ttl_of(periods: &[(u64, u64)]) -> u64 {
     periods.iter().map(|&(_, ttl)| ttl).max_by_key(|&ttl| (ttl == 0, ttl)).unwrap_or(0)
 }
 
-fn periods(note: &Map<String, Value>) -> Vec<(u64, u64)> {
+fn recorded_ttl_periods(note: &Map<String, Value>) -> Vec<(u64, u64)> {
     note.get(EVENT_TTLS)
         .and_then(|periods| from_value(periods.clone()).ok())
         .unwrap_or_else(|| vec![DEFAULT_PERIOD])
 }
 
-fn note_ttl(
+fn record_ttl_period(
     note: &mut Map<String, Value>,
     newest: u64,
     ttl: u64,
     is_shared: bool,
 ) -> Vec<(u64, u64)> {
-    let mut periods = periods(note);
+    let mut periods = recorded_ttl_periods(note);
     if is_shared {
         // On etcd, keep only the longest TTL. An Event's revision does not show which TTL applies,
         // because replicas write concurrently and an import renumbers the revisions.
         let is_first = newest == 0 && !note.contains_key(EVENT_TTLS);
         periods.push((newest, ttl));
-        periods = vec![(0, if is_first { ttl } else { longest_of(&periods) })];
+        periods = vec![(0, if is_first { ttl } else { longest_ttl_of(&periods) })];
     } else if periods.last().is_some_and(|&(_, last)| last == ttl) {
         return periods;
     } else {
@@ -95,7 +95,7 @@ fn note_ttl(
     periods
 }
 
-fn note_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
+fn record_event_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
     let noted: Option<(u64, i64)> =
         note.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
     // Keep the recorded revision and time until the Events up to that revision are gone. Otherwise
@@ -111,32 +111,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_changed_ttl_begins_a_period_and_replaces_those_after_the_newest_event() {
+    fn a_changed_ttl_starts_a_new_period_and_drops_later_periods_without_events() {
         let note = &mut Map::new();
-        assert_eq!(note_ttl(note, 3, 3600, false), [DEFAULT_PERIOD]);
-        assert_eq!(note_ttl(note, 5, 0, false), [DEFAULT_PERIOD, (5, 0)]);
-        assert_eq!(note_ttl(note, 8, 2, false), [DEFAULT_PERIOD, (5, 0), (8, 2)]);
-        assert_eq!(note_ttl(note, 8, 4, false), [DEFAULT_PERIOD, (5, 0), (8, 4)]);
-        assert_eq!(note_ttl(note, 0, 2, false), [(0, 2)]);
+        assert_eq!(record_ttl_period(note, 3, 3600, false), [DEFAULT_PERIOD]);
+        assert_eq!(record_ttl_period(note, 5, 0, false), [DEFAULT_PERIOD, (5, 0)]);
+        assert_eq!(record_ttl_period(note, 8, 2, false), [DEFAULT_PERIOD, (5, 0), (8, 2)]);
+        assert_eq!(record_ttl_period(note, 8, 4, false), [DEFAULT_PERIOD, (5, 0), (8, 4)]);
+        assert_eq!(record_ttl_period(note, 0, 2, false), [(0, 2)]);
     }
 
     #[test]
     fn a_shared_store_keeps_its_longest_ttl_also_from_before_an_import() {
         let note = &mut Map::new();
         for (ttl, longest) in [(2, 2), (3600, 3600), (2, 3600), (0, 0), (9, 0)] {
-            assert_eq!(note_ttl(note, 0, ttl, true), [(0, longest)]);
+            assert_eq!(record_ttl_period(note, 0, ttl, true), [(0, longest)]);
         }
         let imported = &mut Map::new();
-        note_ttl(imported, 5, 2, false);
-        assert_eq!(note_ttl(imported, 90, 2, true), [DEFAULT_PERIOD]);
+        record_ttl_period(imported, 5, 2, false);
+        assert_eq!(record_ttl_period(imported, 90, 2, true), [DEFAULT_PERIOD]);
     }
 
     #[test]
-    fn a_noted_time_is_kept_until_its_events_are_gone_or_the_clock_is_set_back() {
+    fn the_recorded_age_is_kept_until_its_events_are_gone_or_the_clock_is_set_back() {
         let note = &mut Map::new();
-        assert_eq!(note_age(note, 3, 5, 10), (5, 10));
-        assert_eq!(note_age(note, 5, 8, 20), (5, 10));
-        assert_eq!(note_age(note, 8, 9, 30), (9, 30));
-        assert_eq!(note_age(note, 8, 9, 25), (9, 25));
+        assert_eq!(record_event_age(note, 3, 5, 10), (5, 10));
+        assert_eq!(record_event_age(note, 5, 8, 20), (5, 10));
+        assert_eq!(record_event_age(note, 8, 9, 30), (9, 30));
+        assert_eq!(record_event_age(note, 8, 9, 25), (9, 25));
     }
 }

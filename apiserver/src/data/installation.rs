@@ -18,7 +18,7 @@ const UPGRADES: &str = "upgrades";
 
 /// Writes the installation record into a new store, and returns whether the store is new. The write
 /// also uses up a revision, so that no object has revision 1, as on kube-apiserver.
-pub(crate) async fn note_installation(
+pub(crate) async fn record_installation(
     backend: &dyn Backend,
     now: i64,
     release: Release,
@@ -40,12 +40,12 @@ pub(crate) async fn note_installation(
 
 /// Adds the emulated Kubernetes version to the installation record. Returns whether the store has
 /// also been used with a different Kubernetes version.
-pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> bool {
+pub(crate) async fn record_kubernetes_version(backend: &dyn Backend, release: Release) -> bool {
     // A store without the field was written when only Kubernetes 1.37 could be served.
     let only_first = || BTreeSet::from(["1.37".to_owned()]);
     let mut releases = only_first();
     // Ignore a failed write: the next start tries again.
-    let _noted = update_note(backend, |note| {
+    let _noted = update_installation_record(backend, |note| {
         let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
         releases = noted.unwrap_or_else(only_first);
         if releases.insert(release.to_string()) {
@@ -65,12 +65,12 @@ pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> boo
 /// Records whether this server simulates nodes, and returns whether any server on this store ever
 /// has. This is not kept in an API object, because a user who could set it could stop webhook
 /// calls.
-pub(crate) async fn note_simulation(
+pub(crate) async fn record_simulation(
     backend: &dyn Backend,
     simulates: bool,
 ) -> Result<bool, OpenStoreError> {
     let mut was_simulated = simulates;
-    update_note(backend, |note| {
+    update_installation_record(backend, |note| {
         was_simulated |= note.contains_key(SIMULATED);
         if simulates {
             note.insert(SIMULATED.to_owned(), true.into());
@@ -90,7 +90,7 @@ pub(crate) async fn note_simulation(
 /// counted from the upgrade.
 pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
-    let _noted = update_note(backend, |note| {
+    let _noted = update_installation_record(backend, |note| {
         since = note.entry(EVENTS_EXPIRE_SINCE).or_insert(now.into()).as_i64();
     })
     .await;
@@ -99,11 +99,11 @@ pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 
 
 /// Returns when this version of the server first opened the store, and records `now` if this is the
 /// first time. Returns `None` if this version created the store.
-pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
+pub(crate) async fn record_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
     const VERSION: &str = env!("CARGO_PKG_VERSION");
     let mut upgraded_at = None;
     // Ignore a failed write: the next start tries again.
-    let _noted = update_note(backend, |note| {
+    let _noted = update_installation_record(backend, |note| {
         if note.get("version").and_then(Value::as_str) != Some(VERSION)
             && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())
         {
@@ -115,7 +115,7 @@ pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<Str
 }
 
 /// Reads the installation record, and writes it back if `update` changes it.
-pub(crate) async fn update_note(
+pub(crate) async fn update_installation_record(
     backend: &dyn Backend,
     mut update: impl FnMut(&mut Map<String, Value>),
 ) -> Result<(), OpenStoreError> {
@@ -154,19 +154,19 @@ mod tests {
     async fn only_the_first_start_on_the_store_of_another_version_is_an_upgrade() {
         let new = Memory::new();
         let released = Memory::new();
-        note_installation(&new, 10, Release::LATEST).await.unwrap();
+        record_installation(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
         for now in ["first", "second"] {
-            assert_eq!(note_upgrade(&new, now).await, None);
-            assert_eq!(note_upgrade(&released, now).await.as_deref(), Some("first"));
+            assert_eq!(record_upgrade(&new, now).await, None);
+            assert_eq!(record_upgrade(&released, now).await.as_deref(), Some("first"));
         }
     }
 
     #[tokio::test]
-    async fn events_expire_from_the_first_start_of_a_release_that_removes_them() {
+    async fn event_ttls_count_from_the_first_start_of_a_server_that_supports_expiry() {
         let new = Memory::new();
         let released = Memory::new();
-        note_installation(&new, 10, Release::LATEST).await.unwrap();
+        record_installation(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
         for now in [20, 30] {
             assert_eq!(events_expire_since(&new, now).await, 10);

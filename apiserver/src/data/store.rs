@@ -50,7 +50,7 @@ pub(crate) enum OpenStoreError {
 impl OpenStoreError {
     /// Replaces the error about foreign data in etcd by the variant whose advice suits a real
     /// cluster.
-    pub(crate) fn in_real_cluster(self) -> Self {
+    pub(crate) fn with_real_cluster_advice(self) -> Self {
         match self {
             Self::Etcd(OpenError::Foreign(data)) => Self::ExistingCluster(data),
             other => other,
@@ -79,7 +79,7 @@ enum StoreLocation {
 impl LazyStore {
     /// Opens the store if it exists, and else checks that it can be created.
     pub(crate) async fn find(settings: &Settings) -> Result<Self, OpenStoreError> {
-        if let Some(store) = Self::of_envtest(settings).await? {
+        if let Some(store) = Self::open_under_envtest(settings).await? {
             return Ok(store);
         }
         let config = &settings.config;
@@ -108,7 +108,7 @@ impl LazyStore {
 
     /// Under envtest, opens the store in the data directory of the `etcd` stub. Returns `None` if
     /// the settings do not ask for that, or the directory cannot be used.
-    async fn of_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
+    async fn open_under_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
         let Some(flags) = settings.etcd_stub.clone().filter(|stub| stub.keeps_objects) else {
             return Ok(None);
         };

@@ -15,14 +15,14 @@ pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String
     let key = cluster.is_of_kind().then(PendingRsaKey::start);
     let settings = cluster.settings().map_err(|errors| errors.join("\n"))?;
     let completed = async move |started: StartedServer| {
-        complete(&cluster, started, key).await.map_err(|error| error.to_string())
+        finish_cluster_start(&cluster, started, key).await.map_err(|error| error.to_string())
     };
     super::serve::serve(&settings, parent, Ready::log_start, completed)
 }
 
 /// Finishes the start, installs the cluster's objects and publishes its kubeconfig. For a kind
 /// cluster, `key` becomes the key of the administrator's certificate.
-async fn complete(
+async fn finish_cluster_start(
     cluster: &Background,
     mut started: StartedServer,
     key: Option<PendingRsaKey>,

@@ -41,7 +41,7 @@ fn socket_name() -> Option<String> {
 pub(super) fn start_answering(server: &Arc<Server>) {
     let Some(name) = socket_name() else { return };
     match listen(&name) {
-        Ok(listener) => drop(tokio::spawn(keep_answering(listener, Arc::clone(server)))),
+        Ok(listener) => drop(tokio::spawn(answer_health_checks(listener, Arc::clone(server)))),
         // Only warn: this happens if another server in the container has bound the socket.
         Err(error) => tracing::warn!("--health-check cannot reach this server: {error}"),
     }
@@ -53,7 +53,7 @@ fn listen(name: &str) -> io::Result<tokio::net::UnixListener> {
     tokio::net::UnixListener::from_std(listener)
 }
 
-async fn keep_answering(listener: tokio::net::UnixListener, server: Arc<Server>) {
+async fn answer_health_checks(listener: tokio::net::UnixListener, server: Arc<Server>) {
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             // The process may be out of file descriptors for a while.
@@ -73,14 +73,14 @@ pub(super) fn run(timeout: Duration) -> Result<(), HealthCheckError> {
     let name = socket_name().ok_or(HealthCheckError::NoSocket)?;
     let started = Instant::now();
     loop {
-        match ask(&name) {
+        match query_readiness(&name) {
             Err(_) if started.elapsed() < timeout => std::thread::sleep(PAUSE),
             outcome => return outcome,
         }
     }
 }
 
-fn ask(name: &str) -> Result<(), HealthCheckError> {
+fn query_readiness(name: &str) -> Result<(), HealthCheckError> {
     let stream = UnixStream::connect_addr(&os::container_socket(name)?)?;
     stream.set_read_timeout(Some(ANSWER_WAIT))?;
     let mut answer = String::new();

@@ -144,7 +144,7 @@ pub(super) async fn build(
     let controller = flow_control.controller();
     let rehearsal = faults.map(|faults| Arc::new(faults.with(controller.cloned())));
     let in_flight = Arc::clone(flow_control.in_flight());
-    let metrics = counting.into_metrics(about(config, now), in_flight, controller.cloned());
+    let metrics = counting.into_metrics(server_info_for_metrics(config, now), in_flight, controller.cloned());
     let metrics = Arc::new(metrics.started_at(clock.now()));
 
     let has_kubeconfig = settings.cluster_mode.is_none();
@@ -243,9 +243,9 @@ async fn open_catalog(
 ) -> Result<Catalog, StartError> {
     let features = config.features();
     let simulates = config.controllers.simulates();
-    let is_new = installation::note_installation(&**backend, now, features.release()).await?;
-    let has_other_releases = installation::note_release(&**backend, features.release()).await;
-    let was_simulated = installation::note_simulation(&**backend, simulates).await?;
+    let is_new = installation::record_installation(&**backend, now, features.release()).await?;
+    let has_other_releases = installation::record_kubernetes_version(&**backend, features.release()).await;
+    let was_simulated = installation::record_simulation(&**backend, simulates).await?;
     // Objects that were stored under another version or other gates may have other fields.
     let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
     let catalog = Catalog::open(backend, resources, about_server).await;
@@ -286,7 +286,7 @@ pub(super) async fn populate(
     // Record the upgrade only after the migration, which recognizes old objects by comparing them
     // with the last change of the installation record.
     let now = server.clock.timestamp().to_string();
-    if let Some(upgraded_at) = installation::note_upgrade(&*server.backend, &now).await {
+    if let Some(upgraded_at) = installation::record_upgrade(&*server.backend, &now).await {
         registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
     }
     // Bootstrapping needs the upgrade time set above, to keep APIServices that were edited before
@@ -303,11 +303,11 @@ pub(super) async fn populate(
     } else {
         Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?
     };
-    controllers.enforce().await?;
+    controllers.enforce_stored_configuration().await?;
     let mut reloader =
-        PendingManifestLoader::new(controllers.into_last(), loader.connection, plan, left);
+        PendingManifestLoader::new(controllers.into_last_controllers(), loader.connection, plan, left);
     if !settings.config.load.is_empty() {
-        Box::pin(reloader.pass()).await?;
+        Box::pin(reloader.try_pending_once()).await?;
     }
     Ok((endpoints, reloader))
 }
@@ -320,7 +320,7 @@ pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, StartError
 }
 
 /// The start time, build and feature gates that the metrics report.
-fn about(config: &Config, now: i64) -> About {
+fn server_info_for_metrics(config: &Config, now: i64) -> About {
     About {
         start_seconds: now,
         build: build_info(config.features().release()),

@@ -95,7 +95,7 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Creates the objects that every cluster has. If webhooks or policies are stored, the writes
-    /// wait for [`Self::enforce`].
+    /// wait for [`Self::enforce_stored_configuration`].
     pub(crate) async fn bootstrap(
         &self,
         keeps_endpoints: bool,
@@ -115,7 +115,7 @@ impl<'a> ControllerManager<'a> {
         if self.server.access.rbac.is_some() {
             self.create_roles(has_kubeconfig).await.map_err(StartError::controller)?;
         }
-        finished(flow_control).await?;
+        join_startup_task(flow_control).await?;
         self.server.health.set_bootstrapped();
         Ok(endpoints)
     }
@@ -189,7 +189,7 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
-    pub(crate) fn into_last(self) -> LastControllers {
+    pub(crate) fn into_last_controllers(self) -> LastControllers {
         let Self { server, client, run, signer, .. } = self;
         LastControllers { server: Arc::clone(server), client, run, signer }
     }
@@ -198,12 +198,12 @@ impl<'a> ControllerManager<'a> {
     pub(crate) async fn expire_events(&self, ttl: Duration) {
         let Self { server, client, .. } = self;
         let history =
-            event_ttls::note(&*server.backend, &server.catalog, &*server.clock, ttl).await;
+            event_ttls::record_ttl_and_load_history(&*server.backend, &server.catalog, &*server.clock, ttl).await;
         if ttl.as_secs() > 0 {
             let backend = Arc::clone(&server.backend);
             let longest: internal::LongestTtl = Box::new(move || {
                 let backend = Arc::clone(&backend);
-                Box::pin(async move { event_ttls::longest(&*backend).await })
+                Box::pin(async move { event_ttls::longest_recorded_ttl(&*backend).await })
             });
             let longest = server.backend.is_shared().then_some(longest);
             internal::start_event_expiry(client, ttl, history, longest);
@@ -211,7 +211,7 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Applies and watches the stored flow control and admission configuration.
-    pub(crate) async fn enforce(&self) -> Result<(), StartError> {
+    pub(crate) async fn enforce_stored_configuration(&self) -> Result<(), StartError> {
         let Self { server, client, .. } = self;
         self.spawn(|server| async move {
             server.flow_control.keep_noting_watermarks(&server.metrics).await;
@@ -228,11 +228,11 @@ impl<'a> ControllerManager<'a> {
         }
         self.keep_reloading();
         if self.run == StartMode::Real
-            && let Some(files) = files(self.config)
+            && let Some(files) = store_files(self.config)
         {
             self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
         }
-        finished(flow_control).await?;
+        join_startup_task(flow_control).await?;
         internal::write_postponed(client).await;
         Ok(())
     }
@@ -295,7 +295,7 @@ impl LastControllers {
 }
 
 /// Waits for a step of the start that runs in a task of its own.
-async fn finished(step: JoinHandle<Result<(), internal::Error>>) -> Result<(), StartError> {
+async fn join_startup_task(step: JoinHandle<Result<(), internal::Error>>) -> Result<(), StartError> {
     step.await.map_err(|_panic| StartError::Panicked)?.map_err(StartError::controller)
 }
 
@@ -330,7 +330,7 @@ impl Signer for SimulationKeys {
 }
 
 /// Where the store has its files; `None` if it is in memory.
-fn files(config: &Config) -> Option<StoreFiles> {
+fn store_files(config: &Config) -> Option<StoreFiles> {
     match (&config.etcd, config.storage_backend) {
         (Some(flags), _) => Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?))),
         (None, BackendKind::Sled) => Some(StoreFiles::Directory(config.data_dir.join(OBJECTS))),

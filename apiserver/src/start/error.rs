@@ -28,7 +28,7 @@ pub enum StartError {
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// The server cannot listen, usually because the port is taken.
-    #[error("cannot listen on {address}: {cause}; {}", other_address(cause))]
+    #[error("cannot listen on {address}: {cause}; {}", listen_error_hint(cause))]
     #[non_exhaustive]
     Listen {
         /// The address from the flags.
@@ -50,7 +50,7 @@ pub enum StartError {
     Panicked,
 }
 
-fn other_address(cause: &io::Error) -> &'static str {
+fn listen_error_hint(cause: &io::Error) -> &'static str {
     match cause.kind() {
         io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied => {
             "choose another port with --secure-port, or a free one with --secure-port=0"
@@ -77,7 +77,7 @@ impl StartError {
     }
 
     /// Adds advice to an error that a full disk may have caused.
-    pub(super) fn on_full_disk(self, hint: &str) -> Self {
+    pub(super) fn with_full_disk_hint(self, hint: &str) -> Self {
         let hinted = |cause: BoxedError| format!("{cause}; {hint}").into();
         match self {
             Self::File(cause) => Self::File(hinted(cause)),

@@ -98,7 +98,7 @@ pub(crate) async fn start_with(
 ) -> Result<(Ready, StartedServer), StartError> {
     let started = Box::pin(prepare_and_build(settings, shutdown, setup)).await;
     started.map_err(|error| match store::full_disk_hint(&settings.config) {
-        Some(hint) => error.on_full_disk(&hint),
+        Some(hint) => error.with_full_disk_hint(&hint),
         None => error,
     })
 }
@@ -122,7 +122,7 @@ async fn prepare_and_build(
         // A CA that a standalone server once generated for this store must not stay trusted.
         cluster_keys::withdraw_generated_ca(&*backend).await?;
     }
-    agree_on_keys(settings, &mut prepared, &*backend).await?;
+    share_keys_with_replicas(settings, &mut prepared, &*backend).await?;
 
     let PreparedStart { parts, plan, listener, encryption, certificates, .. } = prepared;
     let ServerCertificates { pki, authority, .. } = certificates;
@@ -161,7 +161,7 @@ async fn prepare_and_build(
     let data_dir = prepared.store.data_dir();
     let ready =
         Ready { data_dir, server, listener, workers, shutdown, url: url(address), endpoints };
-    ready::follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
+    ready::spawn_background_tasks(&ready, &raw, encryption, pki, reloaded_cas);
     Ok((ready, started))
 }
 
@@ -184,13 +184,13 @@ async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, St
 
 /// Replicas on one etcd must share their CA and token key. On a new store each offers its own, and the
 /// first offer wins. If that was another replica's, this one switches to the stored keys.
-async fn agree_on_keys(
+async fn share_keys_with_replicas(
     settings: &Settings,
     prepared: &mut PreparedStart,
     backend: &dyn Backend,
 ) -> Result<(), StartError> {
     let Some(offered) = prepared.offered_keys.take() else { return Ok(()) };
-    let stored = cluster_keys::offer(backend, &offered).await?;
+    let stored = cluster_keys::store_unless_present(backend, &offered).await?;
     if stored == offered {
         return Ok(());
     }

@@ -92,7 +92,7 @@ pub(super) async fn prepare(
 
     let is_real_cluster = settings.cluster_mode.is_some();
     let store = match LazyStore::find(settings).await {
-        Err(error) if is_real_cluster => return Err(error.in_real_cluster().into()),
+        Err(error) if is_real_cluster => return Err(error.with_real_cluster_advice().into()),
         found => found?,
     };
     let mut unreadable = None;

@@ -120,7 +120,7 @@ fn describe_store(config: &Config, data_dir: Option<&Path>) -> String {
 
 /// Starts three background tasks: one checks that this replica keeps up with etcd, one reloads the
 /// encryption keys, and one reloads the certificates and sends changed CAs to `cas`.
-pub(super) fn follow_changes(
+pub(super) fn spawn_background_tasks(
     Ready { server, listener, shutdown, .. }: &Ready,
     raw: &Arc<dyn Backend>,
     encryption: Arc<StoreEncryption>,

@@ -35,7 +35,7 @@ impl StartedServer {
         // Re-encrypt the values that no client can rewrite, such as the server's private keys.
         // Replicas without the new encryption key then stop working, so do it only when this start
         // can no longer fail.
-        self.encryption.rewrite_unserved(&*self.raw).await;
+        self.encryption.reencrypt_internal_values(&*self.raw).await;
         self.server.health.set_lacks_manifests(false);
         Ok(())
     }

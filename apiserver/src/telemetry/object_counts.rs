@@ -167,7 +167,7 @@ mod tests {
         Arc::new(Catalog::open(&backend, built_in, about).await.unwrap())
     }
 
-    fn known(counts: &ObjectCounts) -> Option<u64> {
+    fn flow_schema_count(counts: &ObjectCounts) -> Option<u64> {
         match counts.object_statistics(GROUP, "flowschemas") {
             ObjectStatistics::Known { count, .. } => Some(count),
             ObjectStatistics::Unknown | ObjectStatistics::Stale => None,
@@ -179,11 +179,11 @@ mod tests {
         let catalog = catalog().await;
         let counts = Arc::new(ObjectCounts::new(&catalog, MINUTE));
         let metrics = metrics();
-        assert_eq!(known(&counts), None);
+        assert_eq!(flow_schema_count(&counts), None);
         let counting = Arc::clone(&counts);
         let task = tokio::spawn(async move { counting.keep_counting(&metrics).await });
         tokio::time::sleep(MINUTE / 60).await;
-        assert_eq!(known(&counts), Some(0));
+        assert_eq!(flow_schema_count(&counts), Some(0));
         let served = catalog.now();
         let store = served.stores.find(GROUP, "flowschemas").unwrap();
         let key = store.resource.key("", "a");
@@ -191,9 +191,9 @@ mod tests {
             .create(&key, &json!({ "metadata": { "name": "a" } }), Default::default())
             .await
             .unwrap();
-        assert_eq!(known(&counts), Some(0));
+        assert_eq!(flow_schema_count(&counts), Some(0));
         tokio::time::sleep(MINUTE.mul_f64(1.0 + JITTER)).await;
-        assert_eq!(known(&counts), Some(1));
+        assert_eq!(flow_schema_count(&counts), Some(1));
         assert_eq!(counts.object_statistics("", "nopes"), ObjectStatistics::Unknown);
         task.abort();
         tokio::time::sleep(FRESH_FOR + MINUTE).await;

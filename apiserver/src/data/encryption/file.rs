@@ -91,33 +91,33 @@ struct Key {
 
 pub(super) fn parse(text: &[u8]) -> Result<EncryptionKeys, String> {
     let EncryptionConfiguration { resources: entries, .. } = files::object(text, FILE)?;
-    require("resources", &entries)?;
+    require_non_empty("resources", &entries)?;
     let mut rules: Vec<EncryptionRule> = Vec::new();
     for (index, entry) in entries.iter().enumerate() {
         let path = format!("resources[{index}]");
-        require(&format!("{path}.resources"), &entry.resources)?;
-        require(&format!("{path}.providers"), &entry.providers)?;
+        require_non_empty(&format!("{path}.resources"), &entry.resources)?;
+        require_non_empty(&format!("{path}.providers"), &entry.providers)?;
         let mut rule = EncryptionRule { resources: Vec::new(), providers: Vec::new() };
         for name in &entry.resources {
-            let resource = resource(name, &rules, &rule.resources);
+            let resource = parse_resource(name, &rules, &rule.resources);
             rule.resources
                 .push(resource.map_err(|why| format!("{path}.resources: {name:?}: {why}"))?);
         }
         for (index, given) in entry.providers.iter().enumerate() {
-            rule.providers.extend(providers(&format!("{path}.providers[{index}]"), given)?);
+            rule.providers.extend(parse_providers(&format!("{path}.providers[{index}]"), given)?);
         }
         rules.push(rule);
     }
     Ok(EncryptionKeys(rules))
 }
 
-fn require<T>(path: &str, list: &[T]) -> Result<(), String> {
+fn require_non_empty<T>(path: &str, list: &[T]) -> Result<(), String> {
     if list.is_empty() { Err(format!("{path}: Required value")) } else { Ok(()) }
 }
 
 /// Parses a resource name into group and plural, and rejects overlaps. `earlier` are the preceding
 /// rules, and `beside` the preceding resources of the same rule.
-fn resource(
+fn parse_resource(
     name: &str,
     earlier: &[EncryptionRule],
     beside: &[(String, String)],
@@ -150,7 +150,7 @@ fn resource(
     })
 }
 
-fn providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<EncryptionProvider>, String> {
+fn parse_providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<EncryptionProvider>, String> {
     if given.kms.is_some() {
         return Err(format!("{path}.kms: KMS providers are not supported"));
     }
@@ -168,9 +168,9 @@ fn providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<Encryption
         }
     };
     let path = format!("{path}.{provider}.keys");
-    require(&path, &list.keys)?;
+    require_non_empty(&path, &list.keys)?;
     let key = |(index, Key { name, secret }): (usize, &Key)| {
-        require(&format!("{path}[{index}].name"), name.as_bytes())?;
+        require_non_empty(&format!("{path}[{index}].name"), name.as_bytes())?;
         let wrong = |why: &str| format!("{path}[{index}].secret: {why}");
         let secret = STANDARD.decode(secret.replace(['\r', '\n'], ""));
         let secret = secret.map_err(|_| wrong("secrets must be base64 encoded"))?;

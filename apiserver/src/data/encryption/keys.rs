@@ -109,7 +109,7 @@ impl EncryptionKeys {
 
     /// Re-encodes a stored value as [`Self::store`] would write it now. A compressed value stays
     /// compressed only in etcd.
-    pub(super) fn renew(
+    pub(super) fn reencrypt(
         &self,
         raw: &dyn Backend,
         key: &str,

@@ -23,7 +23,7 @@ const ASIDE_VALUE_PREFIX: &[u8] = b"leftover:";
 
 /// Returns the storage key of the CRD that defines the object at `key`, or `None` if the object is
 /// not a custom resource.
-fn crd_of(key: &str) -> Option<String> {
+fn crd_key_of(key: &str) -> Option<String> {
     let (group, plural) = resource_of(key)?;
     // This lists the built-in groups of every Kubernetes version, including disabled groups.
     let built_in = openapi::recorded::group_versions();
@@ -36,17 +36,17 @@ fn crd_of(key: &str) -> Option<String> {
 fn is_leftover(stored: &[KeyValue]) -> impl Fn(&Key) -> bool {
     let keys = stored.iter().map(|entry| entry.key.as_str());
     let crds: BTreeSet<_> = keys.filter(|key| key.starts_with(CRDS)).collect();
-    move |key| crd_of(key.as_str()).is_some_and(|crd| !crds.contains(&*crd))
+    move |key| crd_key_of(key.as_str()).is_some_and(|crd| !crds.contains(&*crd))
 }
 
 /// Commits a change to an object of a deleted CRD. On etcd, this fails with a conflict if the CRD
 /// was recreated after revision `seen`.
-async fn commit(raw: &dyn Backend, change: Change, seen: Revision) -> Result<(), Error> {
-    let crd = Key::new(&crd_of(change.key().as_str()).unwrap_or_default());
+async fn commit_unless_crd_recreated(raw: &dyn Backend, change: Change, seen: Revision) -> Result<(), Error> {
+    let crd = Key::new(&crd_key_of(change.key().as_str()).unwrap_or_default());
     raw.commit_guarded(change, None, Guard::new(crd, seen)).await.map(drop)
 }
 
-async fn for_all<T, F>(items: Vec<T>, write: impl FnMut(T) -> F) -> Result<(), Error>
+async fn write_concurrently<T, F>(items: Vec<T>, write: impl FnMut(T) -> F) -> Result<(), Error>
 where
     F: Future<Output = Result<(), Error>>,
 {
@@ -87,7 +87,7 @@ impl UnreadableLeftovers {
             return Ok(());
         };
         let count = values.len();
-        for_all(values, |value| set_aside(raw, value, seen)).await.map_err(|error| {
+        write_concurrently(values, |value| set_aside(raw, value, seen)).await.map_err(|error| {
             format!("objects of deleted CRDs, such as {first}, cannot be set aside: {error}")
         })?;
         tracing::warn!(
@@ -109,7 +109,7 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
         Err(Error::KeyExists(found)) if found.value == value => {}
         created => drop(created?),
     }
-    match commit(raw, Change::Delete { key, expected: modified }, seen).await {
+    match commit_unless_crd_recreated(raw, Change::Delete { key, expected: modified }, seen).await {
         Err(Error::KeyNotFound) => Ok(()),
         deleted => deleted,
     }
@@ -127,7 +127,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
     let seen = crds.revision;
     let readable = aside.into_iter().filter_map(|aside| {
         let former = &aside.key.as_str()[aside.key.as_str().find('/')?..];
-        let value = keys.renew(
+        let value = keys.reencrypt(
             raw,
             former,
             &aside.value.slice_ref(aside.value.strip_prefix(ASIDE_VALUE_PREFIX)?),
@@ -136,8 +136,8 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
         Some((Change::Create { key, value: value.ok()? }, aside))
     });
     let readable = Vec::from_iter(readable);
-    for_all(readable, |(create, aside)| async move {
-        match commit(raw, create, seen).await {
+    write_concurrently(readable, |(create, aside)| async move {
+        match commit_unless_crd_recreated(raw, create, seen).await {
             Err(Error::KeyExists(_) | Error::Conflict(_)) => return Ok(()),
             created => created?,
         }
@@ -151,5 +151,5 @@ pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Res
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_leftover = is_leftover(&stored);
     let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_leftover(&entry.key)).cloned());
-    for_all(leftovers, |stored| async move { super::rewrite(raw, keys, &stored).await }).await
+    write_concurrently(leftovers, |stored| async move { super::rewrite(raw, keys, &stored).await }).await
 }

@@ -112,7 +112,7 @@ impl StoreEncryption {
         *in_use = text;
         tracing::info!("loaded the encryption configuration");
         self.restore_leftovers(raw).await;
-        self.rewrite_unserved(raw).await;
+        self.reencrypt_internal_values(raw).await;
         Ok(true)
     }
 
@@ -127,7 +127,7 @@ impl StoreEncryption {
     /// Re-encrypts the values that no client can rewrite: the server's private keys, and the
     /// objects of deleted CRDs. A replica that lacks the new encryption key can then no longer keep
     /// its caches up to date.
-    pub(crate) async fn rewrite_unserved(&self, raw: &dyn Backend) {
+    pub(crate) async fn reencrypt_internal_values(&self, raw: &dyn Backend) {
         let keys = self.keys.load_full();
         let rewritten = async {
             let own = raw.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
@@ -176,7 +176,7 @@ async fn rewrite(
     if !keys.is_stale(key.as_str(), value) {
         return Ok(());
     }
-    let value = keys.renew(raw, key.as_str(), value).map_err(storage::Error::Corrupt)?;
+    let value = keys.reencrypt(raw, key.as_str(), value).map_err(storage::Error::Corrupt)?;
     match raw.commit(Change::Update { key: key.clone(), value, expected: *modified }).await {
         // A conflict or a missing key means that another replica changed the value first.
         Ok(_) | Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => Ok(()),

@@ -14,11 +14,11 @@ const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
 const A_SECRET: &str = "/registry/secrets/default/a";
 const PLAIN: Bytes = Bytes::from_static(b"{\"data\":\"hidden\"}");
 
-fn key(provider: &str, name: &str, secret: &[u8]) -> Value {
+fn provider_with_key(provider: &str, name: &str, secret: &[u8]) -> Value {
     json!({provider: {"keys": [{"name": name, "secret": STANDARD.encode(secret)}]}})
 }
 
-fn text(rules: &[(&[&str], &[Value])]) -> Vec<u8> {
+fn config_file(rules: &[(&[&str], &[Value])]) -> Vec<u8> {
     let rules = rules
         .iter()
         .map(|(resources, providers)| json!({"resources": resources, "providers": providers}));
@@ -27,8 +27,8 @@ fn text(rules: &[(&[&str], &[Value])]) -> Vec<u8> {
     file.to_string().into()
 }
 
-fn of_secrets(providers: &[Value]) -> EncryptionKeys {
-    file::parse(&text(&[(&["secrets"], providers)])).unwrap()
+fn keys_for_secrets(providers: &[Value]) -> EncryptionKeys {
+    file::parse(&config_file(&[(&["secrets"], providers)])).unwrap()
 }
 
 /// The cases are values that kube-apiserver 1.34.3 stored in etcd, with each object's UID.
@@ -67,25 +67,25 @@ fn the_values_of_kube_apiserver_are_decrypted() {
 }
 
 #[test]
-fn the_first_key_writes_and_all_read() {
+fn the_first_key_encrypts_and_every_key_decrypts() {
     for (provider, bytes) in
         [("aescbc", 16), ("aescbc", 24), ("aesgcm", 16), ("aesgcm", 32), ("secretbox", 32)]
     {
-        let old = key(provider, "old", &SECRET[..bytes]);
-        let keys = of_secrets(std::slice::from_ref(&old));
+        let old = provider_with_key(provider, "old", &SECRET[..bytes]);
+        let keys = keys_for_secrets(std::slice::from_ref(&old));
         let stored = keys.store(A_SECRET, &PLAIN).unwrap();
         assert!(stored.starts_with(format!("k8s:enc:{provider}:v1:old:").as_bytes()));
         assert_ne!(stored, keys.store(A_SECRET, &PLAIN).unwrap());
         assert!(!keys.is_stale(A_SECRET, &stored));
         assert!(keys.read(A_SECRET, &PLAIN).unwrap_err().contains("lacks the provider identity"));
 
-        let same_name = key(provider, "old", &[7; 32]);
-        let rotated = of_secrets(&[same_name.clone(), json!({"identity": {}}), old]);
+        let same_name = provider_with_key(provider, "old", &[7; 32]);
+        let rotated = keys_for_secrets(&[same_name.clone(), json!({"identity": {}}), old]);
         for former in [&stored, &PLAIN] {
             assert_eq!(rotated.read(A_SECRET, former), Ok(PLAIN));
             assert!(rotated.is_stale(A_SECRET, former));
         }
-        let wrong = of_secrets(&[same_name]);
+        let wrong = keys_for_secrets(&[same_name]);
         for _ in 0..1000 {
             let error = wrong.read(A_SECRET, &keys.store(A_SECRET, &PLAIN).unwrap()).unwrap_err();
             assert!(error.contains(&format!("the {provider} key \"old\"")), "{error}");
@@ -95,11 +95,11 @@ fn the_first_key_writes_and_all_read() {
 
 #[test]
 fn the_most_specific_rule_wins() {
-    let keys = file::parse(&text(&[
+    let keys = file::parse(&config_file(&[
         (&["events"], &[json!({"identity": {}})]),
-        (&["*.apps", "widgets.example.com"], &[key("aesgcm", "some", SECRET)]),
-        (&["*."], &[key("aesgcm", "core", SECRET)]),
-        (&["*.*"], &[key("aesgcm", "rest", SECRET)]),
+        (&["*.apps", "widgets.example.com"], &[provider_with_key("aesgcm", "some", SECRET)]),
+        (&["*."], &[provider_with_key("aesgcm", "core", SECRET)]),
+        (&["*.*"], &[provider_with_key("aesgcm", "rest", SECRET)]),
     ]));
     let keys = keys.unwrap();
     for (key, start) in [
@@ -130,23 +130,23 @@ fn every_built_in_resource_is_identified_by_its_storage_key() {
 
 #[test]
 fn an_invalid_file_is_rejected_with_its_cause() {
-    let good = [key("aescbc", "a", SECRET)];
-    let secrets = |provider: Value| text(&[(&["secrets"], &[provider])]);
+    let good = [provider_with_key("aescbc", "a", SECRET)];
+    let secrets = |provider: Value| config_file(&[(&["secrets"], &[provider])]);
     for (text, cause) in [
-        (text(&[]), "resources: Required value"),
-        (text(&[(&["secrets"], &[])]), "providers: Required value"),
-        (text(&[(&["Secrets"], &good)]), "capital letters"),
-        (text(&[(&["*"], &good)]), "use '*.'"),
-        (text(&[(&["secrets.*"], &good)]), "across groups"),
-        (text(&[(&["secrets", "*."], &good)]), "overlaps"),
-        (text(&[(&["*.*"], &good), (&["secrets"], &good)]), "masked"),
+        (config_file(&[]), "resources: Required value"),
+        (config_file(&[(&["secrets"], &[])]), "providers: Required value"),
+        (config_file(&[(&["Secrets"], &good)]), "capital letters"),
+        (config_file(&[(&["*"], &good)]), "use '*.'"),
+        (config_file(&[(&["secrets.*"], &good)]), "across groups"),
+        (config_file(&[(&["secrets", "*."], &good)]), "overlaps"),
+        (config_file(&[(&["*.*"], &good), (&["secrets"], &good)]), "masked"),
         (secrets(json!({"kms": {"name": "a"}})), "KMS providers are not supported"),
         (secrets(json!({})), "exactly one"),
         (secrets(json!({"aesgcm": {}})), "keys: Required value"),
         (secrets(json!({"aes": {}})), "unknown field"),
-        (secrets(key("aesgcm", "", SECRET)), "name: Required value"),
-        (secrets(key("secretbox", "a", &SECRET[..16])), "got 16, expected one of [32]"),
-        (secrets(key("aescbc", "a", &SECRET[..17])), "got 17, expected one of [16 24 32]"),
+        (secrets(provider_with_key("aesgcm", "", SECRET)), "name: Required value"),
+        (secrets(provider_with_key("secretbox", "a", &SECRET[..16])), "got 16, expected one of [32]"),
+        (secrets(provider_with_key("aescbc", "a", &SECRET[..17])), "got 17, expected one of [16 24 32]"),
     ] {
         let error = file::parse(&text).unwrap_err();
         assert!(error.contains(cause), "{cause}: {error}");
@@ -161,14 +161,14 @@ async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
     raw.commit(Change::Create { key: own.clone(), value: PLAIN }).await.unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut in_use = Vec::new();
-    let [a, b] = ["a", "b"].map(|name| key("aescbc", name, SECRET));
+    let [a, b] = ["a", "b"].map(|name| provider_with_key("aescbc", name, SECRET));
     for (providers, is_taken, name) in [
         (vec![a.clone()], true, "a"),
         (vec![b.clone()], false, "a"),
         (vec![b.clone(), a], true, "b"),
         (vec![b], true, "b"),
     ] {
-        std::fs::write(&file, text(&[(&["secrets"], &providers)])).unwrap();
+        std::fs::write(&file, config_file(&[(&["secrets"], &providers)])).unwrap();
         let reloaded = encryption.reload(file.path(), &mut in_use, &raw, async {}).await;
         assert_eq!(reloaded.is_ok(), is_taken);
         let stored = raw.get(&own, At::Latest).await.unwrap().value.unwrap().value;
@@ -180,7 +180,7 @@ async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
 #[tokio::test]
 async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
     const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com";
-    let [old, new] = ["old", "new"].map(|name| text(&[(&["*.*"], &[key("aesgcm", name, SECRET)])]));
+    let [old, new] = ["old", "new"].map(|name| config_file(&[(&["*.*"], &[provider_with_key("aesgcm", name, SECRET)])]));
     for (place, is_leftover) in [
         ("/registry/example.com/bs/a", true),
         ("/registry/gateway.networking.k8s.io/gateways/default/a", true),
@@ -207,9 +207,9 @@ async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
 }
 
 #[test]
-fn the_former_header_is_read() {
+fn the_legacy_kind_encryption_config_is_accepted_only_with_api_version_v1() {
     let mut file: Value =
-        serde_json::from_slice(&text(&[(&["secrets"], &[key("aescbc", "a", SECRET)])])).unwrap();
+        serde_json::from_slice(&config_file(&[(&["secrets"], &[provider_with_key("aescbc", "a", SECRET)])])).unwrap();
     // `is_read` is whether kube-apiserver 1.34.3 accepts this `apiVersion` and `kind`.
     for (api_version, kind, is_read) in [
         ("v1", "EncryptionConfig", true),

@@ -37,7 +37,7 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
         let Some(crd) = scope.crd(&stored) else { continue };
         let objects = backend.range(&crd.prefix, At::Latest, Page::default()).await?.value;
         let is_done = if crd.has_webhook {
-            !log_stranded(&crd, &objects)
+            !log_objects_needing_webhook(&crd, &objects)
         } else {
             // The guard does not use the CRD's own revision, because a guard with a revision from
             // before an import or a restore always fails.
@@ -47,7 +47,7 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
             left.push(Value::from(crd.name));
         }
     }
-    installation::update_note(backend, |note| {
+    installation::update_installation_record(backend, |note| {
         // Leave out the CRDs that another replica has finished migrating meanwhile.
         if let Some(Value::Array(noted)) = note.get(UNMIGRATED) {
             left.retain(|name| noted.contains(name));
@@ -115,7 +115,7 @@ async fn migrate_object(
 
 /// Logs the objects that only the CRD's conversion webhook could migrate, and returns whether there
 /// are any.
-fn log_stranded(crd: &Crd, objects: &[KeyValue]) -> bool {
+fn log_objects_needing_webhook(crd: &Crd, objects: &[KeyValue]) -> bool {
     let mut names = Vec::from_iter(objects.iter().filter_map(|stored| crd.describe(stored)));
     if names.len() > LOGGED_MAX {
         let more = names.split_off(LOGGED_MAX).len();

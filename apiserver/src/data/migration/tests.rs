@@ -24,7 +24,7 @@ async fn put(store: &dyn Backend, key: &str, value: String) {
 }
 
 /// Stores a CRD that has only `v2`.
-async fn define(store: &dyn Backend, name: &str, strategy: &str) {
+async fn store_v2_crd(store: &dyn Backend, name: &str, strategy: &str) {
     let (plural, group) = name.split_once('.').unwrap();
     let crd = json!({ "metadata": { "name": name }, "spec": {
         "group": group,
@@ -36,7 +36,7 @@ async fn define(store: &dyn Backend, name: &str, strategy: &str) {
 }
 
 /// Stores an object in `v1` under a key such as `a.b/things/one`.
-async fn strand(store: &dyn Backend, key: &str) {
+async fn store_v1_object(store: &dyn Backend, key: &str) {
     let group = key.split('/').next().unwrap();
     let object = json!({ "apiVersion": format!("{group}/v1"), "kind": "Thing" });
     put(store, &format!("/registry/{key}"), object.to_string()).await;
@@ -47,22 +47,22 @@ async fn entries(store: &dyn Backend) -> Vec<KeyValue> {
 }
 
 /// The names of the objects that are still in `v1`.
-async fn stranded(store: &dyn Backend) -> Vec<String> {
+async fn unmigrated_names(store: &dyn Backend) -> Vec<String> {
     let entries = entries(store).await.into_iter();
     let old = entries.filter(|entry| entry.value.ends_with(br#"/v1","kind":"Thing"}"#));
     old.map(|entry| entry.key.as_str().rsplit('/').next().unwrap().to_owned()).collect()
 }
 
-async fn with_note(note: &str) -> Memory {
+async fn store_with_installation_record(note: &str) -> Memory {
     let store = Memory::new();
     put(&store, INSTALLATION_KEY, note.to_owned()).await;
-    define(&store, "things.a.b", "None").await;
-    strand(&store, "a.b/things/early").await;
+    store_v2_crd(&store, "things.a.b", "None").await;
+    store_v1_object(&store, "a.b/things/early").await;
     store
 }
 
 /// Reads the arguments of `migrate` for the first stored CRD.
-async fn read_things(store: &dyn Backend) -> (Crd, Guard, Vec<KeyValue>) {
+async fn read_migration_inputs(store: &dyn Backend) -> (Crd, Guard, Vec<KeyValue>) {
     let stored = store.range(CRDS, At::Latest, Page::default()).await.unwrap().value.remove(0);
     let crd = Scope::of(None).unwrap().crd(&stored).unwrap();
     let objects = store.range(&crd.prefix, At::Latest, Page::default()).await.unwrap().value;
@@ -90,14 +90,14 @@ impl Transformer for ReversingTransformer {
 
 #[tokio::test]
 async fn objects_are_migrated_once_even_if_replicas_start_together() {
-    let store = with_note(EARLY_NOTE).await;
+    let store = store_with_installation_record(EARLY_NOTE).await;
     let before = store.status().revision;
     tokio::join!(run(&store), run(&store));
-    assert!(stranded(&store).await.is_empty());
+    assert!(unmigrated_names(&store).await.is_empty());
     assert_eq!(store.status().revision, before.next().next(), "the object and the note");
-    strand(&store, "a.b/things/late").await;
+    store_v1_object(&store, "a.b/things/late").await;
     run(&store).await;
-    assert_eq!(stranded(&store).await, ["late"]);
+    assert_eq!(unmigrated_names(&store).await, ["late"]);
 }
 
 #[tokio::test]
@@ -122,62 +122,62 @@ async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
     ];
     let after =
         [entry("one", "v2", 3, &["a", "c", "d"]), entry("other", "v2", 1, &["b"]), of_status("v2")];
-    let store = with_note(EARLY_NOTE).await;
+    let store = store_with_installation_record(EARLY_NOTE).await;
     put(&store, "/registry/a.b/things/early", object("v1", &before).to_string()).await;
     run(&store).await;
-    let migrated = api::json::parse(&read_things(&store).await.2[0].value);
+    let migrated = api::json::parse(&read_migration_inputs(&store).await.2[0].value);
     assert_eq!(migrated, Some(object("v2", &after)));
 }
 
 #[tokio::test]
 async fn objects_written_by_a_later_release_are_not_migrated() {
-    let store = with_note(r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#).await;
+    let store = store_with_installation_record(r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#).await;
     let before = entries(&store).await;
     run(&store).await;
     assert_eq!(entries(&store).await, before);
 
-    let store = with_note(EARLY_NOTE).await;
+    let store = store_with_installation_record(EARLY_NOTE).await;
     installation::events_expire_since(&store, 20).await;
-    strand(&store, "a.b/things/late").await;
+    store_v1_object(&store, "a.b/things/late").await;
     run(&store).await;
-    assert_eq!(stranded(&store).await, ["late"]);
+    assert_eq!(unmigrated_names(&store).await, ["late"]);
 }
 
 #[tokio::test]
-async fn a_store_without_a_note_or_with_renumbered_keys_is_migrated() {
-    let imported = with_note(r#"{"unixSeconds":10,"eventsExpireSince":20}"#).await;
+async fn an_imported_store_or_a_store_without_an_installation_record_is_migrated() {
+    let imported = store_with_installation_record(r#"{"unixSeconds":10,"eventsExpireSince":20}"#).await;
     let shared = Memory::new();
-    define(&shared, "things.a.b", "None").await;
-    strand(&shared, "a.b/things/early").await;
+    store_v2_crd(&shared, "things.a.b", "None").await;
+    store_v1_object(&shared, "a.b/things/early").await;
     for store in [imported, shared] {
         run(&store).await;
-        assert!(stranded(&store).await.is_empty());
+        assert!(unmigrated_names(&store).await.is_empty());
     }
 }
 
 #[tokio::test]
 async fn the_next_start_finishes_a_migration_that_was_cut_short() {
-    let store = with_note(EARLY_NOTE).await;
-    strand(&store, "a.b/things/second").await;
-    let (crd, guard, objects) = read_things(&store).await;
+    let store = store_with_installation_record(EARLY_NOTE).await;
+    store_v1_object(&store, "a.b/things/second").await;
+    let (crd, guard, objects) = read_migration_inputs(&store).await;
     assert_eq!(migrate(&store, &crd, &guard, &objects[..1]).await, Ok(true));
     installation::events_expire_since(&store, 20).await;
-    assert_eq!(stranded(&store).await, ["second"]);
+    assert_eq!(unmigrated_names(&store).await, ["second"]);
     run(&store).await;
-    assert!(stranded(&store).await.is_empty());
+    assert!(unmigrated_names(&store).await.is_empty());
 }
 
 #[tokio::test]
 async fn objects_of_a_webhook_or_a_built_in_resource_are_not_touched() {
-    let store = with_note(EARLY_NOTE).await;
-    define(&store, "others.a.b", "Webhook").await;
-    strand(&store, "a.b/others/hooked").await;
-    define(&store, "ingresses.networking.k8s.io", "None").await;
-    strand(&store, "networking.k8s.io/ingresses/default/web").await;
+    let store = store_with_installation_record(EARLY_NOTE).await;
+    store_v2_crd(&store, "others.a.b", "Webhook").await;
+    store_v1_object(&store, "a.b/others/hooked").await;
+    store_v2_crd(&store, "ingresses.networking.k8s.io", "None").await;
+    store_v1_object(&store, "networking.k8s.io/ingresses/default/web").await;
     run(&store).await;
-    strand(&store, "a.b/things/late").await;
+    store_v1_object(&store, "a.b/things/late").await;
     run(&store).await;
-    assert_eq!(stranded(&store).await, ["hooked", "late", "web"]);
+    assert_eq!(unmigrated_names(&store).await, ["hooked", "late", "web"]);
     let [line] = &findings(&entries(&store).await)[..] else { panic!("not one line") };
     assert!(line.starts_with("others.a.b: ") && line.contains(": hooked (a.b/v1). "), "{line}");
 
@@ -187,12 +187,12 @@ async fn objects_of_a_webhook_or_a_built_in_resource_are_not_touched() {
 
 #[tokio::test]
 async fn an_object_that_another_replica_writes_meanwhile_is_migrated_with_that_change() {
-    let store = with_note(EARLY_NOTE).await;
-    let (crd, guard, objects) = read_things(&store).await;
+    let store = store_with_installation_record(EARLY_NOTE).await;
+    let (crd, guard, objects) = read_migration_inputs(&store).await;
     let marked = |version| format!(r#"{{"apiVersion":"a.b/{version}","marked":true}}"#);
     put(&store, objects[0].key.as_str(), marked("v1")).await;
     assert_eq!(migrate(&store, &crd, &guard, &objects).await, Ok(true));
-    assert_eq!(read_things(&store).await.2[0].value, marked("v2"));
+    assert_eq!(read_migration_inputs(&store).await.2[0].value, marked("v2"));
 }
 
 #[tokio::test]
@@ -202,9 +202,9 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
     let writes = Arc::new(ReversingTransformer::default());
     let store = Transformed::new(Arc::new(Memory::with_options(options)), Arc::clone(&writes) as _);
     for plural in ["others", "things"] {
-        define(&store, &format!("{plural}.a.b"), "None").await;
+        store_v2_crd(&store, &format!("{plural}.a.b"), "None").await;
         for index in 0..3 * CONCURRENCY.get() {
-            strand(&store, &format!("a.b/{plural}/{index}")).await;
+            store_v1_object(&store, &format!("a.b/{plural}/{index}")).await;
         }
     }
     let room = usize::try_from(BYTES_MAX - store.status().bytes).unwrap();
@@ -216,24 +216,24 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
     let filler = store.get(&Key::new("filler"), At::Latest).await.unwrap().value.unwrap();
     let filler = Change::Delete { key: filler.key, expected: filler.modified };
     store.compact(store.commit(filler).await.unwrap().revision).await.unwrap();
-    assert!(!stranded(&store).await.is_empty());
+    assert!(!unmigrated_names(&store).await.is_empty());
     run(&store).await;
-    assert!(stranded(&store).await.is_empty());
+    assert!(unmigrated_names(&store).await.is_empty());
 }
 
 #[tokio::test]
 async fn a_malformed_or_oversized_object_stays_as_it_is_and_holds_up_no_other() {
     let store = Memory::with_options(Options { value_bytes_max: 500, ..Options::default() });
-    define(&store, "things.a.b", "None").await;
+    store_v2_crd(&store, "things.a.b", "None").await;
     let oversized = format!(r#"{{"apiVersion":"a.b/v","pad":"{}"}}"#, "x".repeat(469));
     for (index, value) in [&*oversized, "{", "[]", r#"{"apiVersion":1}"#].into_iter().enumerate() {
         put(&store, &format!("/registry/a.b/things/{index}"), value.to_owned()).await;
     }
     put(&store, &format!("{CRDS}broken.c.d"), "{".to_owned()).await;
     let before = entries(&store).await;
-    strand(&store, "a.b/things/last").await;
+    store_v1_object(&store, "a.b/things/last").await;
     run(&store).await;
-    assert!(stranded(&store).await.is_empty());
+    assert!(unmigrated_names(&store).await.is_empty());
     let after = entries(&store).await;
     assert!(before.iter().all(|entry| after.contains(entry)));
     run(&store).await;

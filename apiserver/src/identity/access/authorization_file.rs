@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use settings::files::authorization::{self, Configured, Declared, Loaded};
 use settings::files::{ConfigFileError, exceeds_own_limit};
 
-use super::authorizers::{BuiltInAuthorizers, modes_of, non_blocking};
+use super::authorizers::{BuiltInAuthorizers, modes_of, non_blocking_authorizer};
 use super::replaceable::ReplaceableAuthorizer;
 use crate::identity::reloading::ReloadedFiles;
 
@@ -63,7 +63,7 @@ impl AuthorizationFile {
             built_in,
             features,
             union: Arc::new(ReplaceableAuthorizer::new(Arc::new(chain.union()))),
-            chain: Arc::new(ReplaceableAuthorizer::new(non_blocking(chain))),
+            chain: Arc::new(ReplaceableAuthorizer::new(non_blocking_authorizer(chain))),
         }
     }
 
@@ -91,7 +91,7 @@ impl AuthorizationFile {
                 // kube-apiserver may accept this file, so the former authorizers must not stay in
                 // force.
                 Err(why) if exceeds_own_limit(source.file.content()) => {
-                    self.put_in_place(vec![denying()]);
+                    self.replace_authorizers(vec![deny_all_webhook()]);
                     source.in_force = Declared::default();
                     source.is_restricted = false;
                     return Err(AuthorizationReloadError::BeyondLimit(why));
@@ -113,16 +113,16 @@ impl AuthorizationFile {
         if let Some(why) = restriction {
             tracing::error!(%why, "an authorization webhook is not supported, so it denies");
         }
-        self.put_in_place(authorizers);
+        self.replace_authorizers(authorizers);
         source.in_force = declared;
         tracing::info!("reloaded the authorization configuration");
         Ok(true)
     }
 
-    fn put_in_place(&self, authorizers: Vec<Configured>) {
+    fn replace_authorizers(&self, authorizers: Vec<Configured>) {
         let chain = self.built_in.chain(authorizers);
         self.union.replace(Arc::new(chain.union()));
-        self.chain.replace(non_blocking(chain));
+        self.chain.replace(non_blocking_authorizer(chain));
     }
 }
 
@@ -139,7 +139,7 @@ impl ReloadedFiles for Arc<AuthorizationFile> {
 
 /// A configuration that denies requests. `AlwaysDeny` would not do: it answers "no opinion", which
 /// does not stop the built-in controllers.
-fn denying() -> Configured {
+fn deny_all_webhook() -> Configured {
     let policy = Policy {
         authorized_ttl: Duration::ZERO,
         unauthorized_ttl: Duration::ZERO,

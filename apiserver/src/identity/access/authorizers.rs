@@ -34,12 +34,12 @@ pub(super) struct Authorizers {
 impl Authorizers {
     pub(super) fn new(config: &Config) -> Result<Self, String> {
         let Some(path) = &config.authorization_config else {
-            let configured = of_flags(config)?;
+            let configured = authorizers_from_flags(config)?;
             let built_in = BuiltInAuthorizers::new(config, &configured)?;
             let chain = built_in.chain(configured);
             return Ok(Self {
                 union: chain.union(),
-                chain: non_blocking(chain),
+                chain: non_blocking_authorizer(chain),
                 rbac: built_in.rbac(),
                 node: built_in.node(),
                 file: None,
@@ -112,11 +112,11 @@ pub(super) fn modes_of(configured: &[Configured]) -> BTreeSet<AuthorizationMode>
 
 /// Returns an authorizer that never blocks. If there is no webhook, the cheaper synchronous `Union`
 /// is enough.
-pub(super) fn non_blocking(chain: Chain) -> Arc<dyn Authorizer> {
+pub(super) fn non_blocking_authorizer(chain: Chain) -> Arc<dyn Authorizer> {
     if chain.has_webhook() { Arc::new(chain) } else { Arc::new(chain.union()) }
 }
 
-fn of_flags(config: &Config) -> Result<Vec<Configured>, String> {
+fn authorizers_from_flags(config: &Config) -> Result<Vec<Configured>, String> {
     let mut configured: Vec<_> =
         config.authorization_modes.iter().copied().map(Configured::Mode).collect();
     if let Some(AccessWebhookFlags { position, file, version, authorized_ttl, unauthorized_ttl }) =

@@ -21,7 +21,7 @@ pub(super) const ACCOUNT: ServiceAccountName<'_> =
 /// A substitute for the kubeconfig's service account while the account is not stored. It has the
 /// uid of its namespace, so that the token works after a restart and on other replicas, but on no
 /// other store with the same key.
-pub(super) fn stand_in(stores: &Stores) -> Option<LiveObject> {
+pub(super) fn placeholder_account(stores: &Stores) -> Option<LiveObject> {
     live_object(stores, "namespaces", "", ACCOUNT.namespace)
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn is_created(config: &Config) -> bool {
         || config.admission.plugins.has("ServiceAccount")
 }
 
-/// Accepts a kubeconfig token that was issued for the [`stand_in`], even if the real service
+/// Accepts a kubeconfig token issued for the [`placeholder_account`], even if the real service
 /// account has been created since.
 pub(super) struct UnstoredAccountTokens(ServiceAccountTokens);
 
@@ -68,6 +68,6 @@ impl ObjectLookup for UnstoredAccountLookup {
         let is_account = kind == ObjectKind::ServiceAccount
             && namespace == ACCOUNT.namespace
             && name == ACCOUNT.name;
-        if is_account { stand_in(&self.0.peek().stores) } else { None }
+        if is_account { placeholder_account(&self.0.peek().stores) } else { None }
     }
 }

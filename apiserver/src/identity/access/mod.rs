@@ -114,7 +114,7 @@ impl Access {
         let authenticator = Authenticator {
             external: Some(issuers.tokens()),
             anonymous,
-            ..authenticator(
+            ..build_authenticator(
                 config,
                 keys,
                 catalog,
@@ -162,7 +162,7 @@ impl Access {
         // An unknown token yields one error. More errors mean that an authenticator recognized the
         // token and rejected it, perhaps because of a stale cache.
         let is_recognized = error.errors.len() > 1;
-        if self.issuers.fetch_for(token, now).await || (is_recognized && self.catch_up().await) {
+        if self.issuers.fetch_for(token, now).await || (is_recognized && self.wait_for_service_account_cache().await) {
             error = match review() {
                 Ok(known) => return Ok(known),
                 Err(error) => error,
@@ -179,7 +179,7 @@ impl Access {
 
     /// Waits for the service account cache, since another replica may just have created the token's
     /// account. Returns whether a retry may help.
-    async fn catch_up(&self) -> bool {
+    async fn wait_for_service_account_cache(&self) -> bool {
         let accounts = self.catalog.peek().stores.find("", "serviceaccounts").cloned();
         let Some(accounts) = accounts.filter(|accounts| accounts.is_shared()) else { return false };
         accounts.cache.wait_until(Freshness::Consistent).await.is_ok()
@@ -195,7 +195,7 @@ fn token_webhook(config: &Config) -> Result<Option<TokenWebhook>, String> {
     Ok(Some(TokenWebhook::new(endpoint, flags.ttl, config.api_audiences.clone())))
 }
 
-fn authenticator(
+fn build_authenticator(
     config: &Config,
     keys: &TokenKeys,
     catalog: &Arc<Catalog>,
@@ -246,7 +246,7 @@ fn authenticator(
 }
 
 /// Reads the external JWT issuers from flags or a file, with the state for reloading the file.
-fn external(
+fn read_jwt_config(
     config: &Config,
 ) -> Result<(AuthenticationConfig, Option<AuthenticationReload>), AccessError> {
     let disallowed = &config.service_account_issuers;
@@ -262,7 +262,7 @@ fn external(
         IssuerFlags::File(path) => path,
     };
     let release = config.features().release();
-    let (external, text) = AuthenticationConfig::from_file_in(path, disallowed, release)
+    let (external, text) = AuthenticationConfig::from_file_for_version(path, disallowed, release)
         .map_err(|error| AccessError::File(error.to_string()))?;
     let reload = AuthenticationReload {
         path: path.clone(),
@@ -275,7 +275,7 @@ fn external(
 }
 
 /// The anonymous authentication setting, from the file or the flag. Setting both is an error.
-fn anonymous(config: &Config, external: &AuthenticationConfig) -> Result<Anonymous, String> {
+fn anonymous_auth_setting(config: &Config, external: &AuthenticationConfig) -> Result<Anonymous, String> {
     match &external.anonymous {
         Some(_) if !config.features().on(Gate::AnonymousAuthConfigurableEndpoints) => {
             Err("anonymous: Forbidden: anonymous is not supported when \
@@ -384,7 +384,7 @@ impl TokenKeys {
                 if kubeconfig_account::is_created(config) {
                     None
                 } else {
-                    kubeconfig_account::stand_in(stores)
+                    kubeconfig_account::placeholder_account(stores)
                 }
             })
             .map(|found| found.uid)

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_full_pool_rejects_only_what_would_wait() {
+    async fn a_full_pool_rejects_pending_work_but_returns_ready_results() {
         let pool = AccessWaitPool::default();
         let mut waiting: Vec<_> =
             (0..WAITING_MAX).map(|_| Box::pin(pool.run(pending::<()>()))).collect();

@@ -35,7 +35,7 @@ impl Issuers {
     ) -> Self {
         let issuers =
             Self { tokens: ExternalTokens::new(api_audiences), running: ArcSwap::default(), files };
-        issuers.put_in_place(issuers.run(configs));
+        issuers.set_trusted_issuers(issuers.start_key_refreshers(configs));
         issuers
     }
 
@@ -51,7 +51,7 @@ impl Issuers {
     ///
     /// On a timeout; the old issuers then stay in use.
     pub(super) async fn replace(&self, configs: Vec<IssuerConfig>) -> Result<(), &'static str> {
-        let running = self.run(configs);
+        let running = self.start_key_refreshers(configs);
         let ready = async {
             for issuer in &running {
                 issuer.refresher.ready().await;
@@ -60,7 +60,7 @@ impl Issuers {
         tokio::time::timeout(limits::RELOAD_MAX, ready)
             .await
             .map_err(|_| "not every issuer responded in time")?;
-        self.put_in_place(running);
+        self.set_trusted_issuers(running);
         Ok(())
     }
 
@@ -91,7 +91,7 @@ impl Issuers {
         }
     }
 
-    fn run(&self, configs: Vec<IssuerConfig>) -> Vec<RunningIssuer> {
+    fn start_key_refreshers(&self, configs: Vec<IssuerConfig>) -> Vec<RunningIssuer> {
         let run = |config: IssuerConfig| {
             let fetcher = IssuerClient::new(&config);
             let source = KeySource::new(&config, &fetcher, &self.files);
@@ -103,10 +103,10 @@ impl Issuers {
 
     /// Trusts no issuer any more.
     pub(super) fn clear(&self) {
-        self.put_in_place(Vec::new());
+        self.set_trusted_issuers(Vec::new());
     }
 
-    fn put_in_place(&self, running: Vec<RunningIssuer>) {
+    fn set_trusted_issuers(&self, running: Vec<RunningIssuer>) {
         let tokens = |running: &RunningIssuer| JwtTokens {
             issuer: running.config.issuer.clone(),
             keys: Arc::clone(&running.refresher.keys),

@@ -83,7 +83,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
 
 impl AuthenticationReload {
     fn configuration(&self, text: &[u8], has_egress: bool) -> Result<AuthenticationConfig, String> {
-        let config = AuthenticationConfig::from_text_in(
+        let config = AuthenticationConfig::from_text_for_version(
             text,
             &self.path,
             &self.disallowed,

@@ -61,7 +61,7 @@ impl KeySourceError {
     }
 }
 
-fn key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
+fn parse_key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
     KeySet::from_json(text).map_err(|why| {
         let is_restriction = match serde_json::from_str::<Value>(&api::text::decode_lossy(text)) {
             Ok(set @ (Value::Null | Value::Object(_))) => {
@@ -152,7 +152,7 @@ impl IssuerClient {
     }
 
     pub(super) async fn keys(&self, jwks_uri: &str) -> Result<KeySet, KeySourceError> {
-        key_set(&self.get(jwks_uri, "").await?)
+        parse_key_set(&self.get(jwks_uri, "").await?)
     }
 }
 
@@ -203,7 +203,7 @@ impl KeySource {
                 let text = read.unwrap_or_else(|error| Err(error.into()));
                 let path = path.display().to_string();
                 let text = text.map_err(|source| KeySourceError::File { path, source })?;
-                key_set(text.as_bytes())
+                parse_key_set(text.as_bytes())
             }
             Self::Issuer { fetcher, url, discovery_url, jwks_uri, has_failed } => {
                 let known = match jwks_uri.take() {
@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_discovery_document_that_go_accepts_is_a_restriction() {
+    fn a_discovery_document_that_only_kube_apiserver_parses_counts_as_unsupported() {
         for (text, expected) in [
             (r#"{"Issuer":"a"}"#, true),
             (r#"{"issuer":"b","issuer":"a"}"#, true),

@@ -33,7 +33,7 @@ impl IssuerKey {
         Self(EcdsaKeyPair::from_pkcs8(curve, pkcs8.as_ref(), &random).unwrap())
     }
 
-    fn set(&self) -> Value {
+    fn public_key_set(&self) -> Value {
         let (x, y) = self.0.public_key().as_ref()[1..].split_at(32);
         let [x, y] = [x, y].map(|number| URL_SAFE_NO_PAD.encode(number));
         json!({ "keys": [{ "kty": "EC", "crv": "P-256", "kid": "k", "x": x, "y": y }] })
@@ -70,7 +70,7 @@ fn respond(seen: &Seen, key: &IssuerKey) -> String {
         "/.well-known/openid-configuration" => discovery(&url).to_string(),
         "/other/.well-known/openid-configuration" => discovery(&other).to_string(),
         "/moved" => return response("302 Found\r\nLocation: /keys", ""),
-        "/keys" => key.set().to_string(),
+        "/keys" => key.public_key_set().to_string(),
         "/large" => "x".repeat(limits::DOCUMENT_BYTES_MAX + 1),
         _ if seen.header("Authorization") != Some("Bearer secret") => {
             return response("401 No", "");
@@ -98,7 +98,7 @@ impl MockIssuer {
         self.key.lock().sign(&self.mock.url(""), claims)
     }
 
-    fn requests(&self, target: &str) -> usize {
+    fn request_count(&self, target: &str) -> usize {
         self.mock.seen.lock().iter().filter(|seen| seen.target() == target).count()
     }
 }
@@ -127,12 +127,12 @@ fn source(config: &IssuerConfig, files: &[(String, PathBuf)]) -> KeySource {
     KeySource::new(config, &IssuerClient::new(config), files)
 }
 
-async fn failure(config: &IssuerConfig) -> String {
+async fn key_fetch_error(config: &IssuerConfig) -> String {
     source(config, &[]).fetch().await.unwrap_err().to_string()
 }
 
 /// Authenticates a token as a request would, and returns the user's groups.
-async fn groups(issuers: &Issuers, token: &str) -> Result<Vec<String>, String> {
+async fn authenticated_groups(issuers: &Issuers, token: &str) -> Result<Vec<String>, String> {
     issuers.fetch_for(token, NOW).await;
     issuers.tokens().authenticate_token(token, &[], NOW).map(|found| found.unwrap().user.groups)
 }
@@ -142,14 +142,14 @@ async fn keys_of_untrusted_issuers_are_not_used() {
     let provider = MockIssuer::start().await;
     let other = MockIssuer::start().await;
     let strange = config(&provider.mock.url(""), &other.mock.certificate);
-    assert!(failure(&strange).await.ends_with("x509: certificate signed by unknown authority"));
+    assert!(key_fetch_error(&strange).await.ends_with("x509: certificate signed by unknown authority"));
     let at =
         |path: &str| IssuerConfig { discovery_url: provider.mock.url(path), ..provider.config() };
-    assert!(failure(&at("/elsewhere")).await.ends_with("401 Unauthorized"));
-    assert!(failure(&at("/large")).await.ends_with("larger than the limit of 1048576 bytes"));
-    assert!(failure(&at("/keys")).await.starts_with("oidc: failed to decode provider discovery"));
+    assert!(key_fetch_error(&at("/elsewhere")).await.ends_with("401 Unauthorized"));
+    assert!(key_fetch_error(&at("/large")).await.ends_with("larger than the limit of 1048576 bytes"));
+    assert!(key_fetch_error(&at("/keys")).await.starts_with("oidc: failed to decode provider discovery"));
     assert_eq!(
-        failure(&at("/other/.well-known/openid-configuration")).await,
+        key_fetch_error(&at("/other/.well-known/openid-configuration")).await,
         format!(
             "oidc: issuer did not match the issuer returned by provider, expected {:?} got {:?}",
             provider.mock.url(""),
@@ -165,7 +165,7 @@ async fn a_key_file_replaces_discovery() {
     let path: PathBuf = directory.path().join("keys.json");
     let mut source = source(&provider.config(), &[(provider.mock.url(""), path.clone())]);
     assert!(source.fetch().await.unwrap_err().to_string().contains("keys.json: "));
-    std::fs::write(&path, format!("\u{feff}{}", IssuerKey::new().set())).unwrap();
+    std::fs::write(&path, format!("\u{feff}{}", IssuerKey::new().public_key_set())).unwrap();
     assert_eq!(source.fetch().await.unwrap().len(), 1);
     assert!(provider.mock.seen.lock().is_empty());
 }
@@ -175,11 +175,11 @@ async fn a_rotated_key_is_used_at_once_even_with_the_same_id() {
     let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     let old = provider.token(json!({}));
-    assert!(groups(&issuers, &old).await.is_ok());
+    assert!(authenticated_groups(&issuers, &old).await.is_ok());
     *provider.key.lock() = IssuerKey::new();
-    assert!(groups(&issuers, &provider.token(json!({}))).await.is_ok());
-    assert!(groups(&issuers, &old).await.is_err());
-    assert_eq!(provider.requests("/.well-known/openid-configuration"), 1);
+    assert!(authenticated_groups(&issuers, &provider.token(json!({}))).await.is_ok());
+    assert!(authenticated_groups(&issuers, &old).await.is_err());
+    assert_eq!(provider.request_count("/.well-known/openid-configuration"), 1);
 }
 
 #[tokio::test]
@@ -187,14 +187,14 @@ async fn forged_tokens_share_one_fetch_of_the_keys_and_call_no_endpoint() {
     let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     assert!(issuers.catch_up(&provider.mock.url("")).await);
-    let forged = IssuerKey::new().sign(&provider.mock.url(""), distributed(&provider, "/groups"));
-    let results = futures_util::future::join_all((0..20).map(|_| groups(&issuers, &forged))).await;
+    let forged = IssuerKey::new().sign(&provider.mock.url(""), distributed_groups_claim(&provider, "/groups"));
+    let results = futures_util::future::join_all((0..20).map(|_| authenticated_groups(&issuers, &forged))).await;
     assert!(results.iter().all(Result::is_err));
-    assert_eq!((provider.requests("/keys"), provider.requests("/groups")), (2, 0));
+    assert_eq!((provider.request_count("/keys"), provider.request_count("/groups")), (2, 0));
     assert!(!issuers.catch_up("https://unknown").await);
 }
 
-fn distributed(provider: &MockIssuer, path: &str) -> Value {
+fn distributed_groups_claim(provider: &MockIssuer, path: &str) -> Value {
     let source = json!({ "endpoint": provider.mock.url(path), "access_token": "secret" });
     json!({ "_claim_names": { "groups": "s" }, "_claim_sources": { "s": source } })
 }
@@ -203,16 +203,16 @@ fn distributed(provider: &MockIssuer, path: &str) -> Value {
 async fn distributed_groups_come_from_a_verified_jwt_or_the_token_fails() {
     let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
-    let from = async |path| groups(&issuers, &provider.token(distributed(&provider, path))).await;
+    let from = async |path| authenticated_groups(&issuers, &provider.token(distributed_groups_claim(&provider, path))).await;
     for path in ["/groups", "/other/groups"] {
         assert_eq!(from(path).await.unwrap(), ["far"]);
     }
     assert!(from("/forged").await.unwrap_err().ends_with("failed to verify id token signature"));
     assert!(from("/none").await.unwrap_err().ends_with("did not contain claim: groups"));
-    let mut both = distributed(&provider, "/unasked");
+    let mut both = distributed_groups_claim(&provider, "/unasked");
     both["groups"] = json!(["near"]);
-    assert_eq!(groups(&issuers, &provider.token(both)).await.unwrap(), ["near"]);
-    assert_eq!(provider.requests("/unasked"), 0);
+    assert_eq!(authenticated_groups(&issuers, &provider.token(both)).await.unwrap(), ["near"]);
+    assert_eq!(provider.request_count("/unasked"), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -230,7 +230,7 @@ async fn a_request_does_not_wait_long_for_an_unresponsive_issuer() {
 async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
     let check = async |changed: String, is_kept: bool| {
         let key = IssuerKey::new();
-        let set = Arc::new(Mutex::new(key.set().to_string()));
+        let set = Arc::new(Mutex::new(key.public_key_set().to_string()));
         let served = Arc::clone(&set);
         let unused = IssuerKey::new();
         let mock = Mock::start(move |seen| match seen.target() {
@@ -242,10 +242,10 @@ async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
         let configs = vec![config(&url, &mock.certificate)];
         let issuers = Issuers::start(configs.clone(), Vec::new(), Vec::new());
         let token = key.sign(&url, json!({}));
-        assert!(groups(&issuers, &token).await.is_ok());
+        assert!(authenticated_groups(&issuers, &token).await.is_ok());
         *set.lock() = changed;
         assert!(issuers.catch_up(&url).await);
-        assert_eq!(groups(&issuers, &token).await.is_ok(), is_kept, "{:.20}", set.lock());
+        assert_eq!(authenticated_groups(&issuers, &token).await.is_ok(), is_kept, "{:.20}", set.lock());
         assert_eq!(issuers.replace(configs).await, Ok(()), "discovery is enough for a reload");
     };
     futures_util::future::join_all([
@@ -264,7 +264,7 @@ async fn an_oversized_configuration_file_drops_the_issuers() {
     let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     let token = provider.token(json!({}));
-    assert!(groups(&issuers, &token).await.is_ok());
+    assert!(authenticated_groups(&issuers, &token).await.is_ok());
 
     let file = tempfile::NamedTempFile::new().unwrap();
     file.as_file().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();

@@ -9,18 +9,18 @@ use https::internal::is_certificate_restriction;
 use https::x509::{Certificate, certificates, signature};
 
 impl PemFile {
-    fn wrong(&self, why: impl Into<String>) -> Error {
+    fn content_error(&self, why: impl Into<String>) -> Error {
         Error::Content { path: self.path.clone(), why: why.into() }
     }
 
     /// The error for a file without `what`, with a hint if it has a malformed block or is DER.
-    fn lacks(&self, what: &str) -> Error {
+    fn missing_content_error(&self, what: &str) -> Error {
         match pem::blocks(&self.text).into_iter().find_map(Result::err) {
-            Some(broken) => self.wrong(format!("holds no {what}: {broken}")),
+            Some(broken) => self.content_error(format!("holds no {what}: {broken}")),
             None if self.text.starts_with("0\u{fffd}") => {
-                self.wrong(format!("holds no {what}: it seems to be DER, and PEM is required"))
+                self.content_error(format!("holds no {what}: it seems to be DER, and PEM is required"))
             }
-            None => self.wrong(format!("holds no {what}")),
+            None => self.content_error(format!("holds no {what}")),
         }
     }
 
@@ -28,10 +28,10 @@ impl PemFile {
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, Error> {
         let certificates = certificates(&self.text);
         if certificates.is_empty() {
-            return Err(self.lacks("certificate"));
+            return Err(self.missing_content_error("certificate"));
         }
         match certificates.iter().find_map(|der| Certificate::parse(der).err()) {
-            Some(why) => Err(self.wrong(format!("holds a broken certificate: {why}"))),
+            Some(why) => Err(self.content_error(format!("holds a broken certificate: {why}"))),
             None => Ok(certificates),
         }
     }
@@ -84,10 +84,10 @@ impl PemFile {
     pub(crate) fn private_key(&self) -> Result<PrivateKeyDer<'static>, Error> {
         self.check_keys()?;
         let block = pem::blocks(&self.text).into_iter().flatten().find(Block::is_private_key);
-        let block = block.ok_or_else(|| self.lacks("private key"))?;
+        let block = block.ok_or_else(|| self.missing_content_error("private key"))?;
         let label = block.label;
         PrivateKeyDer::try_from(block.der)
-            .map_err(|_| self.wrong(format!("its {label} is not in PKCS#1, PKCS#8 or SEC 1 form")))
+            .map_err(|_| self.content_error(format!("its {label} is not in PKCS#1, PKCS#8 or SEC 1 form")))
     }
 
     /// Rejects encrypted keys and unsupported RSA keys with a specific message. The crypto
@@ -96,12 +96,12 @@ impl PemFile {
         for block in pem::blocks(&self.text).into_iter().flatten() {
             if block.is_private_key() && (block.has_headers || block.label.starts_with("ENCRYPTED"))
             {
-                return Err(self.wrong("its private key is encrypted: remove the passphrase"));
+                return Err(self.content_error("its private key is encrypted: remove the passphrase"));
             }
             if block.label.ends_with("KEY")
                 && let Some(modulus) = rsa_modulus(&block.der)
             {
-                signature::check_modulus(modulus).map_err(|why| self.wrong(why.to_string()))?;
+                signature::check_modulus(modulus).map_err(|why| self.content_error(why.to_string()))?;
             }
         }
         Ok(())

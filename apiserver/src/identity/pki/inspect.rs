@@ -10,29 +10,29 @@ use super::{CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
 
 /// Calls `read` on the first PEM certificate; `None` if there is none or it is malformed.
-pub(super) fn first<T>(text: &str, read: impl FnOnce(&Certificate<'_>) -> T) -> Option<T> {
+pub(super) fn with_first_certificate<T>(text: &str, read: impl FnOnce(&Certificate<'_>) -> T) -> Option<T> {
     Certificate::parse(certificates(text).first()?).ok().as_ref().map(read)
 }
 
 /// Whether the certificate's public key matches `key`.
 pub(super) fn matches_key(certificate: &str, key: &KeyPair) -> bool {
-    first(certificate, |parsed| parsed.key_info.der == key.subject_public_key_info()) == Some(true)
+    with_first_certificate(certificate, |parsed| parsed.key_info.der == key.subject_public_key_info()) == Some(true)
 }
 
 /// Whether a certificate is from `authority`, is not near expiry, and fits `subject` and its key.
 pub(super) fn is_reusable(pair: &Pair, authority: &str, subject: &Subject<'_>, now: i64) -> bool {
     let is_reusable = |leaf: &Certificate<'_>| {
         (leaf.not_before..leaf.not_after - RENEW_BEFORE_SECONDS).contains(&now)
-            && first(authority, |root| is_signed_by(leaf, root)) == Some(true)
-            && is_for(leaf, subject)
+            && with_first_certificate(authority, |root| is_signed_by(leaf, root)) == Some(true)
+            && matches_subject(leaf, subject)
     };
-    first(&pair.certificate, is_reusable) == Some(true)
+    with_first_certificate(&pair.certificate, is_reusable) == Some(true)
         && KeyPair::from_pem(&pair.key).is_ok_and(|key| matches_key(&pair.certificate, &key))
 }
 
 /// Whether `text` has a certificate, and the first is well formed.
 pub(super) fn is_certificate(text: &str) -> bool {
-    first(text, |_| ()).is_some()
+    with_first_certificate(text, |_| ()).is_some()
 }
 
 /// Whether this server generated a certificate: its issuer and subject have our names, and its key
@@ -47,7 +47,7 @@ pub(super) fn is_generated(certificate: &str) -> bool {
                 .any(|name| *name == parsed.subject.common_name())
             && matches!(parsed.key_info.key, Key::Ecdsa(Curve::P256, _))
     };
-    first(certificate, is_generated) == Some(true)
+    with_first_certificate(certificate, is_generated) == Some(true)
 }
 
 /// Compares only key identifiers, which is enough for files that this server wrote.
@@ -55,7 +55,7 @@ fn is_signed_by(leaf: &Certificate<'_>, root: &Certificate<'_>) -> bool {
     leaf.extensions.authority_key_id.is_some_and(|id| Some(id) == root.extensions.key_id)
 }
 
-fn is_for(certificate: &Certificate<'_>, subject: &Subject<'_>) -> bool {
+fn matches_subject(certificate: &Certificate<'_>, subject: &Subject<'_>) -> bool {
     match subject {
         Subject::Client { user, groups } => {
             let name = &certificate.subject;

@@ -42,16 +42,16 @@ impl Kubeconfig {
     ///
     /// [`Error::File`], or [`Error::Content`] if the file is a kubeconfig with other clusters.
     pub fn write(&self, path: &Path) -> Result<(), Error> {
-        Self::check_own(path)?;
+        Self::check_has_no_other_cluster(path)?;
         store::write(path, self.to_yaml().as_bytes(), 0o600)
     }
 
     /// Fails if [`Self::write`] would, and changes nothing.
     pub(crate) fn check(path: &Path) -> Result<(), Error> {
-        Self::check_own(path).and_then(|()| store::check(path))
+        Self::check_has_no_other_cluster(path).and_then(|()| store::check(path))
     }
 
-    fn check_own(path: &Path) -> Result<(), Error> {
+    fn check_has_no_other_cluster(path: &Path) -> Result<(), Error> {
         if let Some(cluster) = other_cluster(path) {
             let why = format!(
                 "is a kubeconfig with the cluster {} and is not overwritten: name another file \
@@ -75,7 +75,7 @@ impl Kubeconfig {
             let credentials = match identity {
                 Identity::Certificate(pair) => json!({
                     "client-certificate-data": encode(&pair.certificate),
-                    "client-key-data": encode(sec1(&pair.key).as_ref().unwrap_or(&pair.key)),
+                    "client-key-data": encode(pkcs8_to_sec1(&pair.key).as_ref().unwrap_or(&pair.key)),
                 }),
                 Identity::Token(token) => json!({ "token": token }),
             };
@@ -102,7 +102,7 @@ impl Kubeconfig {
 
 /// Converts a generated EC key from PKCS#8 to SEC 1, because the Java client fabric8 assumes that
 /// every PKCS#8 key is an RSA key.
-fn sec1(pkcs8: &str) -> Option<String> {
+fn pkcs8_to_sec1(pkcs8: &str) -> Option<String> {
     let [Ok(block)] = &auth::pem::blocks(pkcs8)[..] else { return None };
     let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &block.der).ok()?;
     let der: EcPrivateKeyRfc5915Der<'_> = key.private_key().as_der().ok()?;

@@ -38,17 +38,17 @@ pub(super) fn server(config: &Config, hosts: &[&str]) -> Subject<'static> {
     let mut addresses = vec![IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
     let given = [config.service_address, config.advertise_address, Some(config.bind_address)];
     let given = given.into_iter().flatten().filter(|address| !address.is_unspecified());
-    given.for_each(|address| add(&mut addresses, address));
+    given.for_each(|address| push_if_absent(&mut addresses, address));
     for name in hosts.iter().copied().chain(config.external_hostname.as_deref()) {
         match name.parse() {
-            Ok(address) => add(&mut addresses, address),
-            Err(_) => add(&mut names, name.to_ascii_lowercase()),
+            Ok(address) => push_if_absent(&mut addresses, address),
+            Err(_) => push_if_absent(&mut names, name.to_ascii_lowercase()),
         }
     }
     Subject::Server { names, addresses }
 }
 
-fn add<T: PartialEq>(list: &mut Vec<T>, item: T) {
+fn push_if_absent<T: PartialEq>(list: &mut Vec<T>, item: T) {
     if !list.contains(&item) {
         list.push(item);
     }

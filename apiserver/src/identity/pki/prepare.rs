@@ -10,7 +10,7 @@ use auth::authenticate::Holder;
 use settings::config::Config;
 
 use super::authority::loopback_certificate;
-use super::home::{IssuedCertificate, PkiDirectory, client_files};
+use super::home::{IssuedCertificate, PkiDirectory, client_file_stem};
 use super::store::{self, PairFiles, UnsavedFiles};
 use super::{
     Authority, CERTIFICATE_IDENTITIES, CaBundle, CertificateIdentity, ClusterKeys, Error, Identity,
@@ -100,7 +100,7 @@ impl Pki {
             signing_key,
             token_keys,
             server_authority,
-            clients: clients(&authority, &mut home, now)?,
+            clients: issue_client_certificates(&authority, &mut home, now)?,
             made_authority: authority.certificate.clone(),
         };
         pki.check_front_proxies(config)?;
@@ -169,7 +169,7 @@ impl Pki {
     ///
     /// See [`Error`].
     pub fn reread(&self, config: &Config) -> Result<Self, Error> {
-        let all = |pki: Self, part| pki.reread_part(part, config);
+        let all = |pki: Self, part| pki.reread_file_group(part, config);
         let new = PkiFileGroup::ALL.into_iter().try_fold(self.clone(), all)?;
         new.check_front_proxies(config)?;
         Ok(new)
@@ -193,7 +193,7 @@ impl Pki {
                 let file = supported_cas(&proxy.client_ca_file)?;
                 self.front_proxy_authorities = Some(file).filter(|file| !file.text.is_empty());
             }
-            _ => return self.reread_part(part, config),
+            _ => return self.reread_file_group(part, config),
         }
         if self.check_front_proxies(config).is_err() {
             // The client CAs and front proxy CAs now overlap, so keep only CAs that were trusted
@@ -224,7 +224,7 @@ impl Pki {
     }
 
     /// Reloads one group of files, without checking it against the others.
-    fn reread_part(mut self, part: PkiFileGroup, config: &Config) -> Result<Self, Error> {
+    fn reread_file_group(mut self, part: PkiFileGroup, config: &Config) -> Result<Self, Error> {
         let reread = |file: PemFile| {
             if file.path.as_os_str().is_empty() { Ok(file) } else { store::read(&file.path) }
         };
@@ -311,14 +311,14 @@ fn front_proxy_authorities(config: &Config) -> Result<Option<PemFile>, Error> {
     config.front_proxy.as_ref().map(|proxy| store::read(&proxy.client_ca_file)).transpose()
 }
 
-fn clients(
+fn issue_client_certificates(
     authority: &Authority,
     home: &mut PkiDirectory,
     now: i64,
 ) -> Result<Vec<(&'static str, Pair)>, Error> {
     let issue = |identity: CertificateIdentity| {
         let subject = Subject::Client { user: identity.user, groups: &[identity.group] };
-        let issued = home.certificate(authority, &client_files(identity.context), &subject, now)?;
+        let issued = home.certificate(authority, &client_file_stem(identity.context), &subject, now)?;
         Ok((identity.context, Pair { certificate: issued.certificate.text, key: issued.key.text }))
     };
     CERTIFICATE_IDENTITIES.into_iter().map(issue).collect()

@@ -59,15 +59,15 @@ impl Authority {
             return Err(rcgen::Error::UnsupportedSignatureAlgorithm.into());
         }
         let read = |ca: &Certificate<'_>| (ca.subject.der.to_vec(), extensions(ca));
-        let (issuer, extensions) = inspect::first(&self.certificate, read)
+        let (issuer, extensions) = inspect::with_first_certificate(&self.certificate, read)
             .ok_or(rcgen::Error::UnsupportedSignatureAlgorithm)?;
-        let algorithm = sequence(&[&oid(ECDSA_WITH_SHA256)]);
-        let content = sequence(&[
+        let algorithm = der_sequence(&[&der_oid(ECDSA_WITH_SHA256)]);
+        let content = der_sequence(&[
             &construct_der(|out| out.write_tagged(Tag::context(0), |version| version.write_u8(2))),
             &construct_der(|out| out.write_bigint_bytes(uuid::Uuid::new_v4().as_bytes(), true)),
             &algorithm,
             &issuer,
-            &sequence(&[&time(valid.start), &time(valid.end)]),
+            &der_sequence(&[&der_time(valid.start), &der_time(valid.end)]),
             request.subject.der,
             request.key_info.der,
             &construct_der(|out| {
@@ -77,7 +77,7 @@ impl Authority {
         let signature = key.sign(&content)?;
         let signature =
             construct_der(|out| out.write_bitvec_bytes(&signature, signature.len() * 8));
-        Ok(auth::pem::encode("CERTIFICATE", &sequence(&[&content, &algorithm, &signature])))
+        Ok(auth::pem::encode("CERTIFICATE", &der_sequence(&[&content, &algorithm, &signature])))
     }
 }
 
@@ -86,32 +86,32 @@ impl Authority {
 fn extensions(ca: &Certificate<'_>) -> Vec<u8> {
     let critical = construct_der(|out| out.write_bool(true));
     let extension = |id, critical: &[u8], value: &[u8]| {
-        sequence(&[&oid(id), critical, &construct_der(|out| out.write_bytes(value))])
+        der_sequence(&[&der_oid(id), critical, &construct_der(|out| out.write_bytes(value))])
     };
     // Strict verifiers, such as Python's, reject a certificate without an authority key identifier.
     let authority = ca.extensions.key_id.map(|id| {
         let id = construct_der(|out| {
             out.write_tagged_implicit(Tag::context(0), |out| out.write_bytes(id));
         });
-        extension(AUTHORITY_KEY_ID, &[], &sequence(&[&id]))
+        extension(AUTHORITY_KEY_ID, &[], &der_sequence(&[&id]))
     });
-    sequence(&[
+    der_sequence(&[
         &extension(KEY_USAGE, &critical, &construct_der(|out| out.write_bitvec_bytes(&[0x80], 1))),
-        &extension(EXTENDED_KEY_USAGE, &[], &sequence(&[&oid(CLIENT_AUTH)])),
-        &extension(BASIC_CONSTRAINTS, &critical, &sequence(&[])),
+        &extension(EXTENDED_KEY_USAGE, &[], &der_sequence(&[&der_oid(CLIENT_AUTH)])),
+        &extension(BASIC_CONSTRAINTS, &critical, &der_sequence(&[])),
         &authority.unwrap_or_default(),
     ])
 }
 
-fn sequence(items: &[&[u8]]) -> Vec<u8> {
+fn der_sequence(items: &[&[u8]]) -> Vec<u8> {
     construct_der(|out| out.write_sequence(|out| out.next().write_der(&items.concat())))
 }
 
-fn oid(arcs: &[u64]) -> Vec<u8> {
+fn der_oid(arcs: &[u64]) -> Vec<u8> {
     construct_der(|out| out.write_oid(&ObjectIdentifier::from_slice(arcs)))
 }
 
-fn time(unix_seconds: i64) -> Vec<u8> {
+fn der_time(unix_seconds: i64) -> Vec<u8> {
     let since_epoch = Duration::from_secs(unix_seconds.max(0).unsigned_abs());
     let time = rcgen::date_time_ymd(1970, 1, 1) + since_epoch;
     construct_der(|out| match time.year() {

@@ -25,8 +25,8 @@ impl PairFiles {
 
     /// Reads both files; `None` if the certificate, which is written last, is missing.
     pub(super) fn load(&self) -> Result<Option<Pair>, Error> {
-        let Some(certificate) = read_if_there(&self.certificate)? else { return Ok(None) };
-        let Some(key) = read_if_there(&self.key)? else {
+        let Some(certificate) = read_if_non_empty(&self.certificate)? else { return Ok(None) };
+        let Some(key) = read_if_non_empty(&self.key)? else {
             if self.key.exists() {
                 return Ok(None);
             }
@@ -82,7 +82,7 @@ pub(super) fn load_or_make_key(
     unsaved: &mut UnsavedFiles,
     make: impl FnOnce() -> Result<String, Error>,
 ) -> Result<PemFile, Error> {
-    let text = match read_if_there(&path)? {
+    let text = match read_if_non_empty(&path)? {
         Some(key) => key,
         None => {
             let key = make()?;
@@ -95,35 +95,35 @@ pub(super) fn load_or_make_key(
 
 /// Reads a required file.
 pub(super) fn read(path: &Path) -> Result<PemFile, Error> {
-    let text = text(path).map_err(|source| failed(path, source))?;
+    let text = read_pem_text(path).map_err(|source| file_error(path, source))?;
     Ok(PemFile { path: path.to_owned(), text })
 }
 
 /// Reads a file; `None` if it is missing or empty.
-pub(super) fn read_if_there(path: &Path) -> Result<Option<String>, Error> {
-    match text(path) {
+pub(super) fn read_if_non_empty(path: &Path) -> Result<Option<String>, Error> {
+    match read_pem_text(path) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(failed(path, source)),
+        Err(source) => Err(file_error(path, source)),
     }
 }
 
-fn text(path: &Path) -> io::Result<String> {
+fn read_pem_text(path: &Path) -> io::Result<String> {
     api::text::read_bytes(path).map(|bytes| auth::pem::text_of_file(&bytes))
 }
 
-fn failed(path: &Path, source: io::Error) -> Error {
+fn file_error(path: &Path, source: io::Error) -> Error {
     Error::File { path: path.to_owned(), source }
 }
 
 /// Fails if a file cannot be written.
 pub(super) fn check(path: &Path) -> Result<(), Error> {
-    system::output_file::check(path).map_err(|source| failed(path, source))
+    system::output_file::check(path).map_err(|source| file_error(path, source))
 }
 
 /// Writes a file, creating its parent directories.
 pub(super) fn write(path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-    system::output_file::write(path, content, mode).map_err(|source| failed(path, source))
+    system::output_file::write(path, content, mode).map_err(|source| file_error(path, source))
 }
 
 #[cfg(test)]

@@ -93,16 +93,16 @@ impl<'a> ManifestLoader<'a> {
 
     /// Predicts with a dry run how the manifest would change the stored object. Returns `None` if
     /// nothing would change.
-    pub(super) async fn change(&self, manifest: &Manifest) -> Option<ObjectChange> {
+    pub(super) async fn predict_change(&self, manifest: &Manifest) -> Option<ObjectChange> {
         let stored = match self.stored_uid(manifest) {
-            Some(_) => self.result_of(manifest, ManifestAction::Read).await,
+            Some(_) => self.response_object(manifest, ManifestAction::Read).await,
             None => None,
         };
         let Some(mut stored) = stored else {
-            return Some(ObjectChange { stored: Value::Null, planned: self.as_written(manifest) });
+            return Some(ObjectChange { stored: Value::Null, planned: self.object_with_namespace(manifest) });
         };
-        let planned = Exemption::All.covers(self.result_of(manifest, ManifestAction::DryRun)).await;
-        let mut planned = planned.unwrap_or_else(|| self.as_written(manifest));
+        let planned = Exemption::All.covers(self.response_object(manifest, ManifestAction::DryRun)).await;
+        let mut planned = planned.unwrap_or_else(|| self.object_with_namespace(manifest));
         // Do not compare the rules of an aggregated ClusterRole, because the aggregation controller
         // would overwrite the manifest's rules anyway.
         let has_copied_rules = manifest.group_kind() == (RBAC_GROUP, "ClusterRole")
@@ -122,7 +122,7 @@ impl<'a> ManifestLoader<'a> {
     }
 
     /// The manifest's object, with the namespace that it is stored in.
-    fn as_written(&self, manifest: &Manifest) -> Value {
+    fn object_with_namespace(&self, manifest: &Manifest) -> Value {
         let is_namespaced = self.is_namespaced(manifest.api_version(), manifest.kind());
         let namespace = is_namespaced.then(|| manifest.namespace());
         let mut object = manifest.object.clone();
@@ -131,12 +131,12 @@ impl<'a> ManifestLoader<'a> {
     }
 
     /// Sends the request, and returns the object in the response, or `None` if it fails.
-    async fn result_of(&self, manifest: &Manifest, action: ManifestAction) -> Option<Value> {
+    async fn response_object(&self, manifest: &Manifest, action: ManifestAction) -> Option<Value> {
         api::json::parse(&self.send(manifest, action).await.ok()?)
     }
 
     /// Returns the validation error, if any, from a dry run that skips webhooks and policies.
-    pub(super) async fn why_invalid(&self, manifest: &Manifest) -> Option<String> {
+    pub(super) async fn validation_error(&self, manifest: &Manifest) -> Option<String> {
         match Exemption::All.covers(self.send(manifest, ManifestAction::DryRun)).await {
             Err(ManifestFault::Rejected { code: 422, message }) => Some(message),
             _ => None,
@@ -166,7 +166,7 @@ impl<'a> ManifestLoader<'a> {
         manifest: &Manifest,
         action: ManifestAction,
     ) -> Result<Bytes, ManifestFault> {
-        let request = self.request(manifest, action)?;
+        let request = self.build_request(manifest, action)?;
         if self.is_starting
             && let Some(name) = self.api_service_of(manifest.api_version(), manifest.kind())
         {
@@ -199,7 +199,7 @@ impl<'a> ManifestLoader<'a> {
 
     /// Builds the HTTP request. A write is a server-side apply, or a create if the object has only
     /// a `generateName`.
-    fn request(
+    fn build_request(
         &self,
         manifest: &Manifest,
         action: ManifestAction,
@@ -220,7 +220,7 @@ impl<'a> ManifestLoader<'a> {
             controllers::internal::take_over_version(&mut object, &served);
         }
         if resource.described.namespaced {
-            path += &format!("/namespaces/{}", segment("namespace", manifest.namespace())?);
+            path += &format!("/namespaces/{}", encode_path_segment("namespace", manifest.namespace())?);
         } else {
             metadata::set(&mut object, "namespace", Value::Null);
         }
@@ -230,10 +230,10 @@ impl<'a> ManifestLoader<'a> {
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
             name if action == ManifestAction::Read => {
-                (Method::GET, format!("{path}/{}", segment("name", name)?), "application/json")
+                (Method::GET, format!("{path}/{}", encode_path_segment("name", name)?), "application/json")
             }
             name => {
-                let uri = format!("{path}/{}?{query}&force=true", segment("name", name)?);
+                let uri = format!("{path}/{}?{query}&force=true", encode_path_segment("name", name)?);
                 (Method::PATCH, uri, "application/apply-patch+yaml")
             }
         };
@@ -247,7 +247,7 @@ impl<'a> ManifestLoader<'a> {
     }
 
     /// Waits until the controllers have made an object usable.
-    pub(super) async fn settle(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+    pub(super) async fn wait_until_usable(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
         match manifest.group_kind() {
             CRD => self.check_established(manifest.name()),
             NAMESPACE => self.wait_for_service_account(manifest.name()).await,
@@ -259,7 +259,7 @@ impl<'a> ManifestLoader<'a> {
     /// Waits until the running CRD controller has served a CRD, or has refused its names.
     pub(super) async fn wait_for_definition(&self, name: &str) {
         let is_decided = || {
-            self.stored(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
+            self.stored_object(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
                 let conditions = crd.member("status").items("conditions");
                 let has = |name: &str, status: &str| {
                     conditions
@@ -272,7 +272,7 @@ impl<'a> ManifestLoader<'a> {
                 has("NamesAccepted", "False") || (has_its_names && is_usable)
             })
         };
-        poll(CONTROLLER_WAIT_MAX, is_decided).await;
+        poll_until(CONTROLLER_WAIT_MAX, is_decided).await;
         let (plural, group) = name.split_once('.').unwrap_or_default();
         let give_up = tokio::time::Instant::now() + CONTROLLER_WAIT_MAX;
         let _in_time =
@@ -292,7 +292,7 @@ impl<'a> ManifestLoader<'a> {
             let has_it = |namespace: &Value| {
                 served.stores.peek("", plural, metadata::text(namespace, "name"), name).is_some()
             };
-            poll(CONTROLLER_TIMEOUT, || {
+            poll_until(CONTROLLER_TIMEOUT, || {
                 !self.controllers.has(controller) || namespaces.iter().all(has_it)
             })
             .await;
@@ -302,7 +302,7 @@ impl<'a> ManifestLoader<'a> {
     /// Fails if the CRD could not be established. Call it after the CRD controller has seen the
     /// CRD.
     fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
-        let crd = self.stored(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
+        let crd = self.stored_object(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
         let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
         if conditions()
             .any(|condition| condition["type"] == "Established" && condition["status"] == "True")
@@ -327,9 +327,9 @@ impl<'a> ManifestLoader<'a> {
         namespace: &str,
     ) -> Result<(), ManifestFault> {
         self.wait_for(Controller::ServiceAccount, "create the default service account", || {
-            self.stored("", "serviceaccounts", namespace, "default").is_some()
+            self.stored_object("", "serviceaccounts", namespace, "default").is_some()
                 || self
-                    .stored("", "namespaces", "", namespace)
+                    .stored_object("", "namespaces", "", namespace)
                     .is_none_or(|namespace| metadata::is_being_deleted(&namespace))
         })
         .await
@@ -339,7 +339,7 @@ impl<'a> ManifestLoader<'a> {
     /// the quota covers.
     async fn wait_for_usage(&self, quota: &Manifest) -> Result<(), ManifestFault> {
         self.wait_for(Controller::ResourceQuota, "count the quota's usage", || {
-            let stored = self.stored("", "resourcequotas", quota.namespace(), quota.name());
+            let stored = self.stored_object("", "resourcequotas", quota.namespace(), quota.name());
             stored.is_none_or(|quota| quota["status"]["hard"] == quota["spec"]["hard"])
         })
         .await
@@ -351,7 +351,7 @@ impl<'a> ManifestLoader<'a> {
         task: &str,
         is_done: impl Fn() -> bool,
     ) -> Result<(), ManifestFault> {
-        if poll(CONTROLLER_WAIT_MAX, || !self.controllers.has(controller) || is_done()).await {
+        if poll_until(CONTROLLER_WAIT_MAX, || !self.controllers.has(controller) || is_done()).await {
             return Ok(());
         }
         let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
@@ -389,10 +389,10 @@ impl<'a> ManifestLoader<'a> {
             return None;
         };
         let namespace = if resource.described.namespaced { namespace } else { "" };
-        self.stored(&resource.kind.group, &resource.described.plural, namespace, name)
+        self.stored_object(&resource.kind.group, &resource.described.plural, namespace, name)
     }
 
-    fn stored(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
+    fn stored_object(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         let served = self.catalog.peek();
         let entry = served.stores.peek(group, plural, namespace, name)?;
         Some(entry.object.value(&served.stores.find(group, plural)?.resource))
@@ -400,7 +400,7 @@ impl<'a> ManifestLoader<'a> {
 }
 
 /// Polls until `is_done` holds, and returns whether it did within `limit`.
-async fn poll(limit: Duration, is_done: impl Fn() -> bool) -> bool {
+async fn poll_until(limit: Duration, is_done: impl Fn() -> bool) -> bool {
     let done = async {
         while !is_done() {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -411,7 +411,7 @@ async fn poll(limit: Duration, is_done: impl Fn() -> bool) -> bool {
 
 /// Encodes a name as a URL path segment. Invalid names are rejected, because a slash, for example,
 /// would address a subresource.
-fn segment(field: &str, name: &str) -> Result<String, ManifestFault> {
+fn encode_path_segment(field: &str, name: &str) -> Result<String, ManifestFault> {
     match path_segment(name).first() {
         Some(why) => Err(ManifestFault::Malformed(format!(
             "metadata.{field}: Invalid value: {}: {why}",

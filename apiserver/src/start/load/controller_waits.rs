@@ -43,7 +43,7 @@ impl ControllerWaits {
         if let Ok(result) = timeout(limit, &mut written).await {
             return result.map(|()| true);
         }
-        if !self.may_be_held_up(registry, manifest) {
+        if !self.controller_may_be_blocked(registry, manifest) {
             return written.await.map(|()| true);
         }
         // Pods need no warning here: they are retried, and their failure is logged then.
@@ -55,7 +55,7 @@ impl ControllerWaits {
         Ok(false)
     }
 
-    fn may_be_held_up(&self, registry: &Registry, manifest: &Manifest) -> bool {
+    fn controller_may_be_blocked(&self, registry: &Registry, manifest: &Manifest) -> bool {
         let namespace = manifest.namespace();
         let name = manifest.name();
         let (group, plural, object, part) = match manifest.group_kind() {

@@ -42,7 +42,7 @@ impl<'a> WaitingManifests<'a> {
 
     pub(super) fn add(&mut self, manifest: &Manifest, change: Option<&ObjectChange>) {
         let is_new = change.is_some_and(|change| change.stored.is_null());
-        self.objects.insert(self.own_key(manifest), is_new);
+        self.objects.insert(self.key_of_manifest(manifest), is_new);
         self.kinds.insert(manifest.kind().to_owned());
         self.api_versions.insert(manifest.api_version().to_owned());
         if let Some(change) = change {
@@ -70,13 +70,13 @@ impl<'a> WaitingManifests<'a> {
                 || self.objects.contains_key(&api_service)
         });
         let is_repeated =
-            !manifest.name().is_empty() && self.objects.contains_key(&self.own_key(manifest));
+            !manifest.name().is_empty() && self.objects.contains_key(&self.key_of_manifest(manifest));
         lacks_target || lacks_owner || is_repeated
     }
 
     /// Whether a waiting manifest must be applied before `manifest`, because the admission of one
     /// of the two objects depends on the other.
-    pub(super) fn must_precede(&self, manifest: &Manifest) -> bool {
+    pub(super) fn must_be_applied_before(&self, manifest: &Manifest) -> bool {
         let namespace = manifest.namespace();
         let spec = manifest.object.member("spec");
         let has_account = |name: &str| {
@@ -111,7 +111,7 @@ impl<'a> WaitingManifests<'a> {
             })
     }
 
-    fn own_key(&self, manifest: &Manifest) -> ObjectKey {
+    fn key_of_manifest(&self, manifest: &Manifest) -> ObjectKey {
         self.key(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name())
     }
 
@@ -124,7 +124,7 @@ impl<'a> WaitingManifests<'a> {
     fn resource(&self, manifest: &Manifest) -> Option<[String; 3]> {
         let served = self.loader.catalog.now();
         let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
-        let ObjectKey { namespace, group, .. } = self.own_key(manifest);
+        let ObjectKey { namespace, group, .. } = self.key_of_manifest(manifest);
         Some([namespace, group, resource.described.plural.clone()])
     }
 }

@@ -28,7 +28,7 @@ const BINDING_ANNOTATIONS: [&str; 3] = [
 ];
 
 /// The kind of object that a pod or a claim is bound to, and the field of its spec that names it.
-fn binding(manifest: &Manifest) -> Option<(&'static str, &'static str)> {
+fn bound_kind_and_field(manifest: &Manifest) -> Option<(&'static str, &'static str)> {
     match manifest.group_kind() {
         POD => Some(("Node", "nodeName")),
         CLAIM => Some((VOLUME.1, "volumeName")),
@@ -43,7 +43,7 @@ pub(super) fn find_bindings(manifests: &mut [Manifest]) {
         BTreeSet::from_iter(manifests.iter().map(|manifest| key(manifest.kind(), manifest.name())));
     for manifest in manifests {
         let spec = manifest.object.member("spec");
-        manifest.is_bound_to_loaded = binding(manifest)
+        manifest.is_bound_to_loaded = bound_kind_and_field(manifest)
             .is_some_and(|(kind, field)| loaded.contains(&key(kind, spec.text(field))));
     }
 }
@@ -56,11 +56,11 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
     }
     let stored =
         loader.find(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name());
-    unbind(loader, &mut manifest);
+    unbind_from_missing_node_or_volume(loader, &mut manifest);
     match manifest.group_kind() {
         // Only a subresource can add ephemeral containers.
-        POD => remove(&mut manifest, "/spec", &["ephemeralContainers"]),
-        VOLUME => follow_claim(loader, &mut manifest, stored.as_ref()),
+        POD => remove_fields(&mut manifest, "/spec", &["ephemeralContainers"]),
+        VOLUME => update_claim_ref(loader, &mut manifest, stored.as_ref()),
         // Skip the dumped CA of the old cluster: pods must trust this server's CA.
         ("", "ConfigMap")
             if manifest.name() == "kube-root-ca.crt"
@@ -68,12 +68,12 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         {
             return None;
         }
-        ("", "Secret") => follow_account(loader, &mut manifest),
-        ("", "Service") => reallocate(loader, &mut manifest, stored.is_none()).await,
+        ("", "Secret") => update_service_account_uid(loader, &mut manifest),
+        ("", "Service") => drop_unusable_ips_and_ports(loader, &mut manifest, stored.is_none()).await,
         // The server generates a Job's selector and its labels again.
         ("batch", "Job") if stored.is_none() && !manifest.object["spec"].flag("manualSelector") => {
             for labels in ["/spec/selector/matchLabels", "/spec/template/metadata/labels"] {
-                remove(&mut manifest, labels, &JOB_LABELS);
+                remove_fields(&mut manifest, labels, &JOB_LABELS);
             }
         }
         _ => {}
@@ -82,7 +82,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
     // if a StatefulSet has replaced its pod since the last start.
     if stored.is_some()
         && !RULE_GROUPS.contains(&manifest.group_kind().0)
-        && let Some(why) = loader.why_invalid(&manifest).await
+        && let Some(why) = loader.validation_error(&manifest).await
     {
         tracing::warn!("{}: the stored object stays as it is: {why}", manifest.location);
         return None;
@@ -90,7 +90,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
     Some(manifest)
 }
 
-fn remove(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
+fn remove_fields(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
     if let Some(parent) = manifest.object.pointer_mut(parent) {
         for field in fields {
             parent.take_member(field);
@@ -100,8 +100,8 @@ fn remove(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
 
 /// Removes the binding to a missing node or volume, so that the simulation chooses another.
 /// Otherwise a pod would wait forever, and a claim would be `Lost`.
-fn unbind(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
-    let Some((kind, field)) = binding(manifest) else { return };
+fn unbind_from_missing_node_or_volume(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
+    let Some((kind, field)) = bound_kind_and_field(manifest) else { return };
     let name = manifest.object["spec"].text(field);
     if name.is_empty() || manifest.is_bound_to_loaded || !loader.controllers.simulates() {
         return;
@@ -113,14 +113,14 @@ fn unbind(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
         tracing::warn!(
             "{location}: loaded without spec.{field}, because the {kind} {name:?} is missing"
         );
-        remove(manifest, "/spec", &[field]);
-        remove(manifest, ANNOTATIONS, &BINDING_ANNOTATIONS);
+        remove_fields(manifest, "/spec", &[field]);
+        remove_fields(manifest, ANNOTATIONS, &BINDING_ANNOTATIONS);
     }
 }
 
 /// Points a PersistentVolume's `claimRef` at the claim in this cluster. With the old uid, the
 /// volume would become `Released` and might be deleted.
-fn follow_claim(loader: &ManifestLoader<'_>, volume: &mut Manifest, stored: Option<&Value>) {
+fn update_claim_ref(loader: &ManifestLoader<'_>, volume: &mut Manifest, stored: Option<&Value>) {
     let name = volume.name().to_owned();
     let claim_of = |volume: &Value| {
         let reference = &volume["spec"]["claimRef"];
@@ -141,14 +141,14 @@ fn follow_claim(loader: &ManifestLoader<'_>, volume: &mut Manifest, stored: Opti
 
 /// Gives a token Secret the uid that its service account has in this cluster. With the old uid, the
 /// Secret would be deleted.
-fn follow_account(loader: &ManifestLoader<'_>, secret: &mut Manifest) {
+fn update_service_account_uid(loader: &ManifestLoader<'_>, secret: &mut Manifest) {
     let name = secret.object["metadata"]["annotations"].text("kubernetes.io/service-account.name");
     let account = loader.find("v1", "ServiceAccount", secret.namespace(), name);
     replace_uid(secret, ANNOTATIONS, ACCOUNT_UID, account.as_ref());
     // Remove the dumped token, which contains the old uid and would overwrite a working token. The
     // simulation issues a new one.
     if loader.controllers.simulates() && secret.object["metadata"]["annotations"].has(ACCOUNT_UID) {
-        remove(secret, "/data", &["token"]);
+        remove_fields(secret, "/data", &["token"]);
     }
 }
 
@@ -165,7 +165,7 @@ fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Optio
 
 /// Removes a Service's cluster IPs or node ports if they are taken or out of range in this cluster,
 /// so that the server allocates new ones.
-async fn reallocate(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new: bool) {
+async fn drop_unusable_ips_and_ports(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new: bool) {
     // A dry run reports neither a taken address nor a port that is out of range.
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()
@@ -173,18 +173,18 @@ async fn reallocate(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new:
     let range = loader.service.0.settings.config.service_node_ports;
     let is_out_of_range = node_ports(&service.object).iter().any(|port| !range.offers(*port));
 
-    if (is_new && is_taken) || loader.why_invalid(service).await.is_some() {
+    if (is_new && is_taken) || loader.validation_error(service).await.is_some() {
         tracing::warn!("{}: the server chooses the Service's cluster IP", service.location);
-        remove(service, "/spec", &["ipFamilies"]);
+        remove_fields(service, "/spec", &["ipFamilies"]);
         if service.object["spec"]["clusterIP"] != "None" {
-            remove(service, "/spec", &["clusterIP", "clusterIPs"]);
+            remove_fields(service, "/spec", &["clusterIP", "clusterIPs"]);
         }
     }
-    if is_out_of_range || loader.why_invalid(service).await.is_some() {
+    if is_out_of_range || loader.validation_error(service).await.is_some() {
         tracing::warn!("{}: the server chooses the Service's node ports", service.location);
-        remove(service, "/spec", &["healthCheckNodePort"]);
+        remove_fields(service, "/spec", &["healthCheckNodePort"]);
         for at in 0..service.object["spec"].items("ports").len() {
-            remove(service, &format!("/spec/ports/{at}"), &["nodePort"]);
+            remove_fields(service, &format!("/spec/ports/{at}"), &["nodePort"]);
         }
     }
 }

@@ -47,12 +47,12 @@ impl StoredRules {
             NAMESPACE if !stored.is_null() => self.affected_by_namespace(manifest.name(), change),
             CRD if has_new_spec && !stored.is_null() => {
                 let (plural, group) = manifest.name().split_once('.').unwrap_or_default();
-                vec![writes("", group, &[&format!("{plural}/*")])]
+                vec![held_writes("", group, &[&format!("{plural}/*")])]
             }
             RESOURCE_QUOTA if has_new_spec => self.affected_by_quota(manifest.namespace(), change),
             ("", "LimitRange") if has_new_spec => {
                 let resources = ["pods", "pods/resize", "persistentvolumeclaims"];
-                vec![writes(manifest.namespace(), "", &resources)]
+                vec![held_writes(manifest.namespace(), "", &resources)]
             }
             ("", "Secret") => {
                 Vec::from_iter(user_of_changed_token(change).map(HeldRequests::OfUser))
@@ -69,7 +69,7 @@ impl StoredRules {
         let mut changed = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
         let mut affected = Vec::new();
         if changed.any(|key| key.starts_with("pod-security.kubernetes.io/enforce")) {
-            affected.push(writes(namespace, "", &["pods", "pods/ephemeralcontainers"]));
+            affected.push(held_writes(namespace, "", &["pods", "pods/ephemeralcontainers"]));
         }
         let is_affected = |parts: &[&Value], is_mutating: bool, reads_namespace: bool| {
             let [was_selected, is_selected] = [&old, &new].map(|labels| {
@@ -89,7 +89,7 @@ impl StoredRules {
             let is_mutating = configuration.text("kind") == "MutatingWebhookConfiguration";
             for webhook in configuration.items("webhooks") {
                 if is_affected(&[webhook], is_mutating, false) {
-                    affected.extend(matched_by(webhook.items("rules"), namespace));
+                    affected.extend(held_writes_matching(webhook.items("rules"), namespace));
                 }
             }
         }
@@ -98,7 +98,7 @@ impl StoredRules {
             let parts = [constraints, &binding["matchResources"]];
             let reads_namespace = policy.to_string().contains("namespaceObject");
             if is_affected(&parts, policy.has("mutations"), reads_namespace) {
-                affected.extend(matched_by(constraints.items("resourceRules"), namespace));
+                affected.extend(held_writes_matching(constraints.items("resourceRules"), namespace));
             }
         }
         affected
@@ -152,9 +152,9 @@ impl StoredRules {
             let rules = policy["matchConstraints"].items("resourceRules");
             match reference.text("namespace") {
                 // If `paramRef` has no namespace, parameters are looked up in the request's.
-                "" if is_selected => affected.extend(matched_by(rules, own_namespace)),
+                "" if is_selected => affected.extend(held_writes_matching(rules, own_namespace)),
                 named if is_selected && named == own_namespace => {
-                    affected.extend(matched_by(rules, ""));
+                    affected.extend(held_writes_matching(rules, ""));
                 }
                 _ => {}
             }
@@ -182,13 +182,13 @@ fn labels(object: &Value) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn writes(namespace: &str, group: &str, resources: &[&str]) -> HeldRequests {
+fn held_writes(namespace: &str, group: &str, resources: &[&str]) -> HeldRequests {
     let rule =
         json!({ "operations": ["CREATE", "UPDATE"], "apiGroups": [group], "resources": resources });
     HeldRequests::Writes { namespace: namespace.to_owned(), rule }
 }
 
-fn matched_by(rules: &[Value], namespace: &str) -> impl Iterator<Item = HeldRequests> {
+fn held_writes_matching(rules: &[Value], namespace: &str) -> impl Iterator<Item = HeldRequests> {
     rules.iter().cloned().map(|rule| HeldRequests::Writes { namespace: namespace.to_owned(), rule })
 }
 

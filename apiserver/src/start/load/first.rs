@@ -15,7 +15,7 @@ pub(crate) async fn apply_objects(
     plan: &LoadPlan,
     run: StartMode,
 ) -> Result<Vec<Manifest>, ManifestError> {
-    settle(loader, registry, &plan.foundations, run).await?;
+    wait_until_usable(loader, registry, &plan.foundations, run).await?;
     if plan.rules().next().is_some() {
         loader.wait_for_namespace_defaults().await;
     }
@@ -31,12 +31,12 @@ pub(crate) async fn apply_objects(
             written => written.map_err(located)?,
         }
     }
-    settle(loader, registry, &plan.objects, run).await?;
+    wait_until_usable(loader, registry, &plan.objects, run).await?;
     Ok(waiting_pods)
 }
 
 /// Waits until the controllers have made these objects usable.
-async fn settle(
+async fn wait_until_usable(
     loader: &ManifestLoader<'_>,
     registry: &Registry,
     manifests: &[Manifest],
@@ -44,7 +44,7 @@ async fn settle(
 ) -> Result<(), ManifestError> {
     let mut waits = ControllerWaits::new(run);
     for manifest in manifests {
-        let waited = waits.wait(registry, manifest, loader.settle(manifest)).await;
+        let waited = waits.wait(registry, manifest, loader.wait_until_usable(manifest)).await;
         waited.map_err(|cause| manifest.location.error(cause))?;
     }
     Ok(())

@@ -76,7 +76,7 @@ pub enum ManifestFault {
         "no matches for kind {} in version {}{}",
         go_quote(kind),
         go_quote(api_version),
-        remedy(api_version, kind)
+        unknown_kind_hint(api_version, kind)
     )]
     UnknownKind {
         /// The document's `apiVersion`.
@@ -98,7 +98,7 @@ pub enum ManifestFault {
     NotReady(String),
 }
 
-fn remedy(api_version: &str, kind: &str) -> &'static str {
+fn unknown_kind_hint(api_version: &str, kind: &str) -> &'static str {
     match (api_version.split_once('/'), kind) {
         (Some((rehearsal::GROUP, rehearsal::VERSION)), "Fault") => ": it needs --enable-rehearsal",
         (Some(("flowcontrol.apiserver.k8s.io", "v1beta1" | "v1beta2" | "v1beta3")), _) => {

@@ -65,7 +65,7 @@ fn has_aggregated_owner(manifest: &Manifest, aggregated: &BTreeSet<String>) -> b
 
 /// If an object has several manifests, keeps only the last, at the position of the first. Applying
 /// them all would briefly grant an overridden permission, and cause writes at every restart.
-fn without_repetitions(manifests: Vec<Manifest>) -> Vec<Manifest> {
+fn deduplicate_manifests(manifests: Vec<Manifest>) -> Vec<Manifest> {
     let mut kept = Vec::new();
     let mut position_by_key = BTreeMap::new();
     let mut new_positions = Vec::new();
@@ -108,7 +108,7 @@ impl LoadPlan {
     pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
         let mut manifests = read::all(sources)?;
         references::find(&mut manifests);
-        let mut manifests = without_repetitions(manifests);
+        let mut manifests = deduplicate_manifests(manifests);
         dump::find_bindings(&mut manifests);
         let aggregated = aggregated_versions(&manifests);
         let mut places = Vec::new();

@@ -28,7 +28,7 @@ impl PendingManifest {
     }
 
     /// Records why the manifest must wait, and logs the cause if it has changed.
-    pub(super) fn wait_because(&mut self, cause: ManifestFault) {
+    pub(super) fn record_wait_cause(&mut self, cause: ManifestFault) {
         if self.cause.as_ref() != Some(&cause) {
             let location = &self.manifest.location;
             let object = format!("{} {:?}", self.manifest.kind(), self.manifest.name());
@@ -41,7 +41,7 @@ impl PendingManifest {
 
     /// Whether somebody has deleted the object, its namespace or its CRD since the last call. If so,
     /// this logs that the manifest is given up.
-    pub(super) fn notice_deletion(&mut self, loader: &ManifestLoader<'_>) -> bool {
+    pub(super) fn check_for_deletion(&mut self, loader: &ManifestLoader<'_>) -> bool {
         let manifest = &self.manifest;
         let has_object = loader.stored_uid(manifest).is_some();
         let namespace = loader.find("v1", "Namespace", "", manifest.namespace());

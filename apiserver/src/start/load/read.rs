@@ -38,28 +38,28 @@ pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestE
         };
         // An empty source usually means that a command such as `helm template` failed.
         if manifests.len() == before {
-            return Err(whole(&name).error(ManifestFault::NoObjects));
+            return Err(whole_file_location(&name).error(ManifestFault::NoObjects));
         }
     }
     Ok(manifests)
 }
 
-fn whole(file: &Path) -> Location {
+fn whole_file_location(file: &Path) -> Location {
     Location { file: file.to_owned(), line: None, item: None }
 }
 
 fn unreadable(file: &Path, error: &io::Error) -> ManifestError {
-    whole(file).error(ManifestFault::Unreadable(error.to_string()))
+    whole_file_location(file).error(ManifestFault::Unreadable(error.to_string()))
 }
 
 /// Lists the manifest files at `path`. Like `kubectl apply -f`, it skips subdirectories.
 fn list(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
     let listed = files::list(path, false, &|_| false).map_err(|error| unreadable(path, &error))?;
     if let Some(advice) = unrendered::advice(path, &listed) {
-        return Err(whole(path).error(ManifestFault::Malformed(advice)));
+        return Err(whole_file_location(path).error(ManifestFault::Malformed(advice)));
     }
     if listed.is_empty() {
-        return Err(whole(path).error(ManifestFault::EmptyDirectory));
+        return Err(whole_file_location(path).error(ManifestFault::EmptyDirectory));
     }
     Ok(listed)
 }
@@ -77,7 +77,7 @@ fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(
             let location = at(document.line, object.items.first().copied());
             let fault = object.fault.map(|fault| fault.to_string());
             let mut object = object.tree.into_value();
-            if let Some(why) = fault.or_else(|| wrong_metadata(&object["metadata"])) {
+            if let Some(why) = fault.or_else(|| metadata_type_error(&object["metadata"])) {
                 return Err(location.error(ManifestFault::Malformed(why)));
             }
             let old_uid = metadata::uid(&object);
@@ -98,7 +98,7 @@ fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(
 }
 
 /// Checks the fields from which the request path is made; the server checks the rest.
-fn wrong_metadata(metadata: &Value) -> Option<String> {
+fn metadata_type_error(metadata: &Value) -> Option<String> {
     let fields = [
         ("metadata", metadata, "object"),
         ("metadata.name", &metadata["name"], "string"),

@@ -150,7 +150,7 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
         owners.extend(match uids.get(format!("/metadata/ownerReferences/{at}/uid").as_str()) {
             // Leave out an owner that is not loaded yet; the second apply adds it.
             Some(uid) => uid.is_some().then(|| owner.clone()),
-            None if manifest.old_uid.is_some() => stored_owner(loader, manifest, owner),
+            None if manifest.old_uid.is_some() => resolve_owner_from_store(loader, manifest, owner),
             None => Some(owner.clone()),
         });
     }
@@ -161,7 +161,7 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
 
 /// Resolves a reference to an owner that is not among the manifests. Returns `None` if the owner is
 /// missing here too, because the reference would get the dependent garbage-collected.
-fn stored_owner(loader: &ManifestLoader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
+fn resolve_owner_from_store(loader: &ManifestLoader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
     let [api_version, kind, name] = ["apiVersion", "kind", "name"].map(|field| owner.text(field));
     let mut owner = owner.clone();
     if let Some(uid) = live_uid(loader.find(api_version, kind, dependent.namespace(), name)) {

@@ -98,7 +98,7 @@ impl PendingManifestLoader {
         let mut last_progress = Instant::now();
         while self.has_manifests() {
             let count = self.pending.len();
-            Box::pin(self.pass()).await?;
+            Box::pin(self.try_pending_once()).await?;
             let Some(first) = self.pending.first() else { break };
             if self.pending.len() < count {
                 last_progress = Instant::now();
@@ -124,7 +124,7 @@ impl PendingManifestLoader {
     }
 
     /// Tries each pending manifest once, in order.
-    pub(crate) async fn pass(&mut self) -> Result<(), ManifestError> {
+    pub(crate) async fn try_pending_once(&mut self) -> Result<(), ManifestError> {
         let server = Arc::clone(&self.server);
         let loader = ManifestLoader::new(&server, Arc::clone(&self.connection));
         let mut waiting = WaitingManifests::new(&loader);
@@ -132,27 +132,27 @@ impl PendingManifestLoader {
         let mut waits = ControllerWaits::new(self.run);
         let mut unsettled = std::mem::take(&mut self.unsettled);
         unsettled.retain(|manifest| loader.stored_uid(manifest).is_some());
-        self.settle_all(&loader, &unsettled).await?;
+        self.wait_until_all_usable(&loader, &unsettled).await?;
         let mut applied: Vec<Manifest> = Vec::new();
         for mut next in std::mem::take(&mut self.pending) {
-            if applied.last().is_some_and(is_foundation) && !is_foundation(&next.manifest) {
-                self.settle_all(&loader, &std::mem::take(&mut applied)).await?;
+            if applied.last().is_some_and(is_namespace_or_crd) && !is_namespace_or_crd(&next.manifest) {
+                self.wait_until_all_usable(&loader, &std::mem::take(&mut applied)).await?;
             }
-            if next.notice_deletion(&loader) {
+            if next.check_for_deletion(&loader) {
                 continue;
             }
             // Skip a manifest whose webhook has already failed in this pass, so that a hanging
             // webhook costs only one timeout per pass.
             if next.webhooks.is_disjoint(&failed_webhooks) {
-                match Box::pin(self.attempt(&loader, &mut next, &waiting, &mut waits)).await {
+                match Box::pin(self.try_apply(&loader, &mut next, &waiting, &mut waits)).await {
                     Ok(()) => {
                         applied.push(next.manifest);
                         continue;
                     }
-                    Err(_) if self.is_inconclusive || next.notice_deletion(&loader) => continue,
+                    Err(_) if self.is_inconclusive || next.check_for_deletion(&loader) => continue,
                     Err(failure) => {
-                        let cause = self.cause_of_wait(&next.manifest, failure)?;
-                        next.wait_because(cause);
+                        let cause = self.retry_cause_or_error(&next.manifest, failure)?;
+                        next.record_wait_cause(cause);
                     }
                 }
                 failed_webhooks.extend(next.webhooks.iter().cloned());
@@ -160,14 +160,14 @@ impl PendingManifestLoader {
             waiting.add(&next.manifest, next.change.as_ref());
             self.pending.push(next);
         }
-        self.settle_all(&loader, &applied).await?;
+        self.wait_until_all_usable(&loader, &applied).await?;
         self.withhold_replaced_rules().await;
         Ok(())
     }
 
     /// Returns `Ok` with the cause if the manifest should be retried, or `Err` if the start must
     /// fail.
-    fn cause_of_wait(
+    fn retry_cause_or_error(
         &self,
         manifest: &Manifest,
         failure: ApplyFailure,
@@ -186,7 +186,7 @@ impl PendingManifestLoader {
         }
     }
 
-    async fn attempt(
+    async fn try_apply(
         &mut self,
         loader: &ManifestLoader<'_>,
         pending: &mut PendingManifest,
@@ -196,7 +196,7 @@ impl PendingManifestLoader {
         pending.webhooks.clear();
         let is_incomplete = waiting.is_incomplete(&pending.manifest);
         let is_rule = pending.manifest.is_admission_rule();
-        let must_wait = is_incomplete || (!is_rule && waiting.must_precede(&pending.manifest));
+        let must_wait = is_incomplete || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
         let held_up = || {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
@@ -208,7 +208,7 @@ impl PendingManifestLoader {
         let uid = loader.stored_uid(&pending.manifest);
         let adapted = Box::pin(dump::adapt(loader, &pending.manifest)).await;
         let Some(mut manifest) = adapted else { return Ok(()) };
-        pending.change = loader.change(&manifest).await;
+        pending.change = loader.predict_change(&manifest).await;
         if pending.change.is_some() {
             // Webhook configurations, policies and bindings do not wait. They take effect at once,
             // and a later apply adds their owner references.
@@ -234,7 +234,7 @@ impl PendingManifestLoader {
         waits: &mut ControllerWaits,
     ) -> Result<(), ApplyFailure> {
         let lacks_account = manifest.group_kind() == POD
-            && !self.settle(loader, manifest, waits).await.map_err(ApplyFailure::Rejected)?;
+            && !self.wait_until_usable(loader, manifest, waits).await.map_err(ApplyFailure::Rejected)?;
         let exemption =
             Exemption::Loaded { rules: self.rules.clone(), calls_webhooks: self.calls_webhooks };
         let (written, webhooks) =
@@ -277,14 +277,14 @@ impl PendingManifestLoader {
         }
     }
 
-    async fn settle_all(
+    async fn wait_until_all_usable(
         &mut self,
         loader: &ManifestLoader<'_>,
         applied: &[Manifest],
     ) -> Result<(), ManifestError> {
         let mut waits = ControllerWaits::new(self.run);
         for manifest in applied.iter().filter(|manifest| manifest.group_kind() != POD) {
-            match Box::pin(self.settle(loader, manifest, &mut waits)).await {
+            match Box::pin(self.wait_until_usable(loader, manifest, &mut waits)).await {
                 Ok(false) => {
                     self.has_late_crd |= manifest.group_kind() == CRD;
                     if self.run == StartMode::Real && !self.calls_webhooks {
@@ -300,7 +300,7 @@ impl PendingManifestLoader {
 
     /// Waits until the controllers have made an object usable. Returns `false` if an authorizer,
     /// webhook or policy may be blocking their write.
-    async fn settle(
+    async fn wait_until_usable(
         &self,
         loader: &ManifestLoader<'_>,
         manifest: &Manifest,
@@ -315,12 +315,12 @@ impl PendingManifestLoader {
                 CRD => loader.wait_for_definition(manifest.name()).await,
                 _ => {}
             }
-            loader.settle(manifest).await
+            loader.wait_until_usable(manifest).await
         };
         waits.wait(&self.server.registry, manifest, settled).await
     }
 }
 
-fn is_foundation(manifest: &Manifest) -> bool {
+fn is_namespace_or_crd(manifest: &Manifest) -> bool {
     matches!(manifest.group_kind(), NAMESPACE | CRD)
 }

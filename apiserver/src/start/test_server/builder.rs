@@ -98,7 +98,7 @@ impl TestServerBuilder {
     /// See [`Error`].
     pub async fn start(self) -> Result<TestServer, Error> {
         let settings = self.settings().map_err(Error::Flags)?;
-        TestServer::start_with(settings).await.map_err(Error::of_start)
+        TestServer::start_with(settings).await.map_err(Error::from_start_error)
     }
 
     /// Like `start`, but blocks. Use it in a test that is not async.

@@ -45,7 +45,7 @@ pub enum Error {
 impl Error {
     /// Converts a `StartError`. Failures without a variant of their own become `Start`, because
     /// existing callers may match on that variant.
-    fn of_start(error: StartError) -> Self {
+    fn from_start_error(error: StartError) -> Self {
         match error {
             StartError::Manifest(error) => Self::Manifest(error),
             StartError::Threads(error) => Self::Threads(error),
@@ -96,7 +96,7 @@ impl TestServer {
     }
 
     pub(crate) fn start_blocking_with(settings: Settings) -> Result<Self, Error> {
-        Self::try_start_blocking_with(settings).map_err(Error::of_start)
+        Self::try_start_blocking_with(settings).map_err(Error::from_start_error)
     }
 
     fn try_start_blocking_with(settings: Settings) -> Result<Self, StartError> {

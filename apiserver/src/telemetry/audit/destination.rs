@@ -48,12 +48,12 @@ impl AuditOutput for File {
 
 /// A named pipe that had no reader when the server started. The first event waits for a reader. If
 /// the start waited instead, no signal could end it.
-struct UnreadPipe {
+struct PipeWithoutReader {
     path: PathBuf,
     file: Option<File>,
 }
 
-impl AuditOutput for UnreadPipe {
+impl AuditOutput for PipeWithoutReader {
     fn write(&mut self, line: &str) -> io::Result<()> {
         let file = match &mut self.file {
             Some(file) => file,
@@ -82,7 +82,7 @@ pub(super) fn open(
     let pipe = if os::is_pipe(path) { Some(os::open_pipe(path).map_err(failed)?) } else { None };
     if let Some(None) = pipe {
         tracing::warn!("--audit-log-path {} has no reader; events wait for one", path.display());
-        return Ok(Box::new(UnreadPipe { path: path.clone(), file: None }));
+        return Ok(Box::new(PipeWithoutReader { path: path.clone(), file: None }));
     }
     let opened = file(path).map_err(failed)?;
     match &flags.rotation {

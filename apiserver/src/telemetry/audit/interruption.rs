@@ -30,7 +30,7 @@ pub(super) enum InterruptionResult {
 }
 
 impl AwaitedStep {
-    pub(super) fn logged(self, has_timed_out: bool) -> InterruptionResult {
+    pub(super) fn result_if_interrupted(self, has_timed_out: bool) -> InterruptionResult {
         match self {
             Self::Authentication => InterruptionResult::Status(Box::new(Status::unauthorized())),
             Self::Impersonation => InterruptionResult::Code(403),
@@ -50,7 +50,7 @@ impl AwaitedStep {
     }
 
     /// The phase whose latency this wait is part of.
-    pub(super) fn part(self) -> Option<Part> {
+    pub(super) fn latency_phase(self) -> Option<Part> {
         match self {
             Self::Authentication => Some(Part::Authentication),
             Self::Impersonation => Some(Part::Impersonation),

@@ -52,7 +52,7 @@ impl AuditBackend for LogBackend {
         let written = tokio::task::spawn_blocking(move || {
             for waiting in events {
                 let is_written = lines.write(&waiting.line);
-                waiting.settle(is_written);
+                waiting.report_result(is_written);
             }
             lines
         });

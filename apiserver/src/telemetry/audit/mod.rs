@@ -130,7 +130,7 @@ impl Audit {
         user: &Arc<User>,
         annotations: Vec<(String, String)>,
     ) -> Result<(), AuditEventNotStored> {
-        self.note(
+        self.apply_policy(
             &request,
             Some(user),
             AuditStages::Usual { streams: request.info.is_long_running() },
@@ -150,7 +150,7 @@ impl Audit {
     /// Starts auditing a request that is rejected before its user is known. Its only event is
     /// logged with the response.
     pub(crate) fn begin_rejected(&self, request: &AuditedRequest<'_>) {
-        self.note(request, None, AuditStages::Refused);
+        self.apply_policy(request, None, AuditStages::Refused);
     }
 
     /// Returns a guard to hold while authentication waits, so that the request has an event even if
@@ -162,14 +162,14 @@ impl Audit {
         UnidentifiedRequestGuard { audit: self, request: Some(request) }
     }
 
-    fn note(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>, course: AuditStages) {
+    fn apply_policy(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>, course: AuditStages) {
         let plan = self.policy.plan(user.map(Arc::as_ref), request.info);
         self.metrics.level(plan.level);
-        let subject = || (self.facts(request, user), ObjectRef::of_request(request.info));
+        let subject = || (self.request_facts(request, user), ObjectRef::of_request(request.info));
         request.notes.begin(plan, course, subject);
     }
 
-    fn facts(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>) -> Facts {
+    fn request_facts(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>) -> Facts {
         let AuditedRequest { audit_id, head, info, peer, received, .. } = *request;
         let text = |name: &HeaderName| header_text(&head.headers, name);
         let passed = Instant::now().saturating_duration_since(received);
@@ -179,7 +179,7 @@ impl Audit {
             verb: info.verb.clone(),
             user: user.cloned(),
             source_ips: source_addresses(text(&FORWARDED_FOR), text(&REAL_IP), peer),
-            user_agent: Facts::told_user_agent(&lossy(&head.headers, &header::USER_AGENT)),
+            user_agent: Facts::told_user_agent(&header_text_lossy(&head.headers, &header::USER_AGENT)),
             received: MicroTime::from_system_time(self.clock.now() - passed),
         }
     }
@@ -224,7 +224,7 @@ fn log_sink(
 }
 
 /// A header's value, with invalid UTF-8 replaced.
-fn lossy(headers: &HeaderMap, name: &HeaderName) -> String {
+fn header_text_lossy(headers: &HeaderMap, name: &HeaderName) -> String {
     let value = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
     String::from_utf8_lossy(value).into_owned()
 }
@@ -237,7 +237,7 @@ pub(crate) fn begun_at(level: Level) -> Notes {
 
 /// The flags of a log on standard output.
 #[cfg(test)]
-fn to_stdout() -> AuditLogFlags {
+fn stdout_log_flags() -> AuditLogFlags {
     use settings::config::{AuditFormat, AuditMode, LogPath};
     AuditLogFlags {
         path: LogPath::StandardOutput,

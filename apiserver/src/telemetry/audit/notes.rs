@@ -164,7 +164,7 @@ impl Notes {
     }
 
     /// Records the response status unless there already is one, and returns whether it did.
-    pub(super) fn answer(&self, outcome: impl FnOnce() -> Outcome) -> bool {
+    pub(super) fn record_status_if_unset(&self, outcome: impl FnOnce() -> Outcome) -> bool {
         let mut noted = self.noted.lock();
         let first = noted.outcome.is_none();
         if first {
@@ -189,10 +189,10 @@ impl Notes {
 
     /// Sets the response status according to the step that was interrupted. Returns `false`, and
     /// does nothing, if a status is already recorded.
-    pub(super) fn interrupt(&self) -> bool {
+    pub(super) fn record_interruption(&self) -> bool {
         let (waiting, since) = self.noted.lock().waiting.unwrap_or((AwaitedStep::Other, self.at));
-        let logged = waiting.logged(self.has_timed_out());
-        let is_first = self.answer(|| match &logged {
+        let logged = waiting.result_if_interrupted(self.has_timed_out());
+        let is_first = self.record_status_if_unset(|| match &logged {
             InterruptionResult::Code(code) => Outcome::of_code(*code),
             InterruptionResult::Status(status) => Outcome::of_status(status, status.code),
         });
@@ -202,7 +202,7 @@ impl Notes {
         if let InterruptionResult::Status(status) = logged {
             self.note_response_text(|| json::to_vec(&status).into());
         }
-        if let Some(part) = waiting.part() {
+        if let Some(part) = waiting.latency_phase() {
             self.took(part, since.elapsed());
         }
         if waiting == AwaitedStep::Authorization {
@@ -228,7 +228,7 @@ impl Notes {
     }
 
     /// Adds the latency annotations if the request was slow.
-    pub(super) fn note_latency(&self) {
+    pub(super) fn add_latency_annotations(&self) {
         let total = Instant::now().saturating_duration_since(self.at);
         for (key, value) in self.parts.annotations(total) {
             self.annotate(key, value);

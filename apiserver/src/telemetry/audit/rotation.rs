@@ -27,7 +27,7 @@ pub(super) struct RotatingFile {
     file: File,
     bytes: u64,
     /// The thread that cleans up backups. `None` until the first rotation.
-    tidier: Option<BackupTidier>,
+    cleaner: Option<BackupCleaner>,
 }
 
 /// The rotated files of a log.
@@ -39,7 +39,7 @@ struct LogBackups {
 
 /// The thread that deletes and compresses backups. That can take seconds, and must not delay
 /// events.
-struct BackupTidier {
+struct BackupCleaner {
     wake: SyncSender<()>,
     thread: JoinHandle<()>,
 }
@@ -60,7 +60,7 @@ impl RotatingFile {
     ) -> io::Result<Self> {
         let bytes = file.metadata()?.len();
         let backups = Arc::new(LogBackups { path, rotation, clock });
-        Ok(Self { backups, file, bytes, tidier: None })
+        Ok(Self { backups, file, bytes, cleaner: None })
     }
 
     fn rotate(&mut self) -> io::Result<()> {
@@ -72,19 +72,19 @@ impl RotatingFile {
         }
         self.file = file(path)?;
         self.bytes = 0;
-        if self.tidier.is_none() {
-            self.tidier = BackupTidier::start(Arc::clone(&self.backups)).inspect_err(warn_of).ok();
+        if self.cleaner.is_none() {
+            self.cleaner = BackupCleaner::start(Arc::clone(&self.backups)).inspect_err(warn_of_failed_cleanup).ok();
         }
-        if let Some(tidier) = &self.tidier {
+        if let Some(cleaner) = &self.cleaner {
             // Ignore a full channel: a cleanup is already scheduled, and it will see this backup.
-            let _due = tidier.wake.try_send(());
+            let _due = cleaner.wake.try_send(());
         }
         Ok(())
     }
 
     /// Waits until the backups are deleted and compressed as configured.
-    fn settle(&mut self) {
-        if let Some(BackupTidier { wake, thread }) = self.tidier.take() {
+    fn wait_for_backup_cleanup(&mut self) {
+        if let Some(BackupCleaner { wake, thread }) = self.cleaner.take() {
             drop(wake);
             drop(thread.join());
         }
@@ -93,21 +93,21 @@ impl RotatingFile {
 
 impl Drop for RotatingFile {
     fn drop(&mut self) {
-        self.settle();
+        self.wait_for_backup_cleanup();
     }
 }
 
-impl BackupTidier {
+impl BackupCleaner {
     fn start(backups: Arc<LogBackups>) -> io::Result<Self> {
         let (wake, woken) = mpsc::sync_channel(1);
         let thread = thread::Builder::new().name("audit-backups".to_owned()).spawn(move || {
-            woken.iter().filter_map(|()| backups.tidy().err()).for_each(|error| warn_of(&error));
+            woken.iter().filter_map(|()| backups.delete_and_compress().err()).for_each(|error| warn_of_failed_cleanup(&error));
         })?;
         Ok(Self { wake, thread })
     }
 }
 
-fn warn_of(error: &io::Error) {
+fn warn_of_failed_cleanup(error: &io::Error) {
     tracing::warn!(%error, "old audit logs could not be deleted or compressed");
 }
 
@@ -120,12 +120,12 @@ impl LogBackups {
     fn unused_path(&self) -> PathBuf {
         let mut at = self.now();
         loop {
-            let (stem, extension) = split(&self.path);
+            let (stem, extension) = stem_and_extension(&self.path);
             let mut name = stem;
             name.push(format!("-{}", at.strftime(BACKUP_TIME_FORMAT)));
             name.push(extension);
             let path = self.path.with_file_name(name);
-            if !path.exists() && !compressed(&path).exists() {
+            if !path.exists() && !compressed_path(&path).exists() {
                 return path;
             }
             at += SignedDuration::from_millis(1);
@@ -133,7 +133,7 @@ impl LogBackups {
     }
 
     /// Deletes and compresses backups, as configured.
-    fn tidy(&self) -> io::Result<()> {
+    fn delete_and_compress(&self) -> io::Result<()> {
         let Rotation { backups_max, age_days_max, compress, .. } = self.rotation;
         let mut backups = self.backups()?;
         backups.sort_by_key(|backup| std::cmp::Reverse(backup.at));
@@ -151,7 +151,7 @@ impl LogBackups {
     }
 
     fn backups(&self) -> io::Result<Vec<LogBackup>> {
-        let (stem, extension) = split(&self.path);
+        let (stem, extension) = stem_and_extension(&self.path);
         let stem = stem.to_string_lossy();
         let extension = extension.to_string_lossy();
         let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
@@ -175,7 +175,7 @@ impl LogBackups {
 }
 
 /// A file's name before its extension, and the extension with its dot.
-fn split(path: &Path) -> (OsString, OsString) {
+fn stem_and_extension(path: &Path) -> (OsString, OsString) {
     let stem = path.file_stem().unwrap_or_default().to_owned();
     let mut extension = OsString::new();
     if let Some(given) = path.extension() {
@@ -193,13 +193,13 @@ fn with_suffix(path: &Path, end: &str) -> PathBuf {
 }
 
 /// The name of the compressed form of a file.
-fn compressed(path: &Path) -> PathBuf {
+fn compressed_path(path: &Path) -> PathBuf {
     with_suffix(path, COMPRESSED)
 }
 
 /// Replaces a file with its compressed form. One of the two exists at any time.
 fn compress_file(path: &Path) -> io::Result<()> {
-    let name = compressed(path);
+    let name = compressed_path(path);
     let unfinished = with_suffix(&name, ".part");
     let part = file(&unfinished)?;
     // A crash during an earlier compression may have left a partial file.
@@ -264,7 +264,7 @@ mod tests {
 
     impl TestLog {
         fn names(&mut self) -> Vec<String> {
-            self.rotating.settle();
+            self.rotating.wait_for_backup_cleanup();
             let read = fs::read_dir(self.folder.path().join("sub")).unwrap();
             let name = |entry: io::Result<fs::DirEntry>| {
                 entry.unwrap().file_name().to_string_lossy().into_owned()
@@ -282,7 +282,7 @@ mod tests {
             text
         }
 
-        fn later(&self, wait: Duration) {
+        fn advance_clock(&self, wait: Duration) {
             *self.clock.0.lock() += wait;
         }
     }
@@ -305,10 +305,10 @@ mod tests {
         let mut log = log(ROTATION);
         for _ in 0..5 {
             log.rotating.write("12345678\n").unwrap();
-            log.later(Duration::from_secs(1));
+            log.advance_clock(Duration::from_secs(1));
         }
         assert_eq!(log.names().len(), 3, "{:?}", log.names());
-        log.later(Duration::from_secs(4 * 24 * 3600));
+        log.advance_clock(Duration::from_secs(4 * 24 * 3600));
         log.rotating.write("12345678\n").unwrap();
         assert_eq!(log.names().len(), 2, "{:?}", log.names());
     }
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_no_file_can_hold_is_refused() {
+    fn a_line_larger_than_the_file_size_limit_is_rejected() {
         let error = log(ROTATION).rotating.write("123456789012\n").unwrap_err();
         assert_eq!(error.to_string(), "write length 13 exceeds maximum file size 10");
     }

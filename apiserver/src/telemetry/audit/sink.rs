@@ -39,7 +39,7 @@ impl AuditSinks {
         let mut may_proceed = true;
         for (sink, line) in self.0.iter().zip(lines) {
             let Some(line) = line else { continue };
-            match sink.slot(&line).await {
+            match sink.reserve_slot(&line).await {
                 Some(slot) => slots.push((slot, line)),
                 None => may_proceed &= sink.mode != AuditMode::BlockingStrict,
             }
@@ -73,7 +73,7 @@ impl AuditSinks {
             let bytes = event.size_bytes();
             is_long |= is_large(bytes);
             let slots = self.0.iter().filter_map(|sink| {
-                let slot = sink.slot_at_once(bytes, &event.facts.audit_id)?;
+                let slot = sink.try_reserve_slot(bytes, &event.facts.audit_id)?;
                 Some((slot, sink.encoding, sink.metrics.clone()))
             });
             placed.push((Vec::from_iter(slots), event));
@@ -128,7 +128,7 @@ impl QueuedEvent {
     }
 
     /// Frees the event's bytes in the queue, and reports the result to a waiting request.
-    pub(super) fn settle(self, is_written: bool) {
+    pub(super) fn report_result(self, is_written: bool) {
         if let Some(written) = self.written {
             let _heard = written.send(is_written);
         }
@@ -198,35 +198,35 @@ impl AuditSink {
     }
 
     /// Reserves a slot, waiting for one in the blocking modes; `None` if the event is dropped.
-    async fn slot(&self, AuditLine { text, audit_id }: &AuditLine) -> Option<AuditQueueSlot> {
+    async fn reserve_slot(&self, AuditLine { text, audit_id }: &AuditLine) -> Option<AuditQueueSlot> {
         if let AuditMode::Batch(_) = self.mode {
-            return self.slot_at_once(text.len(), audit_id);
+            return self.try_reserve_slot(text.len(), audit_id);
         }
-        let room = self.room(text.len()).acquire_many_owned(kilobytes(text.len())).await.ok();
+        let room = self.queue_space_for(text.len()).acquire_many_owned(kilobytes(text.len())).await.ok();
         let permit = self.queue.clone().reserve_owned().await.ok();
         let (Some(room), Some(permit)) = (room, permit) else {
-            self.lost(audit_id);
+            self.report_lost_event(audit_id);
             return None;
         };
         let must_succeed = self.mode == AuditMode::BlockingStrict;
         Some(AuditQueueSlot { permit, room, waits: true, must_succeed })
     }
 
-    fn slot_at_once(&self, bytes: usize, audit_id: &str) -> Option<AuditQueueSlot> {
-        let room = self.room(bytes).try_acquire_many_owned(kilobytes(bytes)).ok();
+    fn try_reserve_slot(&self, bytes: usize, audit_id: &str) -> Option<AuditQueueSlot> {
+        let room = self.queue_space_for(bytes).try_acquire_many_owned(kilobytes(bytes)).ok();
         let permit = self.queue.clone().try_reserve_owned().ok();
         let (Some(room), Some(permit)) = (room, permit) else {
-            self.lost(audit_id);
+            self.report_lost_event(audit_id);
             return None;
         };
         Some(AuditQueueSlot { permit, room, waits: false, must_succeed: false })
     }
 
-    fn room(&self, bytes: usize) -> Arc<Semaphore> {
+    fn queue_space_for(&self, bytes: usize) -> Arc<Semaphore> {
         Arc::clone(if is_large(bytes) { &self.large_room } else { &self.small_room })
     }
 
-    fn lost(&self, audit_id: &str) {
+    fn report_lost_event(&self, audit_id: &str) {
         self.metrics.failed(BUFFERED, 1);
         tracing::error!(audit_id, "an audit event is lost: its queue is full or closed");
     }
@@ -274,7 +274,7 @@ mod tests {
     fn sink(mode: AuditMode) -> (AuditSinks, threads::Sender<bool>, mpsc::Receiver<String>) {
         let (open, gate) = threads::channel();
         let (lines, written) = mpsc::channel(100);
-        let flags = AuditLogFlags { mode, ..super::super::to_stdout() };
+        let flags = AuditLogFlags { mode, ..super::super::stdout_log_flags() };
         (
             AuditSinks(vec![log_sink(
                 &flags,
@@ -305,7 +305,7 @@ mod tests {
         assert!(written.recv().await.unwrap().contains("\"stage\":\"ResponseComplete\""));
     }
 
-    fn large(stage: Stage) -> Event {
+    fn large_event(stage: Stage) -> Event {
         let object = format!("\"{}\"", "a".repeat(200_000));
         Event { stage, request_object: Some(object.into()), ..event() }
     }
@@ -313,7 +313,7 @@ mod tests {
     #[tokio::test]
     async fn a_large_event_holds_no_queue_space_while_it_waits_for_the_cpu() {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
-        let mut emitted = Box::pin(sink.emit(large(Stage::ResponseStarted)));
+        let mut emitted = Box::pin(sink.emit(large_event(Stage::ResponseStarted)));
         let poll = || emitted.as_mut().now_or_never();
         let (polled, step) = work::run_step(work::RunsOn::Connection, false, poll);
         assert!(polled.is_none() && step.needs_turns);
@@ -323,10 +323,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn small_events_do_not_wait_for_the_room_of_large_ones() {
+    async fn small_events_are_queued_while_the_space_for_large_events_is_full() {
         let (sink, open, _written) = sink(AuditMode::Blocking);
         let _all = sink.0[0].large_room.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
-        let mut emitted = Box::pin(sink.emit(large(Stage::ResponseComplete)));
+        let mut emitted = Box::pin(sink.emit(large_event(Stage::ResponseComplete)));
         assert!(emitted.as_mut().now_or_never().is_none());
         open.send(true).unwrap();
         assert!(sink.emit(event()).await);
@@ -336,7 +336,7 @@ mod tests {
     async fn the_last_events_of_an_abandoned_request_keep_their_order_through_a_shutdown() {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
         (0..2).for_each(|_| open.send(true).unwrap());
-        sink.emit_without_waiting([large(Stage::ResponseStarted), event()]);
+        sink.emit_without_waiting([large_event(Stage::ResponseStarted), event()]);
         sink.close().await;
         for stage in ["ResponseStarted", "ResponseComplete"] {
             assert!(written.try_recv().unwrap().contains(stage));

@@ -35,9 +35,9 @@ impl Trail {
         let Some(begun) = self.notes.begun() else { return Next::Ended };
         let course = begun.course;
         if self.notes.has_timed_out() {
-            self.notes.interrupt();
+            self.notes.record_interruption();
         }
-        self.notes.answer(|| answer.outcome(code));
+        self.notes.record_status_if_unset(|| answer.outcome(code));
         if let Ending::Given { object: Some(object), .. } = &answer {
             self.notes.note_response_text(|| object.clone());
         }
@@ -45,7 +45,7 @@ impl Trail {
             (Ending::Panicked(_), _) => self.emit_last(Stage::Panic).await,
             (_, AuditStages::Refused) => self.emit_last(Stage::ResponseStarted).await,
             (_, AuditStages::Usual { streams: false }) => {
-                self.notes.note_latency();
+                self.notes.add_latency_annotations();
                 self.emit_last(Stage::ResponseComplete).await;
             }
             (_, AuditStages::Usual { streams: true }) => {
@@ -94,8 +94,8 @@ impl Drop for Trail {
         if self.notes.has_ended() {
             return;
         }
-        let nobody_answered = self.notes.interrupt();
-        self.notes.note_latency();
+        let nobody_answered = self.notes.record_interruption();
+        self.notes.add_latency_annotations();
         let streams = begun.course == AuditStages::Usual { streams: true };
         let stages: &[Stage] = match (streams && nobody_answered, begun.course) {
             (true, _) => &[Stage::ResponseStarted, Stage::ResponseComplete],
@@ -148,7 +148,7 @@ mod tests {
         let audit = Audit {
             policy: document.check().unwrap(),
             sink: AuditSinks(vec![log_sink(
-                &super::super::to_stdout(),
+                &super::super::stdout_log_flags(),
                 Box::new(output),
                 &metrics,
             )]),
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_is_a_stage_of_its_own() {
+    async fn a_panic_is_logged_with_the_panic_stage() {
         let log = log();
         let panicked = Ending::of_panic(&*(Box::new("oops") as Box<dyn std::any::Any + Send>));
         log.trail(USUAL).answered(panicked, 500).await;

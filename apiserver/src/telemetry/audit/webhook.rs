@@ -142,6 +142,6 @@ impl AuditBatchSender {
                 "audit events were not sent to the webhook"
             );
         }
-        events.into_iter().for_each(|waiting| waiting.settle(sent.is_ok()));
+        events.into_iter().for_each(|waiting| waiting.report_result(sent.is_ok()));
     }
 }

@@ -24,7 +24,7 @@ pub(super) trait AuditBackend: Send + 'static {
     /// The maximum number of events in one write.
     fn batch_size(&self, mode: &AuditMode) -> usize;
 
-    /// Writes events, possibly in the background, and calls [`QueuedEvent::settle`] on each.
+    /// Writes events, possibly in the background, and calls [`QueuedEvent::report_result`] on each.
     fn write(&mut self, events: Vec<QueuedEvent>) -> impl Future<Output = ()> + Send;
 
     /// Waits for the background writes.
@@ -50,7 +50,7 @@ pub(super) async fn run(
     loop {
         let mut events = Vec::new();
         let next = async {
-            collect(&mut queue, &mut events, at_once, wait).await;
+            collect_batch(&mut queue, &mut events, at_once, wait).await;
             if let Some(throttle) = &mut throttle {
                 throttle.wait().await;
             }
@@ -68,7 +68,7 @@ pub(super) async fn run(
 }
 
 /// Collects the next batch into `events`, which stays empty if the queue is closed.
-async fn collect(
+async fn collect_batch(
     queue: &mut mpsc::Receiver<QueuedEvent>,
     events: &mut Vec<QueuedEvent>,
     at_once: usize,

@@ -170,7 +170,7 @@ impl<M> Default for SeriesCache<M> {
 }
 
 impl<M: Clone> SeriesCache<M> {
-    pub(super) fn with(
+    pub(super) fn with_series(
         &self,
         families: &FamiliesByName<M>,
         name: &'static str,
@@ -208,12 +208,12 @@ impl<M: Clone> SeriesCache<M> {
 
 impl AdmissionMetrics {
     fn count(&self, name: &'static str, labels: MetricLabels) {
-        self.counters.with(&self.families.counters, name, labels, Counter::inc);
+        self.counters.with_series(&self.families.counters, name, labels, Counter::inc);
     }
 
     fn observe(&self, name: &'static str, labels: MetricLabels, took: Duration) {
         let observe = |histogram: &Histogram| histogram.observe(took.as_secs_f64());
-        self.histograms.with(&self.families.histograms, name, labels, observe);
+        self.histograms.with_series(&self.families.histograms, name, labels, observe);
     }
 }
 
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn series_of_deleted_webhooks_stay_only_while_they_are_few() {
+    fn series_of_deleted_webhooks_are_removed_only_above_the_series_limit() {
         let metrics = metrics();
         let observer = metrics.admission();
         let call = |name: &str| {

@@ -107,11 +107,11 @@ impl Endpoint {
         target: RouteKind,
     ) -> Self {
         let info = sent.info;
-        let by_info = sent.action(!info.name.is_empty());
+        let by_info = sent.verb_and_scope(!info.name.is_empty());
         let mut endpoint = Self {
             by_route: by_info,
             by_info,
-            dry_run: dry_run(dry_runs),
+            dry_run: dry_run_label(dry_runs),
             is_watch: info.is_resource_request && info.verb == "watch",
             ..Self::empty()
         };
@@ -126,7 +126,7 @@ impl Endpoint {
                 endpoint.removed_release = removed_release;
                 endpoint.counted = if is_built_in { CountedAs::BuiltIn } else { CountedAs::Custom };
                 if is_built_in {
-                    endpoint.by_route = sent.action(is_named);
+                    endpoint.by_route = sent.verb_and_scope(is_named);
                 }
                 // Sizes are recorded for reads. That includes `?watch` on a built-in resource,
                 // which kube-apiserver serves on its GET and LIST routes.
@@ -183,7 +183,7 @@ impl Endpoint {
 
     /// Returns a copy whose group, version, resource and subresource are `unexpected`, to bound the
     /// number of series.
-    pub(super) fn unnamed(&self) -> Self {
+    pub(super) fn with_placeholder_resource(&self) -> Self {
         if self.resource.is_empty() {
             return self.clone();
         }
@@ -305,7 +305,7 @@ impl Endpoint {
 }
 
 impl LabelInputs<'_> {
-    fn action(&self, is_named: bool) -> ActionLabels {
+    fn verb_and_scope(&self, is_named: bool) -> ActionLabels {
         let scope = if !self.info.is_resource_request {
             ""
         } else if is_named || self.info.verb == "create" {
@@ -365,7 +365,7 @@ pub(crate) fn selection_scope(info: &RequestInfo) -> &'static str {
     }
 }
 
-fn dry_run<'a>(values: impl Iterator<Item = &'a str>) -> &'static str {
+fn dry_run_label<'a>(values: impl Iterator<Item = &'a str>) -> &'static str {
     let mut given = values.peekable();
     if given.peek().is_none() {
         ""

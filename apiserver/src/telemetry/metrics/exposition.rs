@@ -11,7 +11,7 @@ use prometheus_client::encoding::prometheus_text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::registry::Registry;
 
-use super::families::{MetricFamilies, MetricLabels, fit};
+use super::families::{MetricFamilies, MetricLabels, keep_declared_labels};
 use super::flows::AllFlowSeries;
 use super::ratios::RatioHistograms;
 use super::reading::{PREFIX, SeriesReading, SeriesValue};
@@ -65,8 +65,8 @@ impl MetricsRenderer {
                 continue;
             };
             for (labels, value) in series.iter_mut() {
-                fit(labels, metric);
-                value.fit(metric.kind);
+                keep_declared_labels(labels, metric);
+                value.convert_buckets(metric.kind);
             }
             series.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         }
@@ -77,13 +77,13 @@ impl MetricsRenderer {
         let mut text = String::new();
         // Writing to a `String` cannot fail.
         let _written = encode(&mut text, &registry);
-        tidy(&text)
+        match_kube_apiserver_format(&text)
     }
 }
 
 /// Matches kube-apiserver's output: strips `.0` from integers, and `_total` from counters whose
 /// declared name lacks it.
-fn tidy(text: &str) -> String {
+fn match_kube_apiserver_format(text: &str) -> String {
     let bare = table::all().filter(|metric| metric.kind == Kind::Counter).map(|metric| metric.name);
     let bare: Vec<&str> = bare.filter(|name| !name.ends_with(COUNTER_SUFFIX)).collect();
     let mut out = String::with_capacity(text.len());
@@ -157,15 +157,15 @@ fn write(
 
 #[cfg(test)]
 mod tests {
-    use super::tidy;
+    use super::match_kube_apiserver_format;
 
     #[test]
     fn whole_numbers_have_no_fraction() {
-        assert_eq!(tidy("a{x=\"1.0\"} 3.0\nb 0.5\n"), "a{x=\"1.0\"} 3\nb 0.5\n");
+        assert_eq!(match_kube_apiserver_format("a{x=\"1.0\"} 3.0\nb 0.5\n"), "a{x=\"1.0\"} 3\nb 0.5\n");
     }
 
     #[test]
-    fn counters_keep_the_name_of_the_table() {
+    fn counters_declared_without_the_total_suffix_are_exposed_without_it() {
         let text = "# HELP authentication_attempts_total [ALPHA] x\n\
                     # TYPE authentication_attempts_total counter\n\
                     authentication_attempts_total{result=\"success\"} 1\n\
@@ -174,6 +174,6 @@ mod tests {
                         # TYPE authentication_attempts counter\n\
                         authentication_attempts{result=\"success\"} 1\n\
                         apiserver_request_total{code=\"200\"} 1\n";
-        assert_eq!(tidy(text), expected);
+        assert_eq!(match_kube_apiserver_format(text), expected);
     }
 }

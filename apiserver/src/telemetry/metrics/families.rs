@@ -89,7 +89,7 @@ impl<M: Clone> LazySeries<M> {
         nowhere: fn() -> M,
     ) -> Self {
         if let Some(family) = family {
-            fit(&mut labels, &family.metric);
+            keep_declared_labels(&mut labels, &family.metric);
         }
         Self { family: family.cloned(), labels, made: OnceLock::new(), nowhere }
     }
@@ -104,7 +104,7 @@ impl<M: Clone> LazySeries<M> {
 
 /// Keeps only the labels that the metric declares. If it has no label `group`, the group is
 /// appended to `resource`, as in `deployments.apps`.
-pub(super) fn fit(labels: &mut MetricLabels, metric: &Metric) {
+pub(super) fn keep_declared_labels(labels: &mut MetricLabels, metric: &Metric) {
     let is_constant = |name| metric.const_labels.iter().any(|(constant, _)| *constant == name);
     let dropped =
         labels.extract_if(.., |(name, _)| !metric.labels.contains(name) && !is_constant(*name));
@@ -207,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_series_of_an_unknown_metric_counts_nowhere() {
+    fn incrementing_an_unknown_metric_changes_no_counter() {
         let families = MetricFamilies::new();
         families.counter("nope_total", labels([])).get().inc();
         assert!(

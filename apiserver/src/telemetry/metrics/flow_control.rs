@@ -16,7 +16,7 @@ use super::flows::AllFlowSeries;
 use super::instruments::{Counter, Gauge};
 use super::reading::PREFIX;
 
-fn full(name: &str) -> String {
+fn full_metric_name(name: &str) -> String {
     format!("{PREFIX}{name}")
 }
 
@@ -29,7 +29,7 @@ pub struct FlowControlObserver {
 
 impl FlowControlObserver {
     pub(super) fn new(families: Arc<MetricFamilies>, flows: Arc<AllFlowSeries>) -> Self {
-        let seat_fair_frac = families.gauge(&full("seat_fair_frac"), MetricLabels::new());
+        let seat_fair_frac = families.gauge(&full_metric_name("seat_fair_frac"), MetricLabels::new());
         Self { families, flows, seat_fair_frac }
     }
 }
@@ -75,12 +75,12 @@ impl PriorityLevelSeries {
             labels.sort_unstable();
             labels
         };
-        let gauge = |name: &str| families.gauge(&full(name), labels(None));
+        let gauge = |name: &str| families.gauge(&full_metric_name(name), labels(None));
         let bounds = |name: &str| {
-            ["min", "max"].map(|bound| families.gauge(&full(name), labels(Some(("bound", bound)))))
+            ["min", "max"].map(|bound| families.gauge(&full_metric_name(name), labels(Some(("bound", bound)))))
         };
         let epochs = |success| {
-            families.counter(&full("epoch_advance_total"), labels(Some(("success", success))))
+            families.counter(&full_metric_name("epoch_advance_total"), labels(Some(("success", success))))
         };
         Self {
             nominal: gauge("nominal_limit_seats"),
@@ -101,7 +101,7 @@ impl PriorityLevelSeries {
 }
 
 /// Sets a gauge on the dispatch path with a plain store; `Gauge::set` is an atomic swap.
-fn store(gauge: &LazySeries<Gauge>, value: SeatSeconds) {
+fn set_gauge(gauge: &LazySeries<Gauge>, value: SeatSeconds) {
     gauge.get().inner().store(value.as_f64().to_bits(), Ordering::Relaxed);
 }
 
@@ -123,19 +123,19 @@ impl LevelObserver for PriorityLevelSeries {
     }
 
     fn progressed(&self, progress: SeatSeconds) {
-        store(&self.progress, progress);
+        set_gauge(&self.progress, progress);
     }
 
     fn ordered(&self, order: &DispatchOrder) {
-        store(&self.dispatch_progress, order.progress);
-        store(&self.latest_start, order.chosen);
+        set_gauge(&self.dispatch_progress, order.progress);
+        set_gauge(&self.latest_start, order.chosen);
         let pairs = [
             (&self.next_starts, order.starts),
             (&self.next_discounted_starts, order.discounted_starts),
         ];
         for ([least, greatest], bounds) in pairs {
-            store(least, bounds.min);
-            store(greatest, bounds.max);
+            set_gauge(least, bounds.min);
+            set_gauge(greatest, bounds.max);
         }
     }
 

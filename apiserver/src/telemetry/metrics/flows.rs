@@ -90,16 +90,16 @@ impl<const BOUNDS: usize> Default for HistogramShard<BOUNDS> {
 
 impl<const BOUNDS: usize> HistogramShard<BOUNDS> {
     fn observe(&self, bounds: &[f64; BOUNDS], value: f64) {
-        count(self.within.get(bucket_of(value, bounds)).unwrap_or(&self.beyond));
+        increment(self.within.get(bucket_of(value, bounds)).unwrap_or(&self.beyond));
         add_to_sum(&self.sum, value);
     }
 }
 
-fn count(counter: &AtomicU64) {
+fn increment(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
-fn change(gauge: &AtomicI64, by: i64) {
+fn add_to_gauge(gauge: &AtomicI64, by: i64) {
     gauge.fetch_add(by, Ordering::Relaxed);
 }
 
@@ -121,25 +121,25 @@ impl FlowObserver for FlowSeries {
 
     fn enqueued(&self, seats: u64) {
         let shard = self.0.for_this_thread();
-        change(&shard.waiting, 1);
-        change(&shard.waiting_seats, seats.cast_signed());
+        add_to_gauge(&shard.waiting, 1);
+        add_to_gauge(&shard.waiting_seats, seats.cast_signed());
     }
 
     fn dequeued(&self, seats: u64) {
         let shard = self.0.for_this_thread();
-        change(&shard.waiting, -1);
-        change(&shard.waiting_seats, seats.cast_signed().wrapping_neg());
+        add_to_gauge(&shard.waiting, -1);
+        add_to_gauge(&shard.waiting_seats, seats.cast_signed().wrapping_neg());
     }
 
     fn not_accommodated(&self) {
-        count(&self.0.for_this_thread().not_accommodated);
+        increment(&self.0.for_this_thread().not_accommodated);
     }
 
     fn dispatched(&self, seats: u64) {
         let shard = self.0.for_this_thread();
-        count(&shard.dispatched);
-        change(&shard.executing, 1);
-        change(&shard.executing_seats, seats.cast_signed());
+        increment(&shard.dispatched);
+        add_to_gauge(&shard.executing, 1);
+        add_to_gauge(&shard.executing_seats, seats.cast_signed());
     }
 
     fn waited(&self, duration: Duration, execute: bool) {
@@ -148,17 +148,17 @@ impl FlowObserver for FlowSeries {
     }
 
     fn rejected(&self, reason: RejectReason) {
-        count(&self.0.for_this_thread().rejected[reason as usize]);
+        increment(&self.0.for_this_thread().rejected[reason as usize]);
     }
 
     fn executed(&self, execution: ExecutionType, duration: Duration) {
         let shard = self.0.for_this_thread();
-        change(&shard.executing, -1);
+        add_to_gauge(&shard.executing, -1);
         shard.executed[execution as usize].observe(WAIT_BOUNDS, duration.as_secs_f64());
     }
 
     fn seats_freed(&self, seats: u64) {
-        change(&self.0.for_this_thread().executing_seats, seats.cast_signed().wrapping_neg());
+        add_to_gauge(&self.0.for_this_thread().executing_seats, seats.cast_signed().wrapping_neg());
     }
 }
 
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn each_metric_of_flows_in_the_table_is_read_with_its_kind_labels_and_bounds() {
+    fn each_flow_metric_has_its_declared_kind_labels_and_buckets() {
         let flows = AllFlowSeries::default();
         let flow = flows.of("schema", "level");
         flow.estimated(1);
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn seats_that_one_thread_takes_another_may_free() {
+    fn the_seat_gauge_sums_changes_from_different_threads() {
         let flows = AllFlowSeries::default();
         std::thread::scope(|scope| {
             for _ in 0..9 {

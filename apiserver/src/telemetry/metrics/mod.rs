@@ -127,7 +127,7 @@ impl Counting {
             families.gauge("kubernetes_feature_enabled", labels).get().set(enabled.into());
         }
         count_metrics(&families);
-        process::time_rules(&families);
+        process::start_timing_cel_rules(&families);
         let ratios = RatioHistograms { in_flight, controller };
         let exposition = MetricsRenderer::new(Arc::clone(&families), flows, ratios);
         Metrics {

@@ -67,16 +67,16 @@ impl PodSecurityMetrics {
         for (event, is_pod) in [(privileged, true), (exempt, true), (exempt, false)] {
             for is_create in [true, false] {
                 let request = PodSecurityRequest { is_create, is_pod, subresource: "" };
-                metrics.with(event, request, |_| {});
+                metrics.with_series(event, request, |_| {});
             }
         }
         metrics
     }
 
-    fn with(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>, act: fn(&Counter)) {
+    fn with_series(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>, act: fn(&Counter)) {
         let (name, mut all) = match event {
             PodSecurityEvent::Evaluated { mode, standard, is_allowed } => {
-                (EVALUATIONS, self.evaluation(mode, standard, is_allowed))
+                (EVALUATIONS, self.evaluation_labels(mode, standard, is_allowed))
             }
             PodSecurityEvent::Exempt => (EXEMPTIONS, MetricLabels::new()),
             PodSecurityEvent::Failed { is_fatal } => {
@@ -88,10 +88,10 @@ impl PodSecurityMetrics {
             ("resource", if request.is_pod { "pod" } else { "controller" }),
             ("subresource", request.subresource),
         ]));
-        self.counters.with(&self.families.counters, name, all, act);
+        self.counters.with_series(&self.families.counters, name, all, act);
     }
 
-    fn evaluation(&self, mode: &str, standard: Standard, is_allowed: bool) -> MetricLabels {
+    fn evaluation_labels(&self, mode: &str, standard: Standard, is_allowed: bool) -> MetricLabels {
         let version = match (standard.level, standard.version) {
             (Level::Privileged, _) => Version::Latest.to_string(),
             // Report all newer versions as `future`. A namespace label can name any version, so
@@ -112,6 +112,6 @@ impl PodSecurityMetrics {
 
 impl PodSecurityCounter for PodSecurityMetrics {
     fn count(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>) {
-        self.with(event, request, Counter::inc);
+        self.with_series(event, request, Counter::inc);
     }
 }

@@ -35,7 +35,7 @@ fn start_timer(work: RuleWork) -> Box<dyn Any> {
 }
 
 /// Starts timing the validation rules of CRDs.
-pub(super) fn time_rules(families: &MetricFamilies) {
+pub(super) fn start_timing_cel_rules(families: &MetricFamilies) {
     time_rules_with(start_timer);
     families.share_histogram("apiserver_cel_compilation_duration_seconds", &COMPILATION);
     families.share_histogram("apiserver_cel_evaluation_duration_seconds", &EVALUATION);

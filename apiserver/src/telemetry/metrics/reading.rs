@@ -36,7 +36,7 @@ impl SeriesValue {
     /// Converts a histogram to the buckets of the emulated Kubernetes version. Each bucket takes
     /// the count of the nearest recorded bound at or above its own. That is exact for estimated
     /// seats, which were at most 10 in the versions that had the bound 10.
-    pub(super) fn fit(&mut self, kind: Kind) {
+    pub(super) fn convert_buckets(&mut self, kind: Kind) {
         let (Self::Histogram(HistogramSnapshot { buckets, .. }), Kind::Histogram(bounds)) =
             (self, kind)
         else {

@@ -161,11 +161,11 @@ pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
     let shown = table::all().filter(move |metric| !hidden(release).any(|name| name == metric.name));
     shown.filter_map(move |metric| {
         let later = CHANGES.iter().filter(|(since, ..)| !release.includes(since));
-        later.filter(|(_, name, _)| *name == metric.name).try_fold(promoted(*metric, release), undo)
+        later.filter(|(_, name, _)| *name == metric.name).try_fold(with_beta_promotion(*metric, release), revert_change)
     })
 }
 
-fn promoted(metric: Metric, release: Release) -> Metric {
+fn with_beta_promotion(metric: Metric, release: Release) -> Metric {
     match PROMOTIONS.iter().find(|(_, name, _)| *name == metric.name) {
         Some(&(since, _, meaning)) if release.includes(since) => {
             Metric { stability: Stability::Beta, meaning, ..metric }
@@ -174,7 +174,7 @@ fn promoted(metric: Metric, release: Release) -> Metric {
     }
 }
 
-fn undo(metric: Metric, (_, _, before): &(&str, &str, FormerMetricForm)) -> Option<Metric> {
+fn revert_change(metric: Metric, (_, _, before): &(&str, &str, FormerMetricForm)) -> Option<Metric> {
     match *before {
         Absent => None,
         Alpha => Some(Metric { stability: Stability::Alpha, ..metric }),
@@ -220,7 +220,7 @@ mod tests {
 
     /// `e2e/recordings.md` says how the levels are recorded.
     #[test]
-    fn the_latest_release_has_the_stability_levels_of_its_libraries() {
+    fn stability_levels_match_the_recording_of_the_latest_kubernetes_version() {
         let recorded = include_str!("../../../tests/data/metric-levels.txt").lines();
         let served: Vec<_> = metrics(Release::LATEST).collect();
         for (name, level) in recorded.map(|line| line.split_once(' ').unwrap()) {

@@ -138,7 +138,7 @@ impl EndpointSeries {
         }
     }
 
-    fn codes(
+    fn series_for_code(
         &mut self,
         families: &MetricFamilies,
         endpoint: &Endpoint,
@@ -154,7 +154,7 @@ impl EndpointSeries {
         })
     }
 
-    fn note_deprecation(&self) {
+    fn record_deprecated_api_use(&self) {
         if let Some(deprecated) = &self.deprecated {
             deprecated.get().set(1.0);
         }
@@ -228,7 +228,7 @@ impl RequestMetrics {
             return;
         }
         let mut series = self.endpoint(endpoint);
-        let codes = series.codes(&self.families, endpoint, answer.code);
+        let codes = series.series_for_code(&self.families, endpoint, answer.code);
         if ended {
             codes.terminations.get().inc();
         }
@@ -236,7 +236,7 @@ impl RequestMetrics {
             return;
         }
         codes.total.get().inc();
-        series.note_deprecation();
+        series.record_deprecated_api_use();
         series.durations.get().observe(answer.took.as_secs_f64());
         if let Some(without_waiting) = &series.without_waiting {
             without_waiting.get().observe(answer.took.saturating_sub(answer.waited).as_secs_f64());
@@ -256,7 +256,7 @@ impl RequestMetrics {
     /// Records a response that was cut off after its headers. As in kube-apiserver, the request
     /// also counts in `apiserver_request_total`, with the status code that was sent.
     pub(crate) fn cut_off(&self, endpoint: &Endpoint) {
-        self.endpoint(endpoint).codes(&self.families, endpoint, TIMED_OUT).terminations.get().inc();
+        self.endpoint(endpoint).series_for_code(&self.families, endpoint, TIMED_OUT).terminations.get().inc();
         self.families.counter("apiserver_request_aborts_total", endpoint.info_labels()).get().inc();
     }
 
@@ -264,10 +264,10 @@ impl RequestMetrics {
     /// counts only as a termination. Otherwise anybody could lower the measured availability with
     /// `?timeout=1ns`.
     pub(crate) fn turned_away(&self, endpoint: &Endpoint, answer: &Answer) {
-        let endpoint = &*self.bounded(endpoint);
+        let endpoint = &*self.limit_cardinality(endpoint);
         if answer.is_terminated && answer.code != REJECTED {
             let mut series = self.endpoint(endpoint);
-            series.codes(&self.families, endpoint, answer.code).terminations.get().inc();
+            series.series_for_code(&self.families, endpoint, answer.code).terminations.get().inc();
         } else {
             self.answered(endpoint, answer);
         }
@@ -275,19 +275,19 @@ impl RequestMetrics {
 
     /// Replaces a new endpoint's resource labels with a placeholder, once unauthorized requests
     /// have added [`UNAUTHORIZED_ENDPOINTS_MAX`] label sets.
-    fn bounded<'a>(&self, endpoint: &'a Endpoint) -> Cow<'a, Endpoint> {
+    fn limit_cardinality<'a>(&self, endpoint: &'a Endpoint) -> Cow<'a, Endpoint> {
         let mut shards =
             std::iter::once(self.endpoints.for_this_thread()).chain(self.endpoints.all());
         let is_named = shards.any(|known| known.lock().contains_key(endpoint))
             || self.unauthorized_endpoints.fetch_add(1, Ordering::Relaxed)
                 < UNAUTHORIZED_ENDPOINTS_MAX;
-        if is_named { Cow::Borrowed(endpoint) } else { Cow::Owned(endpoint.unnamed()) }
+        if is_named { Cow::Borrowed(endpoint) } else { Cow::Owned(endpoint.with_placeholder_resource()) }
     }
 
     /// Records a request that flow control rejected.
     fn rejected(&self, endpoint: &Endpoint) {
         let mut series = self.endpoint(endpoint);
-        let codes = series.codes(&self.families, endpoint, REJECTED);
+        let codes = series.series_for_code(&self.families, endpoint, REJECTED);
         codes.terminations.get().inc();
         codes.rejections.get().inc();
     }
@@ -316,7 +316,7 @@ impl RequestMetrics {
     pub(crate) fn watching(self: &Arc<Self>, endpoint: &Endpoint, since: Instant) -> Watching {
         let series = self.endpoint(endpoint);
         series.long_running.get().inc();
-        series.note_deprecation();
+        series.record_deprecated_api_use();
         let metrics = Arc::clone(self);
         let endpoint = endpoint.clone();
         Watching { metrics, endpoint, since, answered: None, bytes: 0 }
@@ -427,7 +427,7 @@ impl QueuedRequestGuard<'_> {
 impl Drop for QueuedRequestGuard<'_> {
     fn drop(&mut self) {
         if let Some(endpoint) = self.endpoint {
-            self.metrics.rejected(&self.metrics.bounded(endpoint));
+            self.metrics.rejected(&self.metrics.limit_cardinality(endpoint));
         }
     }
 }

@@ -91,7 +91,7 @@ impl StoreFiles {
         match self {
             Self::Directory(path) => {
                 let path = path.clone();
-                tokio::task::spawn_blocking(move || allocated_below(&path)).await?
+                tokio::task::spawn_blocking(move || disk_usage(&path)).await?
             }
             Self::Etcd(settings) => etcd_bytes(settings).await.map_err(io::Error::other),
         }
@@ -99,10 +99,10 @@ impl StoreFiles {
 }
 
 /// Sums the disk space used under a directory. Skips files that vanish, and follows no symlinks.
-fn allocated_below(directory: &Path) -> io::Result<u64> {
+fn disk_usage(directory: &Path) -> io::Result<u64> {
     const BLOCK_BYTES: u64 = 512;
     let sizes = directory.read_dir()?.flatten().map(|entry| match entry.metadata() {
-        Ok(found) if found.is_dir() => allocated_below(&entry.path()).unwrap_or(0),
+        Ok(found) if found.is_dir() => disk_usage(&entry.path()).unwrap_or(0),
         Ok(found) => found.blocks() * BLOCK_BYTES,
         Err(_) => 0,
     });

@@ -91,7 +91,7 @@ fn series_appear_on_first_use_with_kube_apiserver_s_names() {
 }
 
 #[test]
-fn an_answer_counts_with_its_code_its_time_and_its_size() {
+fn a_response_is_recorded_with_its_code_duration_and_size() {
     let metrics = metrics();
     metrics.requests.answered(&endpoint(SCHEMAS, ""), &answer(200));
     let labels = r#"component="apiserver",group="flowcontrol.apiserver.k8s.io",resource="flowschemas",scope="cluster",subresource="",verb="LIST",version="v1""#;
@@ -214,7 +214,7 @@ fn users_are_counted_by_kind() {
 }
 
 #[test]
-fn dry_runs_leave_the_sli_duration_in_1_35() {
+fn dry_runs_are_excluded_from_the_sli_duration_since_1_35() {
     let endpoint = endpoint_of("POST", SCHEMAS, "dryRun=All");
     let has_sli = |release| {
         let metrics = Counting::of(release).into_metrics(About::default(), in_flight(), None);

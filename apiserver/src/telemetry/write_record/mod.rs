@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_that_reaches_a_bound_ends_with_a_mark() {
+    fn a_full_file_or_queue_ends_the_record_with_a_truncation_marker() {
         let held = r#"{"fact":"held","at":1,"until":2,"event":"ADDED","object":{"resource":"pods","name":"a","uid":"1"}}"#;
         for (has_overflowed, bytes_max, kept) in [(false, held.len() + 2, 2), (true, usize::MAX, 0)]
         {

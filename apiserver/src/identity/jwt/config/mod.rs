@@ -82,16 +82,16 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]: one line with all errors.
     pub fn from_file(path: &Path, disallowed: &[String]) -> Result<(Self, Vec<u8>), ConfigError> {
-        Self::from_file_in(path, disallowed, Release::default())
+        Self::from_file_for_version(path, disallowed, Release::default())
     }
 
-    pub(crate) fn from_file_in(
+    pub(crate) fn from_file_for_version(
         path: &Path,
         disallowed: &[String],
         release: Release,
     ) -> Result<(Self, Vec<u8>), ConfigError> {
         let text = files::read(path)?;
-        Ok((Self::from_text_in(&text, path, disallowed, release, ConfigLoadReason::Start)?, text))
+        Ok((Self::from_text_for_version(&text, path, disallowed, release, ConfigLoadReason::Start)?, text))
     }
 
     /// Parses `text`, the content of the file at `path`.
@@ -100,10 +100,10 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]
     pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
-        Self::from_text_in(text, path, disallowed, Release::default(), ConfigLoadReason::Start)
+        Self::from_text_for_version(text, path, disallowed, Release::default(), ConfigLoadReason::Start)
     }
 
-    pub(crate) fn from_text_in(
+    pub(crate) fn from_text_for_version(
         text: &[u8],
         path: &Path,
         disallowed: &[String],
@@ -112,7 +112,7 @@ impl AuthenticationConfig {
     ) -> Result<Self, ConfigError> {
         let kind = "AuthenticationConfiguration";
         let configuration: AuthenticationConfiguration = files::parse(text, path, kind)?;
-        Self::checked(&configuration, &SigningAlgorithm::ALL, disallowed, release, occasion)
+        Self::validate_and_build(&configuration, &SigningAlgorithm::ALL, disallowed, release, occasion)
     }
 
     /// Builds the configuration from the `--oidc-*` flags.
@@ -123,14 +123,14 @@ impl AuthenticationConfig {
     pub fn from_flags(flags: &OidcFlags, disallowed: &[String]) -> Result<Self, ConfigError> {
         let authority = match &flags.ca_file {
             None => String::new(),
-            Some(path) => ca_file(path).map_err(|source| ConfigError::Authority {
+            Some(path) => read_ca_file(path).map_err(|source| ConfigError::Authority {
                 path: path.display().to_string(),
                 source,
             })?,
         };
         let configuration = flags::configuration(flags, authority);
         // The flags have no CEL expressions, so the Kubernetes version does not matter.
-        Self::checked(
+        Self::validate_and_build(
             &configuration,
             &flags.signing_algorithms,
             disallowed,
@@ -139,7 +139,7 @@ impl AuthenticationConfig {
         )
     }
 
-    fn checked(
+    fn validate_and_build(
         configuration: &AuthenticationConfiguration,
         algorithms: &[SigningAlgorithm],
         disallowed: &[String],
@@ -182,7 +182,7 @@ impl IssuerConfig {
         let usual = || super::source::discovery_url(&issuer.url);
         let prefixed = |mapping: &PrefixedClaimOrExpression| {
             let prefix = mapping.prefix.as_deref().unwrap_or_default();
-            source(&mapping.claim, prefix, &mapping.expression, expressions)
+            attribute_source(&mapping.claim, prefix, &mapping.expression, expressions)
         };
         let uid = &claim_mappings.uid;
         let extra = claim_mappings.extra.iter();
@@ -191,7 +191,7 @@ impl IssuerConfig {
         let (required_claims, claim_rules) = claim_rules(authenticator, expressions)?;
         let user_rules = authenticator.user_validation_rules.iter();
         let user_rules = user_rules
-            .map(|each| rule(&each.expression, &each.message, Subject::User, expressions));
+            .map(|each| compile_rule(&each.expression, &each.message, Subject::User, expressions));
         Ok(Self {
             issuer: JwtIssuer {
                 url: issuer.url.clone(),
@@ -202,7 +202,7 @@ impl IssuerConfig {
                 username: prefixed(&claim_mappings.username)?
                     .ok_or("claimMappings.username: Required value")?,
                 groups: prefixed(&claim_mappings.groups)?,
-                uid: source(&uid.claim, "", &uid.expression, expressions)?,
+                uid: attribute_source(&uid.claim, "", &uid.expression, expressions)?,
                 extra: extra.collect::<Result<_, String>>()?,
                 user_rules: user_rules.collect::<Result<_, _>>()?,
             },
@@ -213,7 +213,7 @@ impl IssuerConfig {
 }
 
 /// The source of a user attribute; `None` if neither a claim nor an expression is set.
-fn source(
+fn attribute_source(
     claim: &str,
     prefix: &str,
     expression: &str,
@@ -226,7 +226,7 @@ fn source(
     }
 }
 
-fn rule(
+fn compile_rule(
     text: &str,
     message: &str,
     subject: Subject,
@@ -248,7 +248,7 @@ fn claim_rules(
         if each.expression.is_empty() {
             required.push((each.claim.clone(), each.required_value.clone()));
         } else {
-            rules.push(rule(&each.expression, &each.message, Subject::Claims, expressions)?);
+            rules.push(compile_rule(&each.expression, &each.message, Subject::Claims, expressions)?);
         }
     }
     Ok((required, rules))
@@ -267,7 +267,7 @@ fn anonymous(anonymous: &AnonymousAuth) -> Anonymous {
 
 /// Reads `--oidc-ca-file`. An empty file is an error: treating it as unset would trust the system's
 /// CAs.
-fn ca_file(path: &Path) -> std::io::Result<String> {
+fn read_ca_file(path: &Path) -> std::io::Result<String> {
     let text = auth::pem::text_of_file(&api::text::read_bytes(path)?);
     if !validate::holds_certificates(&text) {
         return Err(std::io::Error::other(validate::NO_CERTIFICATES));

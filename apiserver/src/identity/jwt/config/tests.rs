@@ -15,7 +15,7 @@ fn read(text: &str) -> Result<AuthenticationConfig, String> {
 }
 
 /// The error for a configuration with these lines under `jwt`.
-fn refusal(lines: &str) -> String {
+fn validation_error(lines: &str) -> String {
     let error = read(&format!("{HEAD}jwt:\n{lines}")).unwrap_err();
     let prefix = "invalid authentication configuration: ";
     error.strip_prefix(prefix).unwrap_or_else(|| panic!("{error}")).to_owned()
@@ -150,7 +150,7 @@ fn errors_match_kube_apiserver() {
              expression is required]",
         ),
     ] {
-        assert_eq!(refusal(lines), error);
+        assert_eq!(validation_error(lines), error);
     }
     let anonymous = "anonymous: { enabled: false, conditions: [{ path: /x }] }\n";
     assert_eq!(
@@ -250,7 +250,7 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
         let second = issuer("https://b", "", "true");
         let text = format!("{HEAD}jwt: [{first}, {second}]");
         assert!(read(&text).is_err());
-        let config = AuthenticationConfig::from_text_in(
+        let config = AuthenticationConfig::from_text_for_version(
             text.as_bytes(),
             Path::new("authn.yaml"),
             &[],

@@ -3,7 +3,7 @@
 use expressions::internal::parse_url;
 
 /// Returns kube-apiserver's error messages for a URL; empty if it is valid.
-pub(super) fn problems(url: &str) -> Vec<String> {
+pub(super) fn validation_errors(url: &str) -> Vec<String> {
     let url = match parse_url(url) {
         Ok(url) => url,
         Err(error) => return vec![error.to_string()],
@@ -26,13 +26,13 @@ mod tests {
         for line in include_str!("../../../../tests/data/urls.jsonl").lines() {
             let case: serde_json::Value = serde_json::from_str(line).unwrap();
             let url = case["url"].as_str().unwrap();
-            assert_eq!(serde_json::json!(problems(url)), case["issuer"], "{url:?}");
+            assert_eq!(serde_json::json!(validation_errors(url)), case["issuer"], "{url:?}");
         }
     }
 
     #[test]
     fn only_plain_https_urls_can_be_used() {
-        assert!(problems("https://issuer.example.com:8443/path").is_empty());
+        assert!(validation_errors("https://issuer.example.com:8443/path").is_empty());
         for (url, expected) in [
             ("http://x", "URL scheme must be https"),
             ("issuer", "URL scheme must be https"),
@@ -45,7 +45,7 @@ mod tests {
                 "parse \"https://x\\x7f\": net/url: invalid control character in URL",
             ),
         ] {
-            assert_eq!(problems(url), [expected], "{url}");
+            assert_eq!(validation_errors(url), [expected], "{url}");
         }
     }
 }

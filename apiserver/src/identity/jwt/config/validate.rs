@@ -48,7 +48,7 @@ pub(super) fn validate(
     let mut discovery_urls = BTreeSet::new();
     for (index, authenticator) in configuration.jwt.iter().enumerate() {
         let path = root.index(index);
-        rules.authenticator(authenticator, &path);
+        rules.validate_authenticator(authenticator, &path);
         unsupported
             .extend(std::mem::take(&mut rules.restrictions).aggregate().map(|why| (index, why)));
         let Issuer { url, discovery_url, .. } = &authenticator.issuer;
@@ -81,7 +81,7 @@ struct JwtConfigValidator<'a> {
 }
 
 impl JwtConfigValidator<'_> {
-    fn invalid(&mut self, path: &Path, value: &str, detail: impl Into<String>) {
+    fn report_invalid(&mut self, path: &Path, value: &str, detail: impl Into<String>) {
         self.errors.push(Error::invalid(path, value, detail));
     }
 
@@ -92,7 +92,7 @@ impl JwtConfigValidator<'_> {
         }
     }
 
-    fn required(&mut self, path: &Path, detail: &str) {
+    fn report_required(&mut self, path: &Path, detail: &str) {
         self.errors.push(Error::required(path, detail));
     }
 
@@ -110,31 +110,31 @@ impl JwtConfigValidator<'_> {
         first
     }
 
-    fn authenticator(&mut self, authenticator: &JwtAuthenticator, path: &Path) {
-        self.issuer(&authenticator.issuer, &path.child("issuer"));
+    fn validate_authenticator(&mut self, authenticator: &JwtAuthenticator, path: &Path) {
+        self.validate_issuer(&authenticator.issuer, &path.child("issuer"));
         let rules = path.child("claimValidationRules");
-        let verifies = self.claim_rules(&authenticator.claim_validation_rules, &rules);
-        self.mappings(&authenticator.claim_mappings, verifies, &path.child("claimMappings"));
+        let verifies = self.validate_claim_rules(&authenticator.claim_validation_rules, &rules);
+        self.validate_mappings(&authenticator.claim_mappings, verifies, &path.child("claimMappings"));
         let rules = path.child("userValidationRules");
-        self.user_rules(&authenticator.user_validation_rules, &rules);
+        self.validate_user_rules(&authenticator.user_validation_rules, &rules);
     }
 
-    fn issuer(&mut self, issuer: &Issuer, path: &Path) {
+    fn validate_issuer(&mut self, issuer: &Issuer, path: &Path) {
         let url = path.child("url");
         if issuer.url.is_empty() {
-            self.required(&url, "");
+            self.report_required(&url, "");
         } else {
             if self.disallowed.contains(&issuer.url) {
                 let mut names = self.disallowed.to_vec();
                 names.sort_unstable();
                 let names = names.join(" ");
                 let detail = format!("URL must not overlap with disallowed issuers: [{names}]");
-                self.invalid(&url, &issuer.url, detail);
+                self.report_invalid(&url, &issuer.url, detail);
             }
-            self.url(&issuer.url, &url);
+            self.validate_url(&issuer.url, &url);
         }
-        self.discovery_url(issuer, &path.child("discoveryURL"));
-        self.audiences(issuer, path);
+        self.validate_discovery_url(issuer, &path.child("discoveryURL"));
+        self.validate_audiences(issuer, path);
         let authority = &issuer.certificate_authority;
         if !authority.is_empty() && !holds_certificates(authority) {
             let all = certificates(authority);
@@ -155,35 +155,35 @@ impl JwtConfigValidator<'_> {
         }
     }
 
-    fn url(&mut self, url: &str, path: &Path) {
-        for problem in url::problems(url) {
-            self.invalid(path, url, problem);
+    fn validate_url(&mut self, url: &str, path: &Path) {
+        for problem in url::validation_errors(url) {
+            self.report_invalid(path, url, problem);
         }
     }
 
-    fn discovery_url(&mut self, issuer: &Issuer, path: &Path) {
+    fn validate_discovery_url(&mut self, issuer: &Issuer, path: &Path) {
         let Issuer { url, discovery_url, .. } = issuer;
         if discovery_url.is_empty() {
             return;
         }
         if !url.is_empty() && url.trim_end_matches('/') == discovery_url.trim_end_matches('/') {
-            self.invalid(path, discovery_url, "discoveryURL must be different from URL");
+            self.report_invalid(path, discovery_url, "discoveryURL must be different from URL");
         }
-        self.url(discovery_url, path);
+        self.validate_url(discovery_url, path);
     }
 
-    fn audiences(&mut self, issuer: &Issuer, path: &Path) {
+    fn validate_audiences(&mut self, issuer: &Issuer, path: &Path) {
         let audiences = path.child("audiences");
         let policy = path.child("audienceMatchPolicy");
         let count = issuer.audiences.len();
         if count == 0 {
-            return self.required(&audiences, &format!("at least one {audiences} is required"));
+            return self.report_required(&audiences, &format!("at least one {audiences} is required"));
         }
         let mut seen = BTreeSet::new();
         for (index, audience) in issuer.audiences.iter().enumerate() {
             let path = audiences.index(index);
             if audience.is_empty() {
-                self.required(&path, "");
+                self.report_required(&path, "");
             }
             self.check_unique(&mut seen, audience, &path);
         }
@@ -199,7 +199,7 @@ impl JwtConfigValidator<'_> {
     }
 
     /// Returns the expression, or reports its compilation error.
-    fn compiled(&mut self, compiled: CompileResult, text: &str, path: &Path) -> Option<Expression> {
+    fn expression_or_report_error(&mut self, compiled: CompileResult, text: &str, path: &Path) -> Option<Expression> {
         match compiled {
             Ok(expression) => Some(expression),
             Err(why) => {
@@ -211,32 +211,32 @@ impl JwtConfigValidator<'_> {
     }
 
     /// Validates the rules, and returns whether one of them uses `email_verified`.
-    fn claim_rules(&mut self, rules: &[ClaimValidationRule], path: &Path) -> bool {
+    fn validate_claim_rules(&mut self, rules: &[ClaimValidationRule], path: &Path) -> bool {
         let mut claims = BTreeSet::new();
         let mut expressions = BTreeSet::new();
         let mut verifies = false;
         for (index, rule) in rules.iter().enumerate() {
             let path = path.index(index);
             match (rule.claim.is_empty(), rule.expression.is_empty()) {
-                (false, false) => self.invalid(&path, &rule.claim, BOTH),
-                (true, true) => self.required(&path, "claim or expression is required"),
+                (false, false) => self.report_invalid(&path, &rule.claim, BOTH),
+                (true, true) => self.report_required(&path, "claim or expression is required"),
                 (false, true) => {
                     if !rule.message.is_empty() {
                         let detail = "may not be specified when claim is set";
-                        self.invalid(&path.child("message"), &rule.message, detail);
+                        self.report_invalid(&path.child("message"), &rule.message, detail);
                     }
                     self.check_unique(&mut claims, &rule.claim, &path.child("claim"));
                 }
                 (true, false) => {
                     if !rule.required_value.is_empty() {
                         let detail = "may not be specified when expression is set";
-                        self.invalid(&path.child("requiredValue"), &rule.required_value, detail);
+                        self.report_invalid(&path.child("requiredValue"), &rule.required_value, detail);
                     }
                     let path = path.child("expression");
                     let text = &rule.expression;
                     if self.check_unique(&mut expressions, text, &path) {
                         let compiled = self.expressions.condition(text, Subject::Claims);
-                        let expression = self.compiled(compiled, text, &path);
+                        let expression = self.expression_or_report_error(compiled, text, &path);
                         verifies |= expression.is_some_and(|each| each.names(EMAIL_VERIFIED));
                     }
                 }
@@ -246,21 +246,21 @@ impl JwtConfigValidator<'_> {
     }
 
     /// Validates the mappings. `verifies` is whether a claim rule uses `email_verified`.
-    fn mappings(&mut self, mappings: &ClaimMappings, verifies: bool, path: &Path) {
+    fn validate_mappings(&mut self, mappings: &ClaimMappings, verifies: bool, path: &Path) {
         let ClaimMappings { username, groups, uid, extra } = mappings;
         if username.claim.is_empty() && username.expression.is_empty() {
-            self.required(&path.child("username"), "claim or expression is required");
+            self.report_required(&path.child("username"), "claim or expression is required");
         }
-        let name = self.claim_or_expression(username, &path.child("username"));
-        self.claim_or_expression(groups, &path.child("groups"));
+        let name = self.validate_claim_or_expression(username, &path.child("username"));
+        self.validate_claim_or_expression(groups, &path.child("groups"));
         let at = path.child("uid");
         if !uid.claim.is_empty() && !uid.expression.is_empty() {
-            self.invalid(&at, "", BOTH);
+            self.report_invalid(&at, "", BOTH);
         } else if !uid.expression.is_empty() {
             let compiled = self.expressions.mapping(&uid.expression);
-            self.compiled(compiled, &uid.expression, &at.child("expression"));
+            self.expression_or_report_error(compiled, &uid.expression, &at.child("expression"));
         }
-        let verifies = self.extra(extra, &path.child("extra")) || verifies;
+        let verifies = self.validate_extra_mappings(extra, &path.child("extra")) || verifies;
         // An expression that exceeds this server's limits was not compiled, so assume that it
         // checks `email_verified`.
         let verifies = verifies || !self.restrictions.is_empty();
@@ -270,51 +270,51 @@ impl JwtConfigValidator<'_> {
             && !verifies
         {
             let at = path.child("username").child("expression");
-            self.invalid(&at, &username.expression, EMAIL_UNVERIFIED);
+            self.report_invalid(&at, &username.expression, EMAIL_UNVERIFIED);
         }
     }
 
     /// Validates a mapping, and returns its expression if it has a valid one.
-    fn claim_or_expression(
+    fn validate_claim_or_expression(
         &mut self,
         mapping: &PrefixedClaimOrExpression,
         path: &Path,
     ) -> Option<Expression> {
         let PrefixedClaimOrExpression { claim, prefix, expression } = mapping;
         if !claim.is_empty() && !expression.is_empty() {
-            self.invalid(path, "", BOTH);
+            self.report_invalid(path, "", BOTH);
         } else if !expression.is_empty() {
             if let Some(prefix) = prefix {
                 let detail = "may not be specified when expression is set";
-                self.invalid(&path.child("prefix"), prefix, detail);
+                self.report_invalid(&path.child("prefix"), prefix, detail);
             }
             let compiled = self.expressions.mapping(expression);
-            let compiled = self.compiled(compiled, expression, &path.child("expression"));
+            let compiled = self.expression_or_report_error(compiled, expression, &path.child("expression"));
             return if prefix.is_none() { compiled } else { None };
         } else if !claim.is_empty() && prefix.is_none() {
             let detail = "prefix is required when claim is set. It can be set to an empty string \
                           to disable prefixing";
-            self.required(&path.child("prefix"), detail);
+            self.report_required(&path.child("prefix"), detail);
         }
         None
     }
 
     /// Validates the extra mappings, and returns whether one of them uses `email_verified`.
-    fn extra(&mut self, extra: &[ExtraMapping], path: &Path) -> bool {
+    fn validate_extra_mappings(&mut self, extra: &[ExtraMapping], path: &Path) -> bool {
         let mut keys = BTreeSet::new();
         let mut verifies = false;
         for (index, mapping) in extra.iter().enumerate() {
             let path = path.index(index);
             let at = path.child("key");
             let key = &mapping.key;
-            self.prefixed_path(key, &at);
+            self.validate_domain_prefixed_path(key, &at);
             if *key != key.to_lowercase() {
-                self.invalid(&at, key, "must be lowercase");
+                self.report_invalid(&at, key, "must be lowercase");
             }
             if is_reserved(key) {
                 let detail = "k8s.io, kubernetes.io and their subdomains are reserved for \
                               Kubernetes use";
-                self.invalid(&at, key, detail);
+                self.report_invalid(&at, key, detail);
             }
             if !self.check_unique(&mut keys, key, &at) {
                 continue;
@@ -322,10 +322,10 @@ impl JwtConfigValidator<'_> {
             let at = path.child("valueExpression");
             let text = &mapping.value_expression;
             if text.is_empty() {
-                self.required(&at, "");
+                self.report_required(&at, "");
             } else {
                 let compiled = self.expressions.mapping(text);
-                let expression = self.compiled(compiled, text, &at);
+                let expression = self.expression_or_report_error(compiled, text, &at);
                 verifies |= expression.is_some_and(|each| each.names(EMAIL_VERIFIED));
             }
         }
@@ -333,36 +333,36 @@ impl JwtConfigValidator<'_> {
     }
 
     /// Validates a domain-prefixed path, such as `acme.io/foo`.
-    fn prefixed_path(&mut self, text: &str, path: &Path) {
+    fn validate_domain_prefixed_path(&mut self, text: &str, path: &Path) {
         if text.is_empty() {
-            return self.required(path, "");
+            return self.report_required(path, "");
         }
         let parts =
             text.split_once('/').filter(|(domain, rest)| !domain.is_empty() && !rest.is_empty());
         let Some((domain, rest)) = parts else {
             let detail = "must be a domain-prefixed path (such as \"acme.io/foo\")";
-            return self.invalid(path, text, detail);
+            return self.report_invalid(path, text, detail);
         };
         for problem in dns_subdomain(domain, Unit::Characters) {
-            self.invalid(path, domain, problem);
+            self.report_invalid(path, domain, problem);
         }
         let is_known = |c: char| c.is_ascii_alphanumeric() || PATH_CHARACTERS.contains(c);
         if !rest.chars().all(is_known) {
             let detail = "Invalid path (regex used for validation is \
                           '[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+')";
-            self.invalid(path, rest, detail);
+            self.report_invalid(path, rest, detail);
         }
     }
 
-    fn user_rules(&mut self, rules: &[UserValidationRule], path: &Path) {
+    fn validate_user_rules(&mut self, rules: &[UserValidationRule], path: &Path) {
         let mut expressions = BTreeSet::new();
         for (index, rule) in rules.iter().enumerate() {
             let path = path.index(index).child("expression");
             if rule.expression.is_empty() {
-                self.required(&path, "");
+                self.report_required(&path, "");
             } else if self.check_unique(&mut expressions, &rule.expression, &path) {
                 let compiled = self.expressions.condition(&rule.expression, Subject::User);
-                self.compiled(compiled, &rule.expression, &path);
+                self.expression_or_report_error(compiled, &rule.expression, &path);
             }
         }
     }

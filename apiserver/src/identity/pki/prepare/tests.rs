@@ -28,7 +28,7 @@ fn names(pem: &str) -> Vec<String> {
         AltName::Address(address) => address.to_string(),
         other => format!("{other:?}"),
     };
-    inspect::first(pem, |certificate| {
+    inspect::with_first_certificate(pem, |certificate| {
         certificate.extensions.names.iter().flatten().map(text).collect()
     })
     .unwrap()
@@ -240,7 +240,7 @@ fn a_key_in_the_file_of_the_generated_ca_is_not_given_to_clients() {
 }
 
 #[test]
-fn cas_that_make_every_client_a_front_proxy_need_allowed_names() {
+fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
     let data = tempfile::tempdir().unwrap();
     let params = |name: &str, serial: u64| {
         let mut params = rcgen::CertificateParams::default();
