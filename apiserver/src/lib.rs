@@ -27,8 +27,8 @@
 #![doc = include_str!("start/test_server/example.rs")]
 //! ```
 //!
-//! The inner modules that earlier releases made public keep working, and are hidden here. To run the
-//! whole program from your own `main`, call `apiserver::cli::main()`.
+//! The inner modules that earlier releases made public keep working, and are hidden here. To run
+//! the whole program from your own `main`, call `apiserver::cli::main()`.
 
 mod compat;
 mod connections;

@@ -16,8 +16,9 @@ pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, O
     Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
 }
 
-/// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for this
-/// store. Replicas only add to that list, so the CA would stay trusted. The start then recreates it.
+/// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for
+/// this store. Replicas only add to that list, so the CA would stay trusted. The start then
+/// recreates it.
 pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
     let Some(keys) = read(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {

@@ -101,7 +101,8 @@ impl<'a> ControllerManager<'a> {
         keeps_endpoints: bool,
         cas: watch::Receiver<TrustedCas>,
     ) -> Result<Option<EndpointReconciler>, StartError> {
-        // The default FlowSchemas do not depend on the other objects, so they are created in parallel.
+        // The default FlowSchemas do not depend on the other objects, so they are created in
+        // parallel.
         let client = self.client.clone();
         let flow_control =
             tokio::spawn(async move { internal::start_flow_control_producer(&client).await });

@@ -14,7 +14,8 @@ type BoxedError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// Flags are unknown, have wrong values or contradict each other. There is one message for each.
+    /// Flags are unknown, have wrong values or contradict each other. There is one message for
+    /// each.
     #[error("{}", .0.join("; "))]
     Flags(Vec<String>),
     /// A file that a flag names cannot be read or written, or its content is wrong. Examples are an
@@ -39,7 +40,8 @@ pub enum StartError {
     /// The store cannot be opened, read, decrypted or written.
     #[error(transparent)]
     Store(BoxedError),
-    /// A built-in controller could not create the first objects, or gave up after retrying for minutes.
+    /// A built-in controller could not create the first objects, or gave up after retrying for
+    /// minutes.
     #[error(transparent)]
     Controller(BoxedError),
     /// The operating system gave the server no thread.

@@ -2,10 +2,10 @@
 //!
 //! A start has three parts, so that a wrong flag, file or manifest leaves nothing behind:
 //!
-//! 1. `prepare` does everything that can fail without a write. If there are manifests, that includes
+//! 1. `prepare` does everything that can fail without a write. With manifests, that includes
 //!    a `trial` start on a copy of the store in memory.
 //! 2. `start_with` opens the store, and `build` makes the server and its first objects.
-//! 3. The result is `Ready`, which serves until it is told to stop. Meanwhile, `StartedServer` applies
+//! 3. The result is `Ready`, which serves until shutdown. Meanwhile, `StartedServer` applies
 //!    the manifests that need a stored webhook.
 
 mod build;
@@ -182,8 +182,8 @@ async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, St
     Ok(raw)
 }
 
-/// Replicas on one etcd must share their CA and token key. On a new store each offers its own, and the
-/// first offer wins. If that was another replica's, this one switches to the stored keys.
+/// Replicas on one etcd must share their CA and token key. On a new store each offers its own, and
+/// the first offer wins. If that was another replica's, this one switches to the stored keys.
 async fn share_keys_with_replicas(
     settings: &Settings,
     prepared: &mut PreparedStart,

@@ -34,7 +34,8 @@ pub(super) struct PreparedStart {
     pub(super) offered_keys: Option<ClusterKeys>,
 }
 
-/// The contents of the files that flags name, except certificates, etcd's files and the audit policy.
+/// The contents of the files that flags name, except certificates, etcd's files and the audit
+/// policy.
 pub(super) struct ConfigFiles {
     pub(super) admission: admission::Config,
     pub(super) restrictions: admission::Restrictions,
@@ -102,7 +103,8 @@ pub(super) async fn prepare(
         stored_keys = cluster_keys::read(&*encryption.wrap(raw)).await?;
     }
 
-    // Standalone replicas keep their generated keys in etcd. A real cluster gets its keys from flags.
+    // Standalone replicas keep their generated keys in etcd. A real cluster gets its keys from
+    // flags.
     let mut offered_keys = None;
     if config.etcd.is_some() && !is_real_cluster && stored_keys.is_none() {
         offered_keys = Some(ClusterKeys::offer(config).map_err(StartError::certificate)?);

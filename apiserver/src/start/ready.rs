@@ -30,7 +30,8 @@ pub struct Ready {
     pub(super) shutdown: Shutdown,
     /// The server's URL.
     pub url: String,
-    /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
+    /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have
+    /// replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
     /// The data directory of the sled store. Under envtest it differs from `--data-dir`.
     pub(super) data_dir: Option<PathBuf>,
@@ -70,14 +71,17 @@ impl Ready {
     /// Serves until the server is told to stop.
     pub async fn run(self) {
         let Self { server, listener, workers, shutdown, endpoints, .. } = self;
-        // This task lists the server in the Service `kubernetes`, and removes it when shutdown begins.
+        // This task lists the server in the Service `kubernetes`, and removes it when shutdown
+        // begins.
         let endpoints_task = endpoints
             .map(|endpoints| tokio::spawn(endpoints.run_until(shutdown.initiated.clone())));
-        // This task waits for the signal, and then takes the server through the steps of its shutdown.
+        // This task waits for the signal, and then takes the server through the steps of its
+        // shutdown.
         let draining_server = Arc::clone(&server);
         tokio::spawn(async move { draining_server.draining.lead().await });
-        // The listener cancels `immediate` itself to end connections that stay busy. It gets a child token,
-        // because here that must not count as a second signal, which would skip the last steps below.
+        // The listener cancels `immediate` itself to end connections that stay busy. It gets a
+        // child token, because here that must not count as a second signal, which would skip the
+        // last steps below.
         let immediate = shutdown.immediate.child_token();
         let listener_shutdown = Shutdown { immediate, ..shutdown.clone() };
         // The listener gets only a clone of `workers`, so that the connection threads stay until

@@ -25,7 +25,8 @@ impl EncryptionProvider {
             Self::Identity => (!is_encrypted(stored)).then(|| stored.clone()),
             Self::Key { prefix, cipher } => {
                 let plain = cipher.decrypt(key, stored.strip_prefix(prefix.as_bytes())?)?;
-                // With AES-CBC, one wrong key in 256 yields valid padding, so also check the content.
+                // With AES-CBC, one wrong key in 256 yields valid padding, so also check the
+                // content.
                 (is_compressed(&plain) || str::from_utf8(&plain).is_ok()).then(|| plain.into())
             }
         }

@@ -35,7 +35,8 @@ pub struct Pki {
     pub front_proxy_authorities: Option<PemFile>,
     /// The key that signs service account tokens.
     pub signing_key: PemFile,
-    /// The public or private keys of `--service-account-key-file`, which verify service account tokens.
+    /// The public or private keys of `--service-account-key-file`, which verify service account
+    /// tokens.
     pub token_keys: Vec<PemFile>,
     /// The trust anchor for clients, in PEM: the generated CA, or the operator's serving
     /// certificate.

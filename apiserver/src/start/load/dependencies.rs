@@ -54,8 +54,8 @@ impl<'a> WaitingManifests<'a> {
         }
     }
 
-    /// Whether the manifest's content is not final yet, because it names the uid of a missing object, or
-    /// because an earlier apply of the same object waits.
+    /// Whether the manifest's content is not final yet, because it names the uid of a missing
+    /// object, or because an earlier apply of the same object waits.
     pub(super) fn is_incomplete(&self, manifest: &Manifest) -> bool {
         let is_missing = |key: ObjectKey| self.objects.get(&key) == Some(&true);
         let lacks_target = manifest.references.iter().any(|target| {

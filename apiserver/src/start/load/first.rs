@@ -1,4 +1,5 @@
-//! Applies manifests to a store that has no webhooks or policies, before the loaded ones are in force.
+//! Applies manifests to a store that has no webhooks or policies, before the loaded ones are in
+//! force.
 
 use registry::Registry;
 

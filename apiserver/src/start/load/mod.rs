@@ -1,9 +1,9 @@
 //! `--load`: applies manifests before the server is ready.
 //!
-//! `read` turns files into objects before anything is stored, `order` sorts them, and [`ManifestLoader`]
-//! sends each through the usual request path as a server-side apply. If webhooks or policies are
-//! stored already, [`PendingManifestLoader`] drives it, and otherwise `first` does. `references` and `dump` adapt
-//! the output of `kubectl get -o yaml` to this server.
+//! `read` turns files into objects before anything is stored, `order` sorts them, and
+//! [`ManifestLoader`] sends each through the usual request path as a server-side apply. If webhooks
+//! or policies are stored already, [`PendingManifestLoader`] drives it, and otherwise `first` does.
+//! `references` and `dump` adapt the output of `kubectl get -o yaml` to this server.
 
 mod apply;
 mod controller_waits;
@@ -92,8 +92,8 @@ pub enum ManifestFault {
         /// The message of the Status.
         message: String,
     },
-    /// The object was stored but did not take effect, such as a CRD whose names are taken. Or a stored
-    /// webhook has held it up for too long.
+    /// The object was stored but did not take effect, such as a CRD whose names are taken. Or a
+    /// stored webhook has held it up for too long.
     #[error("{0}")]
     NotReady(String),
 }

@@ -39,8 +39,8 @@ impl PendingManifest {
         }
     }
 
-    /// Whether somebody has deleted the object, its namespace or its CRD since the last call. If so,
-    /// this logs that the manifest is given up.
+    /// Whether somebody has deleted the object, its namespace or its CRD since the last call. If
+    /// so, this logs that the manifest is given up.
     pub(super) fn check_for_deletion(&mut self, loader: &ManifestLoader<'_>) -> bool {
         let manifest = &self.manifest;
         let has_object = loader.stored_uid(manifest).is_some();

@@ -1,9 +1,9 @@
 //! Applies manifests while webhooks and policies are in force. Each pass retries the manifests that
 //! are not applied yet.
 //!
-//! The first pass precedes serving. It calls no admission webhook, because a webhook may need the API.
-//! The server takes requests during the later passes, but not under the rules that the remaining
-//! manifests replace: see [`PendingManifestLoader::withhold_replaced_rules`].
+//! The first pass precedes serving. It calls no admission webhook, because a webhook may need the
+//! API. The server takes requests during the later passes, but not under the rules that the
+//! remaining manifests replace: see [`PendingManifestLoader::withhold_replaced_rules`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,7 +44,8 @@ pub(crate) struct PendingManifestLoader {
     pending: Vec<PendingManifest>,
     /// The manifests that were applied in the first pass, but still wait for a controller's write.
     unsettled: Vec<Manifest>,
-    /// The kinds and names of the webhook configurations, policies and bindings among the manifests.
+    /// The kinds and names of the webhook configurations, policies and bindings among the
+    /// manifests.
     rules: BTreeSet<(String, String)>,
     has_permissions: bool,
     /// The pending roles and bindings that the authorizer was last told of.
@@ -91,8 +92,8 @@ impl PendingManifestLoader {
         !self.pending.is_empty() || !self.unsettled.is_empty()
     }
 
-    /// Applies the manifests that need webhooks, and starts the last controllers. It gives up once no
-    /// manifest could be applied for as long as `limit`.
+    /// Applies the manifests that need webhooks, and starts the last controllers. It gives up once
+    /// no manifest could be applied for as long as `limit`.
     pub(crate) async fn run(mut self, limit: Duration) -> Result<(), StartError> {
         self.calls_webhooks = true;
         let mut last_progress = Instant::now();

@@ -29,8 +29,8 @@ pub enum Error {
     /// A manifest cannot be read or was rejected.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
-    /// A port, store or file that a flag names cannot be used. To tell these apart, start the server
-    /// with [`TestServerBuilder::try_start`].
+    /// A port, store or file that a flag names cannot be used. To tell these apart, start the
+    /// server with [`TestServerBuilder::try_start`].
     #[error("{0}")]
     Start(String),
     /// The server's threads cannot be started, or ended during the start.

@@ -337,7 +337,8 @@ impl LabelInputs<'_> {
         }
     }
 
-    /// Of the non-resource paths, kube-apiserver counts health, aggregated discovery and OpenAPI v3.
+    /// Of the non-resource paths, kube-apiserver counts health, aggregated discovery and OpenAPI
+    /// v3.
     fn counted_path(&self) -> CountedAs {
         let is_aggregated = || negotiate_aggregated(self.accept).is_some();
         let (component, subresource) = match self.info.path.as_str() {

@@ -1,8 +1,8 @@
 //! The metrics that the server exposes.
 //!
 //! They are declared in [`apf::metrics::METRICS`] and in `table`. Callers look up a series once and
-//! keep the handle. What is kept elsewhere, such as flow control's ratios and the state of the store,
-//! is read on scrape.
+//! keep the handle. What is kept elsewhere, such as flow control's ratios and the state of the
+//! store, is read on scrape.
 
 mod admission;
 mod audit;
