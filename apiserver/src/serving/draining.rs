@@ -83,7 +83,7 @@ impl ShutdownDrain {
         self.refusing.load(Ordering::SeqCst)
     }
 
-    fn refuse(&self) {
+    fn start_refusing_requests(&self) {
         self.refusing.store(true, Ordering::SeqCst);
         self.shutdown.refusing.cancel();
     }
@@ -156,14 +156,14 @@ impl ShutdownDrain {
         tracing::info!(delay = ?self.flags.delay, "the server was told to end");
         let orderly = async {
             tokio::time::sleep(self.flags.delay).await;
-            self.refuse();
+            self.start_refusing_requests();
             if self.flags.send_retry_after {
                 self.drained().await;
             }
         };
         // A second signal skips the delay and the drain.
         let _in_order = self.shutdown.immediate.run_until_cancelled(orderly).await;
-        self.refuse();
+        self.start_refusing_requests();
         self.shutdown.graceful.cancel();
     }
 
@@ -172,11 +172,12 @@ impl ShutdownDrain {
         self.running.close();
         self.sending.close();
         self.watches.close();
-        // With `--shutdown-send-retry-after` this is called twice, and both calls share one time limit.
+        // With `--shutdown-send-retry-after` this is called twice, and both calls share one time
+        // limit.
         let start = *self.drain_start.get_or_init(Instant::now);
         let requests = timeout(self.request_timeout.saturating_sub(start.elapsed()), async {
             self.running.wait().await;
-            self.sent_or_unread(start).await;
+            self.wait_for_large_responses(start).await;
         });
         let watches = timeout(self.flags.watch_grace, self.watches.wait());
         // The caller aborts anything that is still running after the timeouts.
@@ -184,7 +185,7 @@ impl ShutdownDrain {
     }
 
     /// Waits until the large responses are sent, or none has been read for [`UNREAD_MAX`].
-    async fn sent_or_unread(&self, drain_start: Instant) {
+    async fn wait_for_large_responses(&self, drain_start: Instant) {
         loop {
             let end = drain_start.max(*self.last_sent.lock()) + UNREAD_MAX;
             if end <= Instant::now() || timeout_at(end, self.sending.wait()).await.is_ok() {

@@ -24,8 +24,8 @@ pub(crate) enum HeldRequests {
 }
 
 impl HeldRequests {
-    fn has_operation(&self, operation: &str) -> bool {
-        matches!(self, Self::Writes { rule, .. } if lists(rule, "operations", operation))
+    fn matches_operation(&self, operation: &str) -> bool {
+        matches!(self, Self::Writes { rule, .. } if rule_field_matches(rule, "operations", operation))
     }
 
     pub(crate) fn has_resource(
@@ -45,10 +45,10 @@ impl HeldRequests {
             (resource == plural || (resource == "*" && !is_lease))
                 && ["*", subresource].contains(&part)
         });
-        is_listed && lists(rule, "apiGroups", group) && (held.is_empty() || held == namespace)
+        is_listed && rule_field_matches(rule, "apiGroups", group) && (held.is_empty() || held == namespace)
     }
 
-    fn has_request(&self, user: &User, request: &RequestInfo) -> bool {
+    fn matches_request(&self, user: &User, request: &RequestInfo) -> bool {
         if let Self::OfUser(name) = self {
             return user.name == *name;
         }
@@ -69,12 +69,12 @@ impl HeldRequests {
         request.is_resource_request
             && api_group != admission::dynamic::GROUP
             && !REVIEW_GROUPS.contains(&api_group.as_str())
-            && operations.iter().any(|operation| self.has_operation(operation))
+            && operations.iter().any(|operation| self.matches_operation(operation))
             && self.has_resource(namespace, api_group, resource, subresource)
     }
 }
 
-fn lists(rule: &Value, field: &str, value: &str) -> bool {
+fn rule_field_matches(rule: &Value, field: &str, value: &str) -> bool {
     rule.items(field).iter().any(|item| item == "*" || item == value)
 }
 
@@ -89,13 +89,13 @@ impl ManifestHolds {
     }
 
     pub(crate) fn has_deletions(&self) -> bool {
-        self.0.load().iter().any(|(held, _)| held.has_operation("DELETE"))
+        self.0.load().iter().any(|(held, _)| held.matches_operation("DELETE"))
     }
 
     /// Returns a 429 if an unapplied manifest blocks the request. The message does not name the
     /// manifest's object, because the request is not authorized yet.
     pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {
-        match self.0.load().iter().find(|(held, _)| held.has_request(user, request)) {
+        match self.0.load().iter().find(|(held, _)| held.matches_request(user, request)) {
             Some((_, kind)) => Err(try_again_later(&format!(
                 "a {kind} of --load is not in force yet (the server's log says why)"
             ))),

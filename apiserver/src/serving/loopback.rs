@@ -1,5 +1,5 @@
-//! Serves the calls to webhooks behind the Service `default/kubernetes`, without a socket. They pass
-//! all filters, as the user `system:apiserver`.
+//! Serves the calls to webhooks behind the Service `default/kubernetes`, without a socket. They
+//! pass all filters, as the user `system:apiserver`.
 
 use std::sync::{Arc, Weak};
 
@@ -25,18 +25,18 @@ const AGENT: &str = "kube-apiserver/loopback";
 pub(crate) fn connect(server: &Arc<Server>) {
     let mut user = User::new("system:apiserver").with_groups([MASTERS_GROUP, AUTHENTICATED_GROUP]);
     user.uid = uuid::Uuid::new_v4().to_string();
-    let own = OwnServer { server: Arc::downgrade(server), user: Arc::new(user) };
+    let own = LoopbackServer { server: Arc::downgrade(server), user: Arc::new(user) };
     registry::internal::set_loopback(&server.catalog, Arc::new(own));
 }
 
 #[derive(Debug)]
-struct OwnServer {
+struct LoopbackServer {
     /// Weak, because the server owns the catalog that holds this.
     server: Weak<Server>,
     user: Arc<User>,
 }
 
-impl Loopback for OwnServer {
+impl Loopback for LoopbackServer {
     fn routes_to_endpoints(&self) -> bool {
         self.server.upgrade().is_some_and(|server| server.settings.routes_to_endpoints)
     }

@@ -81,7 +81,8 @@ impl RelaySlot {
         HandlerReply::Raw(Box::new(response.map(|chunks| self.body(chunks))))
     }
 
-    /// Sends `outgoing` to the backend. If that switches protocols, so does the client's connection.
+    /// Sends `outgoing` to the backend. If that switches protocols, so does the client's
+    /// connection.
     pub(crate) async fn upgrade(
         self,
         request: &mut AuthorizedRequest,

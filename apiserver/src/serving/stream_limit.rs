@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_user_leaves_a_quarter_of_what_was_free() {
+    fn a_user_can_take_only_three_quarters_of_the_free_streams() {
         let limit = StreamLimit::default();
         let all_of = |user| Vec::from_iter(std::iter::from_fn(|| limit.take(user)));
         let mut held = ["a", "b", "c", "d", "e", "f", "g", "h"].map(all_of);

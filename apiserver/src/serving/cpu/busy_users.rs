@@ -37,7 +37,7 @@ pub(super) struct BusyUsers {
 }
 
 impl BusyUsers {
-    pub(super) fn are_any(&self) -> bool {
+    pub(super) fn may_have_busy_users(&self) -> bool {
         self.are_any.load(Ordering::Relaxed)
     }
 
@@ -51,7 +51,7 @@ impl BusyUsers {
     }
 
     /// Adds the CPU time of a slow poll to the user's debt.
-    pub(super) fn charge(&self, lane: UserLane, cpu_time: Duration) {
+    pub(super) fn charge_cpu_time(&self, lane: UserLane, cpu_time: Duration) {
         if cpu_time < SLOW_STEP_MIN {
             return;
         }
@@ -80,19 +80,19 @@ thread_local! {
 /// Measures the CPU time of one poll of a request's future. Elapsed time alone would blame a user
 /// whenever the machine is busy. Sampling the CPU clock costs a system call, so polls in quick
 /// succession share one sample.
-pub(super) struct StepClock {
+pub(super) struct PollTimer {
     started: Instant,
     before: CpuClockReading,
 }
 
 /// The elapsed time and the CPU time of a poll that took at least `SLOW_STEP_MIN`.
-pub(super) struct SlowStep {
+pub(super) struct SlowPoll {
     pub(super) elapsed: Duration,
     /// A lower bound of the step's CPU time.
     pub(super) cpu_time: Duration,
 }
 
-impl StepClock {
+impl PollTimer {
     pub(super) fn start() -> Self {
         let started = Instant::now();
         let recent = LAST_READING.get().filter(|last| started - last.at < SLOW_STEP_MIN / 2);
@@ -103,14 +103,14 @@ impl StepClock {
     }
 
     /// Returns the measured times, or `None` if the poll took less than `SLOW_STEP_MIN`.
-    pub(super) fn stop(self) -> Option<SlowStep> {
+    pub(super) fn stop(self) -> Option<SlowPoll> {
         let elapsed = self.started.elapsed();
         if elapsed < SLOW_STEP_MIN {
             return None;
         }
         let since_reading = thread_cpu_time().saturating_sub(self.before.cpu_time);
         let before_step = self.started - self.before.at;
-        Some(SlowStep { elapsed, cpu_time: since_reading.saturating_sub(before_step) })
+        Some(SlowPoll { elapsed, cpu_time: since_reading.saturating_sub(before_step) })
     }
 }
 
@@ -121,27 +121,27 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_user_is_busy_from_slow_steps_in_a_row_until_they_are_paid_off() {
+    async fn consecutive_slow_polls_mark_a_user_busy_until_the_cpu_debt_expires() {
         let users = BusyUsers::default();
         let alice = UserLane::of("level", "alice");
         let bob = UserLane::of("level", "bob");
         for _ in 0..5 {
             assert!(!users.contains(alice));
-            users.charge(alice, Duration::from_millis(5));
+            users.charge_cpu_time(alice, Duration::from_millis(5));
         }
-        assert!(users.are_any() && users.contains(alice) && !users.contains(bob));
+        assert!(users.may_have_busy_users() && users.contains(alice) && !users.contains(bob));
 
-        users.charge(alice, Duration::from_secs(60));
+        users.charge_cpu_time(alice, Duration::from_secs(60));
         advance(DEBT_MAX).await;
-        assert!(!users.contains(alice) && !users.are_any());
+        assert!(!users.contains(alice) && !users.may_have_busy_users());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn slow_steps_that_are_far_apart_make_nobody_busy() {
+    async fn occasional_slow_polls_do_not_mark_a_user_busy() {
         let users = BusyUsers::default();
         for _ in 0..100 {
-            users.charge(UserLane::of("level", "alice"), Duration::from_millis(5));
-            assert!(!users.are_any());
+            users.charge_cpu_time(UserLane::of("level", "alice"), Duration::from_millis(5));
+            assert!(!users.may_have_busy_users());
             advance(Duration::from_millis(25)).await;
         }
     }

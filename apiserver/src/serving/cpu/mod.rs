@@ -31,10 +31,10 @@ use registry::internal::work::{self, RunsOn, StepState};
 use system::os::thread_cpu_time;
 use tuning::Tunable;
 
-use self::busy_users::{BusyUsers, StepClock};
+use self::busy_users::{BusyUsers, PollTimer};
 pub(crate) use self::jobs::{CpuJob, StreamJob};
 use self::queue::{UserLane, WorkProgress};
-use self::turns::CpuTurns;
+use self::turns::CpuPermitPool;
 use crate::telemetry::metrics::StallCounter;
 
 /// The most cores that run long work at once. More would mostly raise the memory use of large
@@ -47,11 +47,11 @@ const STALL_MIN: Duration = Duration::from_millis(100);
 /// request's future, and a *turn* is the permission to run one long step.
 pub(crate) struct CpuScheduler {
     /// The queue of CPU time slices for filters and handlers.
-    request_turns: CpuTurns,
+    request_turns: CpuPermitPool,
     /// The queue of CPU time slices for encoding and compressing responses. It is separate because
     /// a list or watch needs a short slice for each chunk, and would otherwise wait behind a large
     /// write each time.
-    response_turns: CpuTurns,
+    response_turns: CpuPermitPool,
     busy_users: BusyUsers,
     stalls: StallCounter,
     stall_log: LogLimit,
@@ -61,8 +61,8 @@ impl CpuScheduler {
     pub(crate) fn new(stalls: StallCounter) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            request_turns: CpuTurns::new(cores.min(CORES_MAX.get())),
-            response_turns: CpuTurns::new(cores.min(CORES_MAX.get())),
+            request_turns: CpuPermitPool::new(cores.min(CORES_MAX.get())),
+            response_turns: CpuPermitPool::new(cores.min(CORES_MAX.get())),
             busy_users: BusyUsers::default(),
             stalls,
             stall_log: LogLimit::new(),
@@ -75,7 +75,7 @@ impl CpuScheduler {
         job: &'a impl CpuJob,
         future: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> {
-        self.run_in(&self.request_turns, job, future)
+        self.run_with_permits(&self.request_turns, job, future)
     }
 
     /// Encodes a response, or the next chunk of its body.
@@ -84,15 +84,15 @@ impl CpuScheduler {
         job: &'a impl CpuJob,
         future: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> {
-        self.run_in(&self.response_turns, job, future)
+        self.run_with_permits(&self.response_turns, job, future)
     }
 
     /// Polls `future` to completion, at first on the connection's thread. Once the future has
     /// announced CPU-heavy work, each poll waits for a time slice from `turns`. Dropping the
     /// returned future stops the work before its next poll.
-    async fn run_in<F: Future>(
+    async fn run_with_permits<F: Future>(
         &self,
-        turns: &CpuTurns,
+        turns: &CpuPermitPool,
         job: &impl CpuJob,
         mut future: Pin<&mut F>,
     ) -> F::Output {
@@ -100,7 +100,7 @@ impl CpuScheduler {
         let mut progress = WorkProgress::New;
         let mut ticket = None;
         loop {
-            let is_long = needs_turns || self.is_busy(job);
+            let is_long = needs_turns || self.is_user_busy(job);
             // A write that holds reservations, such as quota, blocks other writes, so it skips the
             // queue.
             let must_queue = is_long && !job.is_committing();
@@ -120,7 +120,7 @@ impl CpuScheduler {
                     return Poll::Ready(None);
                 }
                 let timed_turn = turn.take().map(|turn| (turn, thread_cpu_time()));
-                let (polled, step) = self.step(job, place, needs_turns, future.as_mut(), context);
+                let (polled, step) = self.poll_and_measure(job, place, needs_turns, future.as_mut(), context);
                 needs_turns = step.needs_turns;
                 if let Some((turn, before)) = timed_turn {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
@@ -143,20 +143,20 @@ impl CpuScheduler {
     /// Yields if the newly authenticated user has recently used much CPU time, so that the rest of
     /// the request has to queue for a time slice.
     pub(crate) async fn defer_if_busy(&self, job: &impl CpuJob) {
-        if self.is_busy(job) {
+        if self.is_user_busy(job) {
             work::end_step().await;
         }
     }
 
     /// Whether the user's supposedly cheap requests have recently used so much CPU time that they
     /// must queue for time slices too.
-    fn is_busy(&self, job: &impl CpuJob) -> bool {
-        self.busy_users.are_any() && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
+    fn is_user_busy(&self, job: &impl CpuJob) -> bool {
+        self.busy_users.may_have_busy_users() && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
     }
 
     /// Polls the future once. If the poll was expected to be cheap but was slow, this charges the
     /// user for it, and may report a stall.
-    fn step<F: Future>(
+    fn poll_and_measure<F: Future>(
         &self,
         job: &impl CpuJob,
         place: RunsOn,
@@ -164,11 +164,11 @@ impl CpuScheduler {
         future: Pin<&mut F>,
         context: &mut Context<'_>,
     ) -> (Poll<F::Output>, StepState) {
-        let clock = if needs_turns { None } else { Some(StepClock::start()) };
+        let clock = if needs_turns { None } else { Some(PollTimer::start()) };
         let (polled, step) = work::run_step(place, needs_turns, || future.poll(context));
-        if let Some(slow) = clock.and_then(StepClock::stop) {
+        if let Some(slow) = clock.and_then(PollTimer::stop) {
             if let Some(lane) = job.lane() {
-                self.busy_users.charge(lane, slow.cpu_time);
+                self.busy_users.charge_cpu_time(lane, slow.cpu_time);
             }
             if slow.elapsed >= STALL_MIN && !step.has_left_thread {
                 self.report_stall(job, slow.elapsed, slow.cpu_time);

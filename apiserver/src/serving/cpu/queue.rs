@@ -53,7 +53,7 @@ pub(super) enum WorkProgress {
     Begun,
 }
 
-pub(super) struct TurnQueue<Waiter> {
+pub(super) struct FairCpuQueue<Waiter> {
     cores: usize,
     running: usize,
     levels: BTreeMap<u64, LevelQueue<Waiter>>,
@@ -89,12 +89,12 @@ impl CpuShare {
         (self.running, self.usage)
     }
 
-    fn is_worth_keeping(&self, now: Instant) -> bool {
-        self.running > 0 || self.waiting > 0 || !self.usage.is_forgotten(now)
+    fn is_recently_active(&self, now: Instant) -> bool {
+        self.running > 0 || self.waiting > 0 || !self.usage.has_decayed_to_zero(now)
     }
 }
 
-impl<Waiter> TurnQueue<Waiter> {
+impl<Waiter> FairCpuQueue<Waiter> {
     pub(super) fn new(cores: usize, now: Instant) -> Self {
         Self { cores, running: 0, levels: BTreeMap::new(), last_forgotten: now }
     }
@@ -105,7 +105,7 @@ impl<Waiter> TurnQueue<Waiter> {
         let cores = self.cores;
         let running = self.running;
         let (level, user) = self.entry(lane, now);
-        let has_room = running < turns_max(cores, running, level, user.share.running);
+        let has_room = running < concurrency_limit(cores, running, level, user.share.running);
         if has_room {
             level.running += 1;
             user.share.running += 1;
@@ -146,8 +146,8 @@ impl<Waiter> TurnQueue<Waiter> {
         if now - self.last_forgotten >= FORGET_INTERVAL {
             self.last_forgotten = now;
             self.levels.retain(|_, level| {
-                level.users.retain(|_, user| user.share.is_worth_keeping(now));
-                !level.users.is_empty() || level.share.is_worth_keeping(now)
+                level.users.retain(|_, user| user.share.is_recently_active(now));
+                !level.users.is_empty() || level.share.is_recently_active(now)
             });
         }
     }
@@ -157,7 +157,7 @@ impl<Waiter> TurnQueue<Waiter> {
         let waiting_levels = self.levels.iter().filter(|(_, level)| level.share.waiting > 0);
         let candidates = waiting_levels.filter_map(|(key, level)| {
             let (user, share) = level.next_user()?;
-            let limit = turns_max(self.cores, self.running, &level.share, share.running);
+            let limit = concurrency_limit(self.cores, self.running, &level.share, share.running);
             (self.running < limit).then_some((level.share.rank(), UserLane { level: *key, user }))
         });
         let (_, lane) = candidates.min()?;
@@ -194,7 +194,7 @@ impl<Waiter> LevelQueue<Waiter> {
 
 /// The concurrency limit that applies to one user: the user gets a CPU time slice only while fewer
 /// than this many slices are running in total.
-fn turns_max(cores: usize, running: usize, level: &CpuShare, turns_of_user: usize) -> usize {
+fn concurrency_limit(cores: usize, running: usize, level: &CpuShare, turns_of_user: usize) -> usize {
     if level.running == 0 {
         cores + SPARE_TURNS_OF_USERS + SPARE_TURNS_OF_LEVELS
     } else if turns_of_user == 0 && level.running == running {
@@ -216,9 +216,9 @@ mod tests {
 
     /// Simulates a minute in which each lane always has eight jobs. `lanes` gives the duration of
     /// each lane's jobs in milliseconds. Returns the CPU seconds that each lane got.
-    fn seconds_of(cores: usize, lanes: &[(UserLane, u32)]) -> Vec<f64> {
+    fn simulate_cpu_seconds(cores: usize, lanes: &[(UserLane, u32)]) -> Vec<f64> {
         let start = Instant::now();
-        let mut queue = TurnQueue::new(cores, start);
+        let mut queue = FairCpuQueue::new(cores, start);
         for (index, (lane, _)) in lanes.iter().enumerate() {
             (0..8).for_each(|_| queue.enqueue(*lane, WorkProgress::New, index, start));
         }
@@ -249,24 +249,24 @@ mod tests {
     fn users_get_equal_cpu_time_however_long_their_steps_are() {
         let steps = [500, 500, 300, 100, 10, 5];
         let lanes: Vec<_> = (0..).zip(steps).map(|(user, step)| (lane(1, user), step)).collect();
-        assert_about_equal(&seconds_of(2, &lanes));
+        assert_about_equal(&simulate_cpu_seconds(2, &lanes));
     }
 
     #[test]
     fn levels_get_equal_cpu_time_however_many_users_and_long_steps_they_have() {
         let steps = [500, 500, 500, 500, 300, 300, 100, 10, 5];
         let lanes: Vec<_> = (0..).zip(steps).map(|(level, step)| (lane(level, 1), step)).collect();
-        assert_about_equal(&seconds_of(1, &lanes));
+        assert_about_equal(&simulate_cpu_seconds(1, &lanes));
 
         let lanes = [(lane(1, 1), 200), (lane(1, 2), 200), (lane(1, 3), 200), (lane(2, 1), 5)];
-        let seconds = seconds_of(2, &lanes);
+        let seconds = simulate_cpu_seconds(2, &lanes);
         assert_about_equal(&[seconds[..3].iter().sum(), seconds[3]]);
     }
 
     #[test]
-    fn a_level_or_a_user_without_a_turn_does_not_wait_for_anothers_step() {
+    fn an_idle_level_or_user_gets_an_extra_permit_when_all_cores_are_taken() {
         let now = Instant::now();
-        let mut queue = TurnQueue::<()>::new(2, now);
+        let mut queue = FairCpuQueue::<()>::new(2, now);
         let [alice, bob, carol, other_level] = [lane(1, 1), lane(1, 2), lane(1, 3), lane(2, 1)];
         let lanes = [alice, alice, alice, bob, bob, carol, other_level, other_level];
         let started = lanes.map(|lane| queue.try_start(lane, now));
@@ -274,9 +274,9 @@ mod tests {
     }
 
     #[test]
-    fn work_that_has_begun_goes_before_its_users_new_work() {
+    fn started_jobs_run_before_new_jobs_of_the_same_user() {
         let now = Instant::now();
-        let mut queue = TurnQueue::new(1, now);
+        let mut queue = FairCpuQueue::new(1, now);
         for (progress, name) in [
             (WorkProgress::New, "first new"),
             (WorkProgress::Begun, "first begun"),
@@ -297,9 +297,9 @@ mod tests {
     }
 
     #[test]
-    fn users_who_have_left_are_forgotten() {
+    fn idle_users_are_removed_from_the_queue() {
         let start = Instant::now();
-        let mut queue = TurnQueue::<()>::new(1, start);
+        let mut queue = FairCpuQueue::<()>::new(1, start);
         for second in 0..1000 {
             let now = start + Duration::from_secs(second);
             assert!(queue.try_start(lane(1, second), now));

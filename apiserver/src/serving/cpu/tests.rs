@@ -25,7 +25,7 @@ const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 const MEDIA_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 
-fn large(mut object: Value) -> Value {
+fn with_large_metadata(mut object: Value) -> Value {
     object["metadata"] = json!({ "name": "large", "uid": "1", "namespace": "default",
         "annotations": { "text": "x".repeat(250_000) } });
     object
@@ -35,7 +35,7 @@ fn large(mut object: Value) -> Value {
 async fn store_large_object(ready: &Ready, resource: &Resource) -> String {
     let served = ready.server.served();
     let store = served.stores.of(resource).unwrap();
-    let mut object = large(store.resource.zero());
+    let mut object = with_large_metadata(store.resource.zero());
     let scope = if resource.described.namespaced { "/namespaces/default" } else { "" };
     if scope.is_empty() {
         object["metadata"]["namespace"] = json!("");
@@ -55,7 +55,7 @@ async fn is_served(ready: &Ready, request: Request<IncomingBody>) -> bool {
     timeout(Duration::from_secs(1), first_part).await.is_ok()
 }
 
-fn take_all_turns(ready: &Ready) -> [Vec<CpuPermit>; 2] {
+fn take_all_cpu_permits(ready: &Ready) -> [Vec<CpuPermit>; 2] {
     let cpu = &ready.server.cpu;
     [cpu.request_turns.take_all(), cpu.response_turns.take_all()]
 }
@@ -77,7 +77,7 @@ async fn assert_short_requests_pass(ready: &Ready, holder: &str) {
 fn requests_for(collection: &str) -> Vec<Request<IncomingBody>> {
     let object = format!("{collection}/large");
     let mut requests = vec![
-        request("user", "POST", collection, &large(json!({}))),
+        request("user", "POST", collection, &with_large_metadata(json!({}))),
         request("user", "DELETE", collection, &Value::Null),
     ];
     requests.extend(METHODS.map(|method| request("user", method, &object, &Value::Null)));
@@ -102,7 +102,7 @@ fn requests_for(collection: &str) -> Vec<Request<IncomingBody>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
+async fn large_requests_wait_for_a_cpu_permit_but_lease_renewals_do_not() {
     let ready = start("", Shutdown::default()).await;
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     let mut crd = registry::resources::custom::testing::definition();
@@ -133,7 +133,7 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
         requests.extend(requests_for(&store_large_object(&ready, resource).await));
     }
     let review = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-    requests.push(request("user", "POST", review, &large(json!({}))));
+    requests.push(request("user", "POST", review, &with_large_metadata(json!({}))));
     let root = succeed(&ready, request("admin", "GET", "/", &Value::Null)).await;
     let root: Value = serde_json::from_slice(&root).unwrap();
     for path in root["paths"].as_array().unwrap().iter().filter_map(Value::as_str) {
@@ -145,7 +145,7 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
         }
     }
 
-    let all_turns = take_all_turns(&ready);
+    let all_turns = take_all_cpu_permits(&ready);
     for request in requests {
         let sent = format!("{} {} {:?}", request.method(), request.uri(), request.headers());
         assert!(!is_served(&ready, request).await, "{sent} needed no turn");
@@ -162,7 +162,7 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_first_request_for_each_form_of_a_document_takes_a_turn() {
+async fn only_the_first_request_for_each_encoding_of_a_document_needs_a_cpu_permit() {
     let ready = start("", Shutdown::default()).await;
     let [as_json, as_yaml, as_protobuf] = MEDIA_TYPES
         .map(|name| format!("{name};g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));
@@ -187,11 +187,11 @@ async fn only_the_first_request_for_each_form_of_a_document_takes_a_turn() {
             get.headers_mut().insert("accept-encoding", encoding.parse().unwrap());
             get
         };
-        let all_turns = take_all_turns(&ready);
+        let all_turns = take_all_cpu_permits(&ready);
         assert!(!is_served(&ready, get()).await, "{path} as {accept} needed no turn");
         drop(all_turns);
         let first = succeed(&ready, get()).await;
-        let _all_turns = take_all_turns(&ready);
+        let _all_turns = take_all_cpu_permits(&ready);
         assert!(succeed(&ready, get()).await == first, "{path} as {accept} has changed");
         assert!(!bodies.contains(&first), "{path} as {accept} has the body of another");
         bodies.push(first);
@@ -199,7 +199,7 @@ async fn only_the_first_request_for_each_form_of_a_document_takes_a_turn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_object_takes_a_turn_to_be_encoded_or_compressed_but_not_to_be_copied() {
+async fn encoding_or_compressing_needs_a_cpu_permit_but_copying_cached_bytes_does_not() {
     let ready = start("", Shutdown::default()).await;
     let map = json!({ "metadata": { "name": "a" }, "data": { "a": "x".repeat(150_000) } });
     succeed(&ready, request("user", "POST", CONFIG_MAPS, &map)).await;
@@ -210,7 +210,7 @@ async fn an_object_takes_a_turn_to_be_encoded_or_compressed_but_not_to_be_copied
         get
     };
     for is_encoded in [false, true] {
-        let all_turns = take_all_turns(&ready);
+        let all_turns = take_all_cpu_permits(&ready);
         for suffix in ["/a", "", "?watch=1"] {
             assert_eq!(is_served(&ready, get(suffix, "identity")).await, is_encoded, "{suffix}");
         }
@@ -221,7 +221,7 @@ async fn an_object_takes_a_turn_to_be_encoded_or_compressed_but_not_to_be_copied
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_and_a_watch_that_have_begun_wait_for_no_write() {
+async fn started_lists_and_watches_keep_streaming_while_writes_hold_all_cpu_permits() {
     let ready = start("", Shutdown::default()).await;
     for name in ["a", "b", "c"] {
         let map = json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(300_000) } });
@@ -237,9 +237,9 @@ async fn a_list_and_a_watch_that_have_begun_wait_for_no_write() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn small_bodies_that_can_expand_wait_for_a_turn() {
+async fn bodies_with_yaml_aliases_or_copy_operations_wait_for_a_cpu_permit() {
     let ready = start("", Shutdown::default()).await;
-    let _all_turns = take_all_turns(&ready);
+    let _all_turns = take_all_cpu_permits(&ready);
     let path = format!("{CONFIG_MAPS}/a?fieldManager=m");
     for (media_type, body, needs_turn) in [
         ("application/apply-patch+yaml", "a: &a [1]\nb: [*a, *a]", true),
@@ -255,12 +255,12 @@ async fn small_bodies_that_can_expand_wait_for_a_turn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_busy_users_small_requests_take_turns_for_a_while() {
+async fn small_requests_of_a_busy_user_temporarily_need_a_cpu_permit() {
     let ready = start("", Shutdown::default()).await;
     let cpu = &ready.server.cpu;
-    let _all_turns = take_all_turns(&ready);
+    let _all_turns = take_all_cpu_permits(&ready);
     let list = |user| request(user, "GET", CONFIG_MAPS, &Value::Null);
-    cpu.busy_users.charge(UserLane::of("exempt", "admin"), Duration::from_secs(1));
+    cpu.busy_users.charge_cpu_time(UserLane::of("exempt", "admin"), Duration::from_secs(1));
     assert!(is_served(&ready, list("user")).await);
     assert!(!is_served(&ready, list("admin")).await);
     sleep(Duration::from_secs(2)).await;

@@ -12,37 +12,37 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::queue::{TurnQueue, UserLane, WorkProgress};
+use super::queue::{FairCpuQueue, UserLane, WorkProgress};
 
 /// How long a CPU time slice stays reserved for a waiter. The waiter may never claim it, because a
 /// response body is not polled while its client reads nothing.
 const OFFER_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
-pub(super) struct CpuTurns(Arc<Mutex<TurnQueue<oneshot::Sender<OfferedTurn>>>>);
+pub(super) struct CpuPermitPool(Arc<Mutex<FairCpuQueue<oneshot::Sender<OfferedPermit>>>>);
 
 /// A turn (CPU time slice): the permission to run one long poll of a future. Dropping it lets the
 /// next waiter run.
 pub(super) struct CpuPermit {
-    turns: CpuTurns,
+    turns: CpuPermitPool,
     lane: UserLane,
     /// The CPU time that is charged to the user when this permit is dropped.
     cpu_time: Duration,
 }
 
 /// A place in the queue for a CPU time slice. Dropping the ticket gives up that place.
-pub(super) struct QueueTicket(oneshot::Receiver<OfferedTurn>);
+pub(super) struct CpuQueueTicket(oneshot::Receiver<OfferedPermit>);
 
 /// A CPU permit that was sent to a waiter. It is withdrawn if the waiter does not claim it within
 /// [`OFFER_MAX`].
-struct OfferedTurn {
+struct OfferedPermit {
     turn: Arc<Mutex<Option<CpuPermit>>>,
     _withdrawal: Option<AbortOnDropHandle<()>>,
 }
 
-impl CpuTurns {
+impl CpuPermitPool {
     pub(super) fn new(cores: usize) -> Self {
-        Self(Arc::new(Mutex::new(TurnQueue::new(cores, Instant::now()))))
+        Self(Arc::new(Mutex::new(FairCpuQueue::new(cores, Instant::now()))))
     }
 
     /// Waits for a CPU time slice. `ticket` is the place in the queue that `CpuPermit::end`
@@ -51,13 +51,13 @@ impl CpuTurns {
         &self,
         lane: UserLane,
         progress: WorkProgress,
-        mut ticket: Option<QueueTicket>,
+        mut ticket: Option<CpuQueueTicket>,
     ) -> CpuPermit {
         loop {
-            let Some(QueueTicket(offered)) =
+            let Some(CpuQueueTicket(offered)) =
                 ticket.take().or_else(|| self.start_or_enqueue(lane, progress))
             else {
-                return self.turn(lane);
+                return self.new_permit(lane);
             };
             let turn = offered.await.ok().and_then(|offer| offer.turn.lock().take());
             if let Some(turn) = turn {
@@ -68,7 +68,7 @@ impl CpuTurns {
 
     /// Returns `None` if a CPU time slice could start at once. Otherwise enqueues the job and
     /// returns its ticket.
-    fn start_or_enqueue(&self, lane: UserLane, progress: WorkProgress) -> Option<QueueTicket> {
+    fn start_or_enqueue(&self, lane: UserLane, progress: WorkProgress) -> Option<CpuQueueTicket> {
         let now = Instant::now();
         let mut queue = self.0.lock();
         if queue.try_start(lane, now) {
@@ -76,10 +76,10 @@ impl CpuTurns {
         }
         let (waiter, offered) = oneshot::channel();
         queue.enqueue(lane, progress, waiter, now);
-        Some(QueueTicket(offered))
+        Some(CpuQueueTicket(offered))
     }
 
-    fn turn(&self, lane: UserLane) -> CpuPermit {
+    fn new_permit(&self, lane: UserLane) -> CpuPermit {
         CpuPermit { turns: self.clone(), lane, cpu_time: Duration::ZERO }
     }
 
@@ -88,7 +88,7 @@ impl CpuTurns {
     pub(super) fn take_all(&self) -> Vec<CpuPermit> {
         let lanes = (0_u32..).map(|level| UserLane::of(&level.to_string(), ""));
         let started = lanes.take_while(|lane| self.0.lock().try_start(*lane, Instant::now()));
-        started.map(|lane| self.turn(lane)).collect()
+        started.map(|lane| self.new_permit(lane)).collect()
     }
 }
 
@@ -102,7 +102,7 @@ impl CpuPermit {
         mut self,
         cpu_time: Duration,
         goes_on: Option<WorkProgress>,
-    ) -> Option<QueueTicket> {
+    ) -> Option<CpuQueueTicket> {
         self.cpu_time = cpu_time;
         let progress = goes_on?;
         let mut queue = self.turns.0.lock();
@@ -111,7 +111,7 @@ impl CpuPermit {
         }
         let (waiter, offered) = oneshot::channel();
         queue.enqueue(self.lane, progress, waiter, Instant::now());
-        Some(QueueTicket(offered))
+        Some(CpuQueueTicket(offered))
     }
 }
 
@@ -132,12 +132,12 @@ impl Drop for CpuPermit {
         for (lane, waiter) in started {
             // If the waiter has just been dropped, dropping the offer passes the permit to the next
             // waiter.
-            drop(waiter.send(OfferedTurn::of(self.turns.turn(lane))));
+            drop(waiter.send(OfferedPermit::of(self.turns.new_permit(lane))));
         }
     }
 }
 
-impl OfferedTurn {
+impl OfferedPermit {
     fn of(turn: CpuPermit) -> Self {
         let turn = Arc::new(Mutex::new(Some(turn)));
         let offered = Arc::downgrade(&turn);
@@ -157,13 +157,13 @@ mod tests {
 
     use super::*;
 
-    fn take<'a>(turns: &'a CpuTurns, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
+    fn take<'a>(turns: &'a CpuPermitPool, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
         turns.take(UserLane::of("level", user), WorkProgress::New, None)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_user_with_short_steps_keeps_the_turn_while_a_heavier_user_waits() {
-        let turns = CpuTurns::new(1);
+    async fn a_user_keeps_the_cpu_until_having_used_more_than_a_waiting_user() {
+        let turns = CpuPermitPool::new(1);
         take(&turns, "alice").await.end(Duration::from_millis(100), None);
         let _another_users_step = take(&turns, "carol").await;
         let mut turn = take(&turns, "bob").await;
@@ -179,8 +179,8 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_waiter_that_left_or_is_never_polled_keeps_no_turn() {
-        let turns = CpuTurns::new(1);
+    async fn a_dropped_or_unpolled_waiter_does_not_keep_a_cpu_permit() {
+        let turns = CpuPermitPool::new(1);
         let holder = take(&turns, "alice").await;
         assert!(take(&turns, "alice").now_or_never().is_none());
         let mut stalled = Box::pin(take(&turns, "alice"));
@@ -190,6 +190,6 @@ mod tests {
         drop(take(&turns, "alice").await);
         drop(stalled.await);
         assert!(!turns.0.lock().has_waiters());
-        assert_eq!(turns.take_all().len(), CpuTurns::new(1).take_all().len());
+        assert_eq!(turns.take_all().len(), CpuPermitPool::new(1).take_all().len());
     }
 }

@@ -11,8 +11,8 @@ const USED_MIN: Duration = Duration::from_micros(100);
 
 /// CPU time that decays exponentially as it ages. Lower usage sorts first.
 ///
-/// It is kept as the time at which it will have decayed to [`USED_MIN`]. All usage decays at the same rate, so
-/// these times compare as the amounts do, and need no update while time passes.
+/// It is kept as the time at which it will have decayed to [`USED_MIN`]. All usage decays at the
+/// same rate, so these times compare as the amounts do, and need no update while time passes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RecentCpuUsage {
     forgotten_at: Instant,
@@ -23,7 +23,7 @@ impl RecentCpuUsage {
         Self { forgotten_at: now }
     }
 
-    pub(super) fn is_forgotten(self, now: Instant) -> bool {
+    pub(super) fn has_decayed_to_zero(self, now: Instant) -> bool {
         self.forgotten_at <= now
     }
 
@@ -40,7 +40,7 @@ mod tests {
 
     /// The usage after the given steps. Each step is a pair: the second at which it ended, and its
     /// CPU time in milliseconds.
-    fn after(start: Instant, steps: &[(u64, u64)]) -> RecentCpuUsage {
+    fn usage_after(start: Instant, steps: &[(u64, u64)]) -> RecentCpuUsage {
         let mut usage = RecentCpuUsage::none(start);
         for (second, milliseconds) in steps {
             usage.add(Duration::from_millis(*milliseconds), start + Duration::from_secs(*second));
@@ -49,11 +49,11 @@ mod tests {
     }
 
     #[test]
-    fn steps_add_up_and_count_half_after_ten_seconds() {
+    fn cpu_usage_accumulates_and_halves_every_ten_seconds() {
         let start = Instant::now();
-        let used = after(start, &[(0, 300), (0, 500), (10, 100)]);
-        assert!(after(start, &[(10, 490)]) < used && used < after(start, &[(10, 510)]));
-        assert!(!used.is_forgotten(start + 6 * HALF_LIFE));
-        assert!(used.is_forgotten(start + 14 * HALF_LIFE));
+        let used = usage_after(start, &[(0, 300), (0, 500), (10, 100)]);
+        assert!(usage_after(start, &[(10, 490)]) < used && used < usage_after(start, &[(10, 510)]));
+        assert!(!used.has_decayed_to_zero(start + 6 * HALF_LIFE));
+        assert!(used.has_decayed_to_zero(start + 14 * HALF_LIFE));
     }
 }

@@ -30,13 +30,14 @@ pub(super) async fn authenticate(
 ) -> Result<AuthenticatedRequest, RequestFailure> {
     let now = server.clock.timestamp().unix_seconds();
     let mut found = check_credentials(server, &request, now);
-    if is_from_withheld_proxy(server, &request.received, now) {
+    if is_from_untrusted_front_proxy(server, &request.received, now) {
         let why = "the front proxy's CA is not trusted without --requestheader-allowed-names";
         found.outcome = Outcome::Unauthorized(AuthenticationError { errors: vec![why.to_owned()] });
     } else if matches!(found.outcome, Outcome::Unauthorized(_))
         && let Some(token) = bearer_token(&request.received.parts.headers)
     {
-        // A token that no local authenticator knows may still be an OIDC token, or known to a webhook.
+        // A token that no local authenticator knows may still be an OIDC token, or known to a
+        // webhook.
         let notes = &request.received.record.audit;
         notes.waits_for(AwaitedStep::Authentication, phases.phase_start);
         let audited = request.received.audited(&request.info);
@@ -47,7 +48,7 @@ pub(super) async fn authenticate(
     for warning in found.warnings {
         request.received.record.warn(warning.to_owned());
     }
-    let annotations = describe_token(server, &request.received, &found.outcome, now);
+    let annotations = token_annotations_with_warning(server, &request.received, &found.outcome, now);
     server.access.authenticator.strip_credentials(&mut request.received.parts.headers);
     let received = &request.received;
     record_metrics(server, received, &found.outcome, took, now);
@@ -62,7 +63,7 @@ pub(super) async fn authenticate(
         Ok(user) => user,
         Err(why) => {
             tracing::debug!(%why, audit_id = received.record.audit_id, "unauthenticated");
-            return Err(reject(server, &request, annotations));
+            return Err(reject_unauthenticated(server, &request, annotations));
         }
     };
     if let Some(audit) = &server.audit {
@@ -80,9 +81,9 @@ pub(super) async fn authenticate(
     Ok(AuthenticatedRequest { request, user })
 }
 
-/// Returns the audit annotations about the request's token. If that is a legacy token from a Secret,
-/// the response also gets a warning.
-fn describe_token(
+/// Returns the audit annotations about the request's token. If that is a legacy token from a
+/// Secret, the response also gets a warning.
+fn token_annotations_with_warning(
     server: &Server,
     received: &ReceivedRequest,
     outcome: &Outcome,
@@ -126,7 +127,7 @@ fn record_metrics(
 }
 
 /// Audits a request with wrong credentials, and returns its failure, which is usually a 401.
-fn reject(
+fn reject_unauthenticated(
     server: &Server,
     request: &RequestWithDeadline,
     annotations: AuditAnnotations,
@@ -149,7 +150,7 @@ fn reject(
 /// Whether the request names a user in front proxy headers, with a certificate that kube-apiserver
 /// would trust for that but this server does not. The named user must not get the rights of the
 /// proxy's own certificate or token.
-fn is_from_withheld_proxy(server: &Server, received: &ReceivedRequest, now: i64) -> bool {
+fn is_from_untrusted_front_proxy(server: &Server, received: &ReceivedRequest, now: i64) -> bool {
     let names_user =
         |name: &String| received.parts.headers.get(name).is_some_and(|user| !user.is_empty());
     let front_proxy = server.access.authenticator.front_proxy.as_ref();

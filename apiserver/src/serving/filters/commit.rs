@@ -24,13 +24,14 @@ struct CommitGuard<T: 'static> {
 
 /// Runs a write handler. If the request ends while the write is committing, for example while it
 /// holds quota or a ClusterIP, a background task finishes the commit, so that nothing leaks.
-pub(super) async fn run_guarded<T: 'static>(
+pub(super) async fn run_with_commit_guard<T: 'static>(
     record: Arc<RequestContext>,
     handler: BoxFuture<'static, T>,
 ) -> T {
     let mut guard = CommitGuard { handler: Some(handler), record };
     poll_fn(|context| {
-        // The handler is taken out during the poll, so that `drop` does not resume it after a panic.
+        // The handler is taken out during the poll, so that `drop` does not resume it after a
+        // panic.
         let Some(mut handler) = guard.handler.take() else { return Poll::Pending };
         let polled = handler.as_mut().poll(context);
         if polled.is_pending() {

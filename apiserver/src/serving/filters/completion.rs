@@ -56,20 +56,20 @@ pub(super) async fn complete(
 /// Releases the seats now or, for a large or unfinished response, when the client has read it or at
 /// `deadline`: the seats of a list account for its memory and its encoding.
 fn release_seats(seats: HeldSeats, deadline: Instant, response: &mut Response<Body>) {
-    if waits_for_client(response) {
+    if may_exceed_send_buffer(response) {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
         *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
     }
 }
 
-/// Whether the response is too large for the connection's buffer, so that sending it takes as long as
-/// the client needs to read it.
-pub(super) fn waits_for_client(response: &Response<Body>) -> bool {
-    is_unfinished(response) || response.body().size_hint().lower() > BUFFERED_BYTES
+/// Whether the response is too large for the connection's buffer, so that sending it takes as long
+/// as the client needs to read it.
+pub(super) fn may_exceed_send_buffer(response: &Response<Body>) -> bool {
+    is_encoded_while_sent(response) || response.body().size_hint().lower() > BUFFERED_BYTES
 }
 
 /// Whether the body is encoded chunk by chunk while it is sent, for example for a large list.
-fn is_unfinished(response: &Response<Body>) -> bool {
+fn is_encoded_while_sent(response: &Response<Body>) -> bool {
     response.extensions().get::<UnfinishedBody>().is_some()
 }
 
@@ -127,7 +127,8 @@ impl Drop for ClientLeftGuard<'_> {
 }
 
 /// Records the request's metrics; for a stream, when it ends. `is_terminated` means that the server
-/// ended the request itself, with a 429 or at its deadline, or that the client left before the deadline.
+/// ended the request itself, with a 429 or at its deadline, or that the client left before the
+/// deadline.
 fn record_metrics(
     server: &Server,
     record: &RequestContext,
@@ -174,7 +175,7 @@ fn record_metrics(
         let metrics = Arc::clone(&server.metrics);
         *response.body_mut() = count_if_cut_off(body, deadline, metrics, Arc::clone(endpoint));
     }
-    if is_unfinished(response) {
+    if is_encoded_while_sent(response) {
         let metrics = Arc::clone(&server.metrics);
         let mut sending =
             StreamMetricsGuard { metrics, endpoint: Arc::clone(endpoint), answer, since };

@@ -85,8 +85,8 @@ fn deadline_of(
     }
 }
 
-/// The request's `timeout` parameter, capped at the server's limit. A parameter that is absent, zero
-/// or negative means the limit.
+/// The request's `timeout` parameter, capped at the server's limit. A parameter that is absent,
+/// zero or negative means the limit.
 fn timeout(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
     let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return Ok(limit) };
     let nanos = parse_go_duration(asked).map_err(|why| {

@@ -29,14 +29,14 @@ pub(super) async fn dispatch(
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;
     if changed_crd::may_have_crd(&request.info, &route) {
-        return follow_crd(server, request, cost, endpoint).await;
+        return serve_under_latest_crd(server, request, cost, endpoint).await;
     }
     call_handler(server, request, route, endpoint).await
 }
 
 /// Serves a request under the newest version of its CRD. If the CRD changes during a write, the
 /// write is replayed.
-async fn follow_crd(
+async fn serve_under_latest_crd(
     server: &Arc<Server>,
     mut request: AuthorizedRequest,
     announced: CpuCost,
@@ -77,7 +77,7 @@ async fn call_handler(
 ) -> Result<HandlerReply, RequestFailure> {
     match route {
         RequestRoute::Objects(resource_route) => {
-            note_long_running(server, &request, endpoint);
+            record_long_running_start(server, &request, endpoint);
             if !is_write_verb(&request.info.verb) {
                 return serve_objects(server, request, resource_route).await;
             }
@@ -86,7 +86,7 @@ async fn call_handler(
             let record = Arc::clone(&request.record);
             let write =
                 Box::pin(async move { serve_objects(&server, request, resource_route).await });
-            commit::run_guarded(record, write).await
+            commit::run_with_commit_guard(record, write).await
         }
         RequestRoute::UnknownInGroup => Err(Status::unknown_resource().into()),
         RequestRoute::GroupVersion { group, version } => {
@@ -102,7 +102,7 @@ fn is_write_verb(verb: &str) -> bool {
 }
 
 /// Tells the audit log and the metrics that a watch or another long-running request has begun.
-fn note_long_running(server: &Server, request: &AuthorizedRequest, endpoint: &Arc<Endpoint>) {
+fn record_long_running_start(server: &Server, request: &AuthorizedRequest, endpoint: &Arc<Endpoint>) {
     let record = &request.record;
     if endpoint.is_watch() {
         record.audit.waits_for(AwaitedStep::Watch, Instant::now());
@@ -126,8 +126,9 @@ async fn serve_objects(
     let context = request.record.audit.context();
     let serving = pin!(handlers::serve(server, request, resource_route));
     let reply = in_context(context, serving).await?;
-    // Many operators' tests assume that their informers see a write before the next request is served.
-    // That usually holds with the slower kube-apiserver, so `--write-response-pause` delays the response.
+    // Many operators' tests assume that their informers see a write before the next request is
+    // served. That usually holds with the slower kube-apiserver, so `--write-response-pause` delays
+    // the response.
     if is_write && !server.settings.write_response_pause.is_zero() {
         tokio::time::sleep(server.settings.write_response_pause).await;
     }

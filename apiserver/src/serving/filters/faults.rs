@@ -27,7 +27,7 @@ pub(super) async fn before_flow_control(
     };
     received.record.annotate(FAULT_ANNOTATION, verdict.fault);
     flow_control.classify(info, user, &received.record);
-    outcome(verdict.effect).map(drop)
+    response_for_effect(verdict.effect).map(drop)
 }
 
 /// Runs the handler, and injects any Fault that matches the authorized request. A Fault can delay
@@ -53,7 +53,7 @@ pub(super) async fn around_handler<
     };
     request.record.annotate(FAULT_ANNOTATION, verdict.fault);
     // A Fault that only delays has no response of its own.
-    let Some(injected) = outcome(verdict.effect).transpose() else { return serve(request).await };
+    let Some(injected) = response_for_effect(verdict.effect).transpose() else { return serve(request).await };
     if verdict.after_commit {
         // The write takes effect, but the client gets the Fault's response instead.
         drop(serve(request).await);
@@ -62,7 +62,7 @@ pub(super) async fn around_handler<
 }
 
 /// The response for a Fault's effect; `None` if the request proceeds.
-fn outcome(effect: Effect) -> Result<Option<HandlerReply>, RequestFailure> {
+fn response_for_effect(effect: Effect) -> Result<Option<HandlerReply>, RequestFailure> {
     match effect {
         Effect::Proceed => Ok(None),
         Effect::TooManyRequests(retry_after_seconds) => {

@@ -31,7 +31,7 @@ use tracing::{Instrument as _, Span};
 
 use self::access_log::AccessLog;
 use self::authentication::authenticate;
-use self::completion::{ClientLeftGuard, complete, waits_for_client};
+use self::completion::{ClientLeftGuard, complete, may_exceed_send_buffer};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
 use self::impersonation::apply_impersonation;
@@ -112,7 +112,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     } else {
         completing.await
     };
-    if waits_for_client(&response)
+    if may_exceed_send_buffer(&response)
         && let Some(running) = running
     {
         response = response.map(|body| server.draining.send(body, running));
@@ -160,7 +160,7 @@ async fn process(
     let record = Arc::clone(&request.received.record);
     let (route, endpoint) = route_and_endpoint(server, &request);
     let timed_out = || {
-        set_endpoint(&record, &endpoint);
+        set_metric_labels(&record, &endpoint);
         record.audit.time_out();
         Err(RequestFailure::TimedOut)
     };
@@ -174,7 +174,7 @@ async fn process(
         let authorized = run_filters(server, request, may_have_crd, &endpoint, span).await;
         let authorized = authorized.map_err(RequestFailure::truncated)?;
         record.is_authorized.store(true, Ordering::Relaxed);
-        set_endpoint(&record, &endpoint);
+        set_metric_labels(&record, &endpoint);
         let Some(faults) = &server.rehearsal else {
             return dispatch(server, authorized, route, &endpoint).await;
         };
@@ -187,7 +187,8 @@ async fn process(
         Some(deadline) => tokio::select! {
             biased;
             outcome = serving => outcome,
-            // The async block creates the timer only when it is polled. Most requests end before that.
+            // The async block creates the timer only when it is polled. Most requests end before
+            // that.
             () = async { tokio::time::sleep_until(deadline).await } => timed_out(),
         },
     }
@@ -221,17 +222,17 @@ async fn run_filters(
         let injected = faults::before_flow_control(faults, &server.flow_control, &authenticated);
         Box::pin(injected)
             .await
-            .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
+            .inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
     }
-    wait_for_changes(server, &authenticated, may_have_crd)
+    wait_for_rule_and_crd_changes(server, &authenticated, may_have_crd)
         .await
-        .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
-    // Restart the timer, so that the time spent in `wait_for_changes` is not counted as time in
-    // flow control's queues.
+        .inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
+    // Restart the timer, so that the time spent in `wait_for_rule_and_crd_changes` is not counted
+    // as time in flow control's queues.
     phases.lap();
     let seats = wait_for_seats(server, &authenticated, endpoint, &mut phases).await?;
-    // The check is repeated, because the user may now be an impersonated one, and the replica may have
-    // lost etcd while the request was queued.
+    // The check is repeated, because the user may now be an impersonated one, and the replica may
+    // have lost etcd while the request was queued.
     check_up_to_date(server, &authenticated, endpoint)?;
 
     // Authorization may wait for a webhook. Seats limit how many requests do so, but long-running
@@ -249,7 +250,7 @@ async fn run_filters(
 
 /// Waits until the changed RBAC, admission and flow control objects and CRDs that concern the
 /// request have taken effect. The request holds no seats meanwhile.
-async fn wait_for_changes(
+async fn wait_for_rule_and_crd_changes(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
     may_have_crd: bool,
@@ -270,12 +271,12 @@ fn check_up_to_date(
     endpoint: &Arc<Endpoint>,
 ) -> Result<(), RequestFailure> {
     if let Err(rejection) = server.health.following.check(user, &request.info) {
-        set_endpoint(&request.received.record, endpoint);
+        set_metric_labels(&request.received.record, endpoint);
         return Err(rejection.into());
     }
     if !request.received.connection.is_loader {
         let checked = server.rules.holds.check(user, &request.info);
-        checked.inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
+        checked.inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
     }
     Ok(())
 }
@@ -335,7 +336,7 @@ fn route_and_endpoint(
 
 /// Sets the request's metric labels. A response without labels is not counted. kube-apiserver's
 /// metrics omit some rejections, so this is not called for those rejections.
-fn set_endpoint(record: &RequestContext, endpoint: &Arc<Endpoint>) {
+fn set_metric_labels(record: &RequestContext, endpoint: &Arc<Endpoint>) {
     // A second call changes nothing, because it passes the same endpoint.
     let _first = record.endpoint.set(Arc::clone(endpoint));
 }
@@ -360,7 +361,7 @@ async fn wait_for_seats(
     }
     match &seats {
         Ok(_) => server.metrics.requests.passed(Filter::PriorityAndFairness, took),
-        Err(_) => set_endpoint(record, endpoint),
+        Err(_) => set_metric_labels(record, endpoint),
     }
     seats
 }

@@ -32,20 +32,20 @@ impl ResourceRequest<'_> {
 impl WriteRecorder<'_> {
     /// Records a create, update or patch that succeeded with this status code, unless it changed
     /// nothing.
-    pub(super) fn wrote(&self, code: u16, written: &Written) {
+    pub(super) fn record_write(&self, code: u16, written: &Written) {
         if code == 201 {
-            return self.note(Outcome::Created, written, Vec::new());
+            return self.record_outcome(Outcome::Created, written, Vec::new());
         }
         let version = self.before.as_ref().map(|entry| &entry.object.metadata.resource_version);
         let removed = self.removed_finalizers(written);
         if !removed.is_empty() || version != Some(&written.metadata.resource_version) {
-            self.note(Outcome::Changed, written, removed);
+            self.record_outcome(Outcome::Changed, written, removed);
         }
     }
 
-    pub(super) fn deleted(&self) {
+    pub(super) fn record_deletion(&self) {
         if let Some(before) = &self.before {
-            self.note(Outcome::Deleted, &before.object, Vec::new());
+            self.record_outcome(Outcome::Deleted, &before.object, Vec::new());
         }
     }
 
@@ -59,7 +59,7 @@ impl WriteRecorder<'_> {
         removed.map(|name| clipped(name)).collect()
     }
 
-    fn note(&self, outcome: Outcome, object: &Object, removed_finalizers: Vec<String>) {
+    fn record_outcome(&self, outcome: Outcome, object: &Object, removed_finalizers: Vec<String>) {
         let Self { call, record, before } = self;
         record.note(Fact::Write(Write {
             at: record.millis(call.request.record.received),

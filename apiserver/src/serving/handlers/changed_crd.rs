@@ -22,7 +22,8 @@ use crate::serving::server::Server;
 /// How long a request may wait for its CRD while it holds seats, which other requests need.
 const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
-/// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's new version.
+/// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's
+/// new version.
 pub(crate) fn may_have_crd(info: &RequestInfo, route: &RequestRoute) -> bool {
     match route {
         RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
@@ -101,7 +102,7 @@ pub(crate) fn should_repeat(request: &AuthorizedRequest, failure: &Status, began
 
 impl ResourceRequest<'_> {
     /// Switches the request to the resource and store of the CRD's new definition.
-    pub(super) async fn follow_crd(&mut self) -> Result<(), RequestFailure> {
+    pub(super) async fn switch_to_latest_crd(&mut self) -> Result<(), RequestFailure> {
         wait_with_seats(self.server, &self.request).await?;
         let info = &self.request.info;
         let served = self.server.catalog.now();

@@ -19,7 +19,7 @@ use super::options::ListOptions;
 use super::present::{ListMeta, ObjectPresenter, respond_with_list};
 use super::read::{ListPage, PageEntries};
 use super::selection::{check_supported, selects};
-use super::{LIST_TYPES, OBJECT_TYPES, check_accept, note_deprecation};
+use super::{LIST_TYPES, OBJECT_TYPES, check_accept, warn_if_deprecated};
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::HandlerReply;
 use crate::serving::server::Server;
@@ -82,10 +82,10 @@ pub(super) async fn serve(
         return Err(Status::method_not_allowed());
     }
     check_accept(request, if name.is_empty() { &LIST_TYPES } else { &OBJECT_TYPES })?;
-    note_deprecation(&request.record, resource);
+    warn_if_deprecated(&request.record, resource);
     let accepted = request.negotiate(&accept::OBJECT)?;
     let presenter = ObjectPresenter::of(request, resource, accepted, server.clock.timestamp())?;
-    let store = store(server.storage_status().failure.as_deref());
+    let store = storage_component_status(server.storage_status().failure.as_deref());
     let store = Object::unstored(store, resource.layout);
     match name {
         "" => {
@@ -105,7 +105,7 @@ pub(super) async fn serve(
 }
 
 /// The ComponentStatus of the storage backend.
-fn store(failure: Option<&str>) -> Value {
+fn storage_component_status(failure: Option<&str>) -> Value {
     let condition = match failure {
         None => json!({ "type": "Healthy", "status": "True", "message": "ok" }),
         Some(why) => json!({ "type": "Healthy", "status": "False", "error": why }),
@@ -134,8 +134,8 @@ mod tests {
 
     #[test]
     fn a_failing_store_reports_its_error() {
-        assert_eq!(store(None)["conditions"][0]["message"], "ok");
-        let failed = store(Some("disk full"));
+        assert_eq!(storage_component_status(None)["conditions"][0]["message"], "ok");
+        let failed = storage_component_status(Some("disk full"));
         assert_eq!(failed["conditions"][0]["status"], "False");
         assert_eq!(failed["conditions"][0]["error"], "disk full");
     }

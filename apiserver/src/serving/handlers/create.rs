@@ -42,7 +42,7 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
     let written = context.create_with(object, labels).await?;
     if let Some(write_recorder) = write_recorder {
-        write_recorder.wrote(201, &written);
+        write_recorder.record_write(201, &written);
     }
     call.log_create(&options);
     call.presenter(accepted)?.object(201, &written)

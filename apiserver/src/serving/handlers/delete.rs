@@ -43,12 +43,12 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     let deleted =
         call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await?;
     if let Some(write_recorder) = write_recorder {
-        write_recorder.deleted();
+        write_recorder.record_deletion();
     }
     uncollected::warn(&call, &deleted, &options, &mut HasCollector::default());
     match deleted {
-        // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver. It is
-        // returned for every kind, and never sent to a conversion webhook.
+        // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver.
+        // It is returned for every kind, and never sent to a conversion webhook.
         Deleted::Gone(object) if object.metadata.name.is_empty() => {
             call.presenter(accepted)?.object(200, &object)
         }
@@ -80,7 +80,8 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     }
 }
 
-/// Serves a DELETE of a collection: lists the matching objects, deletes them one by one, and returns the list.
+/// Serves a DELETE of a collection: lists the matching objects, deletes them one by one, and
+/// returns the list.
 pub(super) async fn delete_collection(
     mut call: ResourceRequest<'_>,
 ) -> Result<HandlerReply, RequestFailure> {
@@ -93,7 +94,7 @@ pub(super) async fn delete_collection(
     list_options.limit.get_or_insert(usize::MAX);
     call.complete_selectors(&mut list_options).await?;
     let mut page = call.page(&list_options).await?;
-    page.meta.shard_selector = call.shown_shards(&list_options, accepted.transform);
+    page.meta.shard_selector = call.reported_shard_selector(&list_options, accepted.transform);
     if !page.entries.is_empty() {
         // A path without a namespace lists all namespaces, but cannot delete their objects.
         call.check_namespace_given()?;
@@ -104,13 +105,14 @@ pub(super) async fn delete_collection(
     let mut has_collector = HasCollector::default();
     for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
-        // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the request still succeeds.
+        // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the
+        // request still succeeds.
         if call.resource.strategy.deletion_refusal(name).is_some() {
             continue;
         }
         // This lets a request whose client has left be dropped between two deletions.
         tokio::task::yield_now().await;
-        let allowed = pauses.allowed(done, page.entries.len());
+        let allowed = pauses.remaining_pause(done, page.entries.len());
         if !options.dry_run && !allowed.is_zero() {
             let before = Instant::now();
             let _in_time =
@@ -125,8 +127,8 @@ pub(super) async fn delete_collection(
     Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
 }
 
-/// Deletes one object of a collection. After a change of the CRD only this step is repeated, because a new
-/// list could have objects that the request has not selected.
+/// Deletes one object of a collection. After a change of the CRD only this step is repeated,
+/// because a new list could have objects that the request has not selected.
 async fn delete_listed(
     call: &mut ResourceRequest<'_>,
     entry: &ObjectEntry,
@@ -149,14 +151,14 @@ async fn delete_listed(
             Ok(deleted) => {
                 uncollected::warn(call, &deleted, options, has_collector);
                 if let Some(write_recorder) = write_recorder {
-                    write_recorder.deleted();
+                    write_recorder.record_deletion();
                 }
                 return Ok(());
             }
             // Another client has already deleted it.
             Err(status) if status.code == 404 => return Ok(()),
             Err(status) if should_repeat(&call.request, &status, began) => {
-                call.follow_crd().await?;
+                call.switch_to_latest_crd().await?;
             }
             Err(status) => return Err(status.into()),
         }
@@ -180,7 +182,7 @@ impl PauseBudget {
 
     /// How much longer the request may pause. The time for all deletions is extrapolated from the
     /// first `done`. Pauses may use half of the time that would then be left before the deadline.
-    fn allowed(&self, done: usize, total: usize) -> Duration {
+    fn remaining_pause(&self, done: usize, total: usize) -> Duration {
         let worked = self.start.elapsed().saturating_sub(self.sum);
         let all_work = worked.mul_f64(total as f64 / done.max(1) as f64);
         (self.available.saturating_sub(all_work) / 2).saturating_sub(self.sum)
@@ -188,7 +190,7 @@ impl PauseBudget {
 }
 
 /// The options for the audit log, in kube-apiserver's internal version.
-fn audited(options: &Value) -> bytes::Bytes {
+fn options_for_audit(options: &Value) -> bytes::Bytes {
     let mut shown = json!({ "kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal" });
     for member in AUDITED_OPTIONS {
         if let Some(value) = options.get(member).filter(|value| !value.is_null()) {
@@ -217,7 +219,8 @@ impl ResourceRequest<'_> {
         is_in_shard && (is_same_definition || now.uid == listed.object.metadata.uid)
     }
 
-    /// Warns if the kind orphans its dependents by default, as a Job does, and the client chose no policy.
+    /// Warns if the kind orphans its dependents by default, as a Job does, and the client chose no
+    /// policy.
     fn warn_of_orphans(&self, options: &DeleteOptions) {
         if options.propagation.is_none()
             && let Some(warning) = self.resource.strategy.traits().deletion_warning
@@ -234,7 +237,7 @@ impl ResourceRequest<'_> {
         }
         let media_type = body_type(&self.request.parts.headers)?;
         let value = body::read_delete_options(&text, media_type).map_err(Status::bad_request)?;
-        self.request.record.audit.note_request_text(|| audited(&value));
+        self.request.record.audit.note_request_text(|| options_for_audit(&value));
         DeleteOptions::read(value)
     }
 
@@ -247,8 +250,8 @@ impl ResourceRequest<'_> {
     }
 }
 
-/// Whether a DELETE returns the object instead of a Status. For a Namespace it does, although OpenAPI
-/// says otherwise.
+/// Whether a DELETE returns the object instead of a Status. For a Namespace it does, although
+/// OpenAPI says otherwise.
 fn returns_deleted_object(resource: &Resource) -> bool {
     resource.described.returns_deleted_object
         || (&*resource.kind.group, &*resource.kind.kind) == ("", "Namespace")

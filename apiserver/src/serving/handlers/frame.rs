@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_framed_as_its_envelope_would_be() {
+    fn push_message_gives_the_same_bytes_as_write_protobuf() {
         let kind = GroupVersionKind::new("apps", "v1", "Deployment");
         for (framing, length) in [
             (EventFraming::Stream, 0),

@@ -72,8 +72,8 @@ const LIST_TYPES: [&str; 5] = [
 
 /// Serves a resource request: finds the resource's store, and calls the handler for the method.
 ///
-/// The futures of all handlers except get and list are boxed. Otherwise this function's future would be
-/// as large as the largest of them, and every request would pay for copying it.
+/// The futures of all handlers except get and list are boxed. Otherwise this function's future
+/// would be as large as the largest of them, and every request would pay for copying it.
 pub(crate) async fn serve(
     server: &Arc<Server>,
     request: AuthorizedRequest,
@@ -91,7 +91,7 @@ pub(crate) async fn serve(
         return Err(Status::unknown_resource().into());
     };
     registry::internal::check_servable(&resource)?;
-    note_deprecation(&request.record, &resource);
+    warn_if_deprecated(&request.record, &resource);
     let method = request.parts.method.clone();
     let subresource = match kind {
         PathKind::Subresource(subresource) => subresource,
@@ -139,7 +139,7 @@ pub(crate) async fn serve(
             Ok(Box::pin(delete::delete(call)).await?)
         }
         (PathKind::Action(action), _) => {
-            if let Some(produces) = action.produces() {
+            if let Some(produces) = action.response_media_types() {
                 call.check_accept(produces)?;
             }
             Box::pin(action::serve(call, action)).await
@@ -157,7 +157,7 @@ pub(crate) async fn serve(
 }
 
 /// Adds the warning and audit annotations for a deprecated resource.
-fn note_deprecation(record: &RequestContext, resource: &Resource) {
+fn warn_if_deprecated(record: &RequestContext, resource: &Resource) {
     let Some(Deprecation { warning, removed_release }) = &resource.deprecation else { return };
     record.warn(warning.clone());
     record.annotate("k8s.io/deprecated", "true");
@@ -193,8 +193,8 @@ impl ResourceRequest<'_> {
         HandlerReply::Json { code, text: codec::json::to_vec(&status).into(), accepted }
     }
 
-    /// The error for a method that the path does not support. kube-apiserver words it differently for
-    /// custom resources.
+    /// The error for a method that the path does not support. kube-apiserver words it differently
+    /// for custom resources.
     fn not_supported(&self) -> Status {
         if self.resource.is_typed() {
             return Status::method_not_allowed();

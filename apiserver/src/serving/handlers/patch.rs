@@ -8,7 +8,7 @@ use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
 use super::options::{WriteQuery, WriteVerb};
-use super::update::{tracked_as_sent, update_or_create};
+use super::update::{with_managed_fields_as_sent, update_or_create};
 use super::{ResourceRequest, unknown_format};
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::HandlerReply;
@@ -69,8 +69,8 @@ pub(super) async fn patch(
     let write = if patch_type == PatchType::Apply { WriteVerb::Apply } else { WriteVerb::Patch };
     let options = WriteQuery::read(&call.request.query, write)?;
     if patch_type == PatchType::Apply {
-        let applied = parse_applied(&text)?;
-        call.request.record.audit.note_request(|| sorted(&applied.object));
+        let applied = parse_apply_configuration(&text)?;
+        call.request.record.audit.note_request(|| with_sorted_keys(&applied.object));
         return apply(call, &options, applied, accepted).await;
     }
     let tree =
@@ -102,11 +102,11 @@ pub(super) async fn patch(
             context.drop_repeated_owners(&mut object);
             context.check_name(&object)?;
             let as_sent = if may_respell { patcher.as_sent(live, &object) } else { None };
-            Ok(tracked_as_sent(&context, live, object, as_sent))
+            Ok(with_managed_fields_as_sent(&context, live, object, as_sent))
         })
         .await;
     if let (Some(write_recorder), Ok(written)) = (write_recorder, &written) {
-        write_recorder.wrote(200, written);
+        write_recorder.record_write(200, written);
     }
     // The warnings are sent even if the write failed.
     for warning in warnings.into_inner() {
@@ -137,7 +137,7 @@ fn may_respell_quantities(resource: &Resource, patch: &[u8]) -> bool {
 }
 
 /// Sorts an applied document's keys, as kube-apiserver's audit log does for YAML.
-fn sorted(document: &Value) -> Value {
+fn with_sorted_keys(document: &Value) -> Value {
     let mut document = document.clone();
     document.sort_all_objects();
     document
@@ -149,9 +149,9 @@ struct ApplyConfiguration {
     repeated_keys: RepeatedKeys,
 }
 
-fn parse_applied(text: &[u8]) -> Result<ApplyConfiguration, Status> {
-    // kube-apiserver parses the body in two steps, and its message names the step that failed. A body
-    // that starts with `{` always passes the first.
+fn parse_apply_configuration(text: &[u8]) -> Result<ApplyConfiguration, Status> {
+    // kube-apiserver parses the body in two steps, and its message names the step that failed. A
+    // body that starts with `{` always passes the first.
     let phase = match text.trim_ascii_start().first() {
         Some(b'{') => "decoding patch: error converting YAML to JSON",
         _ => "encoding patch",
@@ -174,7 +174,7 @@ async fn apply(
     let apply = |live: Option<&Value>| {
         let updated = context.applied(live, applied, options.force)?;
         context.check_name(&updated.object)?;
-        check_repeated(repeated_keys, options, &call.request)?;
+        check_duplicate_keys(repeated_keys, options, &call.request)?;
         Ok(updated)
     };
     let create = || async {
@@ -196,7 +196,7 @@ async fn apply(
     let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     if let Some(write_recorder) = write_recorder {
-        write_recorder.wrote(code, &written);
+        write_recorder.record_write(code, &written);
     }
     if code == 201 {
         call.log_create(options);
@@ -205,7 +205,7 @@ async fn apply(
 }
 
 /// Rejects duplicate keys or warns about them, according to `fieldValidation`.
-fn check_repeated(
+fn check_duplicate_keys(
     repeated_keys: &RepeatedKeys,
     options: &WriteQuery,
     request: &AuthorizedRequest,

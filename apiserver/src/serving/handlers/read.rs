@@ -47,7 +47,7 @@ pub(super) async fn get(call: &ResourceRequest<'_>) -> Result<HandlerReply, Stat
         "" => Freshness::Consistent,
         "0" => Freshness::Any,
         text => {
-            let revision = parse_uint(text).map_err(|why| malformed_in_get(call, text, &why))?;
+            let revision = parse_uint(text).map_err(|why| malformed_version_error(call, text, &why))?;
             Freshness::NotOlderThan(Revision(revision))
         }
     };
@@ -57,7 +57,7 @@ pub(super) async fn get(call: &ResourceRequest<'_>) -> Result<HandlerReply, Stat
     call.respond(200, &entry.object, accepted)
 }
 
-fn malformed_in_get(call: &ResourceRequest<'_>, text: &str, why: &str) -> Status {
+fn malformed_version_error(call: &ResourceRequest<'_>, text: &str, why: &str) -> Status {
     let message = malformed_version_message(text, why);
     if !call.server.catalog.features().has(Change::InvalidGetRevision) {
         return Status::other(message);
@@ -78,7 +78,7 @@ pub(super) async fn list(call: &ResourceRequest<'_>) -> Result<HandlerReply, Sta
     call.drop_limit_if_cached(&mut options);
     let form = call.presenter(accepted)?.form;
     let mut page = call.page(&options).await?;
-    page.meta.shard_selector = call.shown_shards(&options, accepted.transform);
+    page.meta.shard_selector = call.reported_shard_selector(&options, accepted.transform);
     Box::pin(call.respond_with_list(form, page)).await
 }
 
@@ -114,11 +114,11 @@ impl ResourceRequest<'_> {
         let key = self.resource.key(&self.namespace, &self.name);
         let found = self.store.cache.get(&key, freshness).await;
         let found = found.map_err(|error| errors::read(&error))?;
-        let found = self.as_served(found.into_iter().collect()).await?.pop();
+        let found = self.convert_to_served_version(found.into_iter().collect()).await?.pop();
         found.ok_or_else(|| Status::not_found(self.resource.group_resource(), &self.name))
     }
 
-    async fn as_served(&self, entries: Vec<ObjectEntry>) -> Result<Vec<ObjectEntry>, Status> {
+    async fn convert_to_served_version(&self, entries: Vec<ObjectEntry>) -> Result<Vec<ObjectEntry>, Status> {
         registry::internal::as_read(&self.server.registry, &self.resource, entries).await
     }
 
@@ -142,7 +142,7 @@ impl ResourceRequest<'_> {
 
     /// Takes a page from a cached list. `start` is the key at which a continued list resumes,
     /// relative to the namespace's prefix.
-    async fn page_of_cached(
+    async fn page_from_cache(
         &self,
         list: List<Object>,
         start: Option<&str>,
@@ -163,22 +163,22 @@ impl ResourceRequest<'_> {
             if unfiltered && !conversion::is_needed(&self.resource, &candidates[..count]) {
                 (PageEntries::CachedRange(list.clone(), ahead.start..ahead.start + count), count)
             } else {
-                self.pick(candidates, options, limit).await?
+                self.select_matching(candidates, options, limit).await?
             };
         let rest = if self.selects_one_name(options) { 0 } else { candidates.len() - examined };
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
         if rest > 0
             && let Some(last) = candidates[..examined].last()
         {
-            meta.continue_token = token_after(last, &prefix, list.revision);
+            meta.continue_token = continue_token_after(last, &prefix, list.revision);
             meta.remaining_items = unfiltered.then_some(rest);
         }
         Ok(ListPage { entries, meta })
     }
 
-    /// Like [`Self::page_of_cached`], for a revision that must be read from the storage backend. It
-    /// reads batches of doubling size, to avoid reading all the objects after the page.
-    async fn page_of_stored(
+    /// Like [`Self::page_from_cache`], for a revision that must be read from the storage backend.
+    /// It reads batches of doubling size, to avoid reading all the objects after the page.
+    async fn page_from_backend(
         &self,
         list: StoredList<'_, impl Decoder<Object = Object>>,
         start: Option<&str>,
@@ -196,13 +196,13 @@ impl ResourceRequest<'_> {
             let part = storage::Page { from: Some(from), limit: Some(step + 1) };
             let read = list.read(&prefix, part).await.map_err(failure)?;
             let candidates = &read[..step.min(read.len())];
-            let (picked, examined) = self.pick(candidates, options, limit - entries.len()).await?;
+            let (picked, examined) = self.select_matching(candidates, options, limit - entries.len()).await?;
             entries.extend_from_slice(&picked);
             let Some((last, next)) = read[..examined].last().zip(read.get(examined)) else { break };
             from = next.key.as_str().to_owned();
             if entries.len() == limit {
                 if !self.selects_one_name(options) {
-                    meta.continue_token = token_after(last, &prefix, list.revision);
+                    meta.continue_token = continue_token_after(last, &prefix, list.revision);
                 }
                 if is_unfiltered(options) {
                     meta.remaining_items = Some(list.count(&prefix, &from).await.map_err(failure)?);
@@ -216,25 +216,25 @@ impl ResourceRequest<'_> {
     }
 
     /// Returns up to `limit` matching objects in the served version, and the number examined.
-    async fn pick(
+    async fn select_matching(
         &self,
         candidates: &[ObjectEntry],
         options: &ListOptions,
         limit: usize,
     ) -> Result<(PageEntries, usize), Status> {
         if depends_on_version(options, &self.resource) {
-            return self.convert_and_pick(candidates, options, limit).await;
+            return self.convert_and_select_matching(candidates, options, limit).await;
         }
         let mut rest = candidates.iter();
         let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
         let entries = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
-        let entries = self.as_served(entries).await?;
+        let entries = self.convert_to_served_version(entries).await?;
         Ok((PageEntries::Picked(entries.into()), candidates.len() - rest.len()))
     }
 
-    /// Like [`Self::pick`], for selectors that must see the converted objects. It converts batches
-    /// of doubling size, to avoid converting all the objects after the page.
-    async fn convert_and_pick(
+    /// Like [`Self::select_matching`], for selectors that must see the converted objects. It
+    /// converts batches of doubling size, to avoid converting all the objects after the page.
+    async fn convert_and_select_matching(
         &self,
         candidates: &[ObjectEntry],
         options: &ListOptions,
@@ -245,7 +245,7 @@ impl ResourceRequest<'_> {
         while entries.len() < limit && examined < candidates.len() {
             let rest = &candidates[examined..];
             let step = &rest[..limit.max(examined).min(rest.len())];
-            let mut converted = self.as_served(step.to_vec()).await?.into_iter();
+            let mut converted = self.convert_to_served_version(step.to_vec()).await?.into_iter();
             let is_taken = |entry: &ObjectEntry| selects(options, &self.resource, &entry.object);
             let room = limit - entries.len();
             entries.extend(converted.by_ref().filter(is_taken).take(room));
@@ -272,14 +272,14 @@ impl ResourceRequest<'_> {
         if filter.values.is_empty() || list.entries.len() < page_size(options) {
             return Ok(list);
         }
-        // A full page gets a continue token if any object follows it, even one that does not match. The
-        // index cannot tell that, so all objects of the namespace are candidates.
+        // A full page gets a continue token if any object follows it, even one that does not match.
+        // The index cannot tell that, so all objects of the namespace are candidates.
         let prefix = self.resource.key_prefix_in(&self.namespace);
         cache.list_matching(&Filter { prefix, values: Vec::new() }, freshness).await
     }
 
-    /// The part of the list that the options ask for, in the state that `continue`, `resourceVersion` and
-    /// `resourceVersionMatch` select.
+    /// The part of the list that the options ask for, in the state that `continue`,
+    /// `resourceVersion` and `resourceVersionMatch` select.
     pub(super) async fn page(&self, options: &ListOptions) -> Result<ListPage, Status> {
         let version = options.resource_version.as_str();
         if !options.continue_token.is_empty() {
@@ -312,7 +312,7 @@ impl ResourceRequest<'_> {
             None if version.is_empty() => self.candidates(options, Freshness::Consistent).await,
             None => self.candidates(options, Freshness::Any).await,
         };
-        self.page_of_cached(list.map_err(|error| errors::read(&error))?, None, options).await
+        self.page_from_cache(list.map_err(|error| errors::read(&error))?, None, options).await
     }
 
     /// Ignores `limit` if `resourceVersion=0`, as kube-apiserver does when it lists from its watch
@@ -336,7 +336,7 @@ impl ResourceRequest<'_> {
             return self.page_at(Revision(revision), start, options).await;
         }
         let list = self.store.cache.list(Freshness::Consistent).await;
-        self.page_of_cached(list.map_err(|error| errors::read(&error))?, start, options).await
+        self.page_from_cache(list.map_err(|error| errors::read(&error))?, start, options).await
     }
 
     /// A page of the list at an exact revision.
@@ -347,15 +347,15 @@ impl ResourceRequest<'_> {
         options: &ListOptions,
     ) -> Result<ListPage, Status> {
         match self.store.cache.past(revision).await {
-            Ok(PastList::Cached(list)) => self.page_of_cached(list, start, options).await,
-            Ok(PastList::Stored(list)) => self.page_of_stored(list, start, options).await,
+            Ok(PastList::Cached(list)) => self.page_from_cache(list, start, options).await,
+            Ok(PastList::Stored(list)) => self.page_from_backend(list, start, options).await,
             Err(error) => Err(list_failure(&error, start)),
         }
     }
 }
 
-/// If the revision of a continued list is compacted, the 410 carries a new token, with which the client can
-/// go on from the same key in the current state.
+/// If the revision of a continued list is compacted, the 410 carries a new token, with which the
+/// client can go on from the same key in the current state.
 fn list_failure(error: &ReadError, start: Option<&str>) -> Status {
     let (ReadError::TooOld { .. }, Some(start)) = (error, start) else {
         return errors::read(error);
@@ -366,7 +366,7 @@ fn list_failure(error: &ReadError, start: Option<&str>) -> Status {
     status
 }
 
-fn token_after(last: &ObjectEntry, prefix: &str, revision: Revision) -> String {
+fn continue_token_after(last: &ObjectEntry, prefix: &str, revision: Revision) -> String {
     let key = last.key.as_str().strip_prefix(prefix).unwrap_or_default();
     ContinueToken::after(key, Some(revision.0)).encode()
 }

@@ -40,7 +40,7 @@ impl ResourceRequest<'_> {
 
     /// The shard selector to report in the list's `shardInfo`. `None` if there is none, or if the
     /// requested representation omits it.
-    pub(super) fn shown_shards(
+    pub(super) fn reported_shard_selector(
         &self,
         options: &ListOptions,
         transform: Transform,

@@ -27,8 +27,8 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
     context.check_name(&object)?;
     call.check_name()?;
-    // Decoding normalises quantities, such as `0.5` to `500m`. Inside atomic lists, kube-apiserver's
-    // managedFields compare them as they were sent.
+    // Decoding normalises quantities, such as `0.5` to `500m`. Inside atomic lists,
+    // kube-apiserver's managedFields compare them as they were sent.
     let mut as_sent = None;
     if call.resource.is_typed() {
         as_sent =
@@ -37,7 +37,7 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let (code, written) = put(&context, &object, as_sent).await?;
     if let Some(write_recorder) = write_recorder {
-        write_recorder.wrote(code, &written);
+        write_recorder.record_write(code, &written);
     }
     if code == 201 {
         call.log_create(&options);
@@ -45,8 +45,9 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     call.respond(code, &written, accepted)
 }
 
-/// Replaces the stored object, or creates it if the resource allows that. Returns the status code and
-/// the result. If `as_sent` is given, managedFields are computed from it instead of from `object`.
+/// Replaces the stored object, or creates it if the resource allows that. Returns the status code
+/// and the result. If `as_sent` is given, managedFields are computed from it instead of from
+/// `object`.
 async fn put(
     context: &WriteContext<'_>,
     object: &Value,
@@ -54,7 +55,7 @@ async fn put(
 ) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
     let propose = |live: &Value| {
-        let updated = tracked_as_sent(context, live, object.clone(), as_sent.clone());
+        let updated = with_managed_fields_as_sent(context, live, object.clone(), as_sent.clone());
         Ok(UpdatedObject { uid: uid.clone(), ..updated })
     };
     let create = || async {
@@ -73,7 +74,7 @@ async fn put(
 
 /// Wraps `object` as the result of an update. If `as_sent` (the object with the client's spelling
 /// of quantities) is given, managedFields are computed from it.
-pub(super) fn tracked_as_sent(
+pub(super) fn with_managed_fields_as_sent(
     context: &WriteContext<'_>,
     live: &Value,
     mut object: Value,
@@ -109,8 +110,8 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
         let uid_before =
             context.store.cache.peek(&key).map(|entry| entry.object.metadata.uid.clone());
         let updated = context.update(&propose).await;
-        // NotFound can also be about another object, such as the namespace or a binding's role. So `live`
-        // must confirm that this one is gone, or that another client has created it again.
+        // NotFound can also be about another object, such as the namespace or a binding's role. So
+        // `live` must confirm that this one is gone, or that another client has created it again.
         let is_new = |live: ObjectEntry| Some(&live.object.metadata.uid) != uid_before.as_ref();
         let was_deleted_meanwhile = create.is_some()
             && matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }))

@@ -61,7 +61,7 @@ impl ReplicaStall {
         before.or(raw.status().failure).map(Self::Behind).or(any.map(Self::Unreadable))
     }
 
-    fn why(&self) -> &str {
+    fn reason(&self) -> &str {
         let (Self::Behind(why) | Self::Unreadable(why)) = self;
         why
     }
@@ -94,7 +94,7 @@ struct PollResult {
 impl PollResult {
     /// Returns a stall if the last poll was more than `LAG_MAX` ago. The process was then probably
     /// suspended, and has missed changes without seeing an error.
-    fn pause(&self, now: SystemTime) -> Option<ReplicaStall> {
+    fn stall_if_paused(&self, now: SystemTime) -> Option<ReplicaStall> {
         let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
         was_paused
             .then(|| ReplicaStall::Behind(format!("it was paused for about {LAG_MAX:?} or longer")))
@@ -134,7 +134,7 @@ impl ReplicaSync {
             let mut detector = StallDetector::new(Instant::now());
             while let Some((failure, stored, cached, raw, failing)) = look() {
                 let now = SystemClock.now();
-                let pause = sender.borrow().pause(now);
+                let pause = sender.borrow().stall_if_paused(now);
                 let has_caught_up = pause.is_none() || raw.catch_up().await.is_ok();
                 drop(raw);
                 detector.add_sample(failure.or(pause), stored, cached, Instant::now());
@@ -158,12 +158,12 @@ impl ReplicaSync {
 
     fn stall(&self) -> Option<ReplicaStall> {
         let polled = self.0.get()?.borrow();
-        polled.stall.clone().or_else(|| polled.pause(SystemClock.now()))
+        polled.stall.clone().or_else(|| polled.stall_if_paused(SystemClock.now()))
     }
 
     /// The reason why the replica is out of sync with etcd, or `None` if it is in sync.
     pub(super) fn failure(&self) -> Option<String> {
-        self.stall().map(|stall| stall.why().to_owned())
+        self.stall().map(|stall| stall.reason().to_owned())
     }
 
     /// Rejects a request whose response or permission may be out of date.
@@ -174,7 +174,7 @@ impl ReplicaSync {
             return Ok(());
         }
         let message = if user.is_in(MASTERS_GROUP) {
-            format!("{REFUSAL}: {}", stall.why())
+            format!("{REFUSAL}: {}", stall.reason())
         } else {
             // Other users do not get the cause, because it names objects and addresses.
             REFUSAL.to_owned()
@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_stall_leaves_the_cache_time_to_end_a_watch() {
+    async fn an_out_of_sync_replica_ends_watches_only_after_the_grace_period() {
         let stall = Some(ReplicaStall::Behind("a".into()));
         let (_sender, polled) = watch::channel(PollResult { stall, at: SystemClock.now() });
         let begin = Instant::now();
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_ends_only_after_the_caches_have_what_was_missed() {
+    fn a_stall_ends_only_after_the_caches_have_caught_up() {
         let behind = ReplicaStall::Behind("a".into());
         let unreadable = ReplicaStall::Unreadable("b".into());
         let late = ReplicaStall::Behind("the caches are more than 5s behind".into());

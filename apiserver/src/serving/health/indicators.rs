@@ -22,7 +22,7 @@ pub(crate) struct HealthIndicators(Mutex<BTreeMap<(&'static str, &'static str), 
 impl HealthIndicators {
     /// Records the result of one check. This is called for requests such as `/readyz`, but not for
     /// single checks such as `/readyz/etcd`.
-    pub(crate) fn note(&self, check: &'static str, endpoint: HealthEndpoint, passed: bool) {
+    pub(crate) fn record_result(&self, check: &'static str, endpoint: HealthEndpoint, passed: bool) {
         let mut all = self.0.lock();
         let results = all.entry((check, endpoint.name())).or_default();
         results.passed += u64::from(passed);
@@ -89,10 +89,10 @@ mod tests {
     #[test]
     fn last_result_and_totals_are_reported() {
         let indicators = HealthIndicators::default();
-        indicators.note("etcd", HealthEndpoint::Livez, false);
-        indicators.note("etcd", HealthEndpoint::Livez, true);
-        indicators.note("etcd", HealthEndpoint::Livez, true);
-        indicators.note("ping", HealthEndpoint::Readyz, true);
+        indicators.record_result("etcd", HealthEndpoint::Livez, false);
+        indicators.record_result("etcd", HealthEndpoint::Livez, true);
+        indicators.record_result("etcd", HealthEndpoint::Livez, true);
+        indicators.record_result("ping", HealthEndpoint::Readyz, true);
         let text = indicators.text(7.0);
         let lines: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(

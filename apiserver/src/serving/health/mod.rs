@@ -184,7 +184,7 @@ impl HealthChecks {
                 continue;
             }
             let failure = self.failure(sources, endpoint, name);
-            self.indicators.note(name, endpoint, failure.is_none());
+            self.indicators.record_result(name, endpoint, failure.is_none());
             if let Some(why) = failure {
                 tracing::warn!(check = name, why, "a health check fails");
                 lines.push_str(&format!("[-]{name} failed: reason withheld\n"));
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn readiness_ends_with_shutdown() {
+    fn shutdown_is_the_last_readiness_check() {
         assert_eq!(HealthEndpoint::Readyz.checks(true).last(), Some("shutdown"));
         assert_eq!(HealthEndpoint::Readyz.checks(true).count(), 36);
         assert_eq!(HealthEndpoint::Livez.checks(true).count(), 34);

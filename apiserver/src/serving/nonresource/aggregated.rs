@@ -43,7 +43,7 @@ const FIRST_CHECK_POLL: Duration = Duration::from_millis(10);
 pub(super) fn groups(server: &Server) -> Value {
     let mut groups = server.served().documents.groups();
     let listing = server.aggregator.listing();
-    remove_taken_over(server, &listing, groups.items_mut("groups"), "/name");
+    remove_aggregated_versions(server, &listing, groups.items_mut("groups"), "/name");
     listing.add_to_groups(&mut groups);
     order_versions(server, &listing, groups.items_mut("groups"), "/name");
     groups
@@ -54,7 +54,7 @@ pub(super) fn all_groups(server: &Server) -> Aggregated {
     let listing = server.aggregator.listing();
     let mut groups: Value =
         serde_json::from_slice(&server.served().documents.all_groups().text).unwrap_or_default();
-    remove_taken_over(server, &listing, groups.items_mut("items"), "/metadata/name");
+    remove_aggregated_versions(server, &listing, groups.items_mut("items"), "/metadata/name");
     listing.add_to_aggregated(&mut groups);
     order_versions(server, &listing, groups.items_mut("items"), "/metadata/name");
     Aggregated::new(&groups)
@@ -75,7 +75,7 @@ pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
 
 /// Removes from `groups` the local versions that an APIService assigns to an aggregated server.
 /// `name_at` is the JSON pointer to a group's name.
-fn remove_taken_over(
+fn remove_aggregated_versions(
     server: &Server,
     listing: &Listing,
     groups: IterMut<'_, Value>,
@@ -84,7 +84,7 @@ fn remove_taken_over(
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
         if let Some(versions) = group["versions"].as_array_mut() {
-            versions.retain(|entry| !takes_over(server, listing, &name, entry.text("version")));
+            versions.retain(|entry| !is_aggregated_version(server, listing, &name, entry.text("version")));
         }
     }
 }
@@ -95,12 +95,12 @@ fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
         let Some(versions) = group["versions"].as_array_mut() else { continue };
-        if !versions.iter().any(|entry| takes_over(server, listing, &name, entry.text("version"))) {
+        if !versions.iter().any(|entry| is_aggregated_version(server, listing, &name, entry.text("version"))) {
             continue;
         }
         versions.sort_by_cached_key(|entry| {
             let version = entry.text("version");
-            let stored = stored(server, &format!("{version}.{name}")).unwrap_or_default();
+            let stored = stored_api_service(server, &format!("{version}.{name}")).unwrap_or_default();
             (Reverse(stored["spec"].int("versionPriority")), version_order(version))
         });
         if group.has("preferredVersion") {
@@ -109,7 +109,7 @@ fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>
     }
 }
 
-fn stored(server: &Server, api_service: &str) -> Option<Value> {
+fn stored_api_service(server: &Server, api_service: &str) -> Option<Value> {
     server.served().object("apiregistration.k8s.io", "apiservices", "", api_service)
 }
 
@@ -126,7 +126,7 @@ pub(crate) fn is_taken_over(server: &Server, route: &RequestRoute, path: &str) -
 
 /// Whether an aggregated server in `listing` serves this group version. Its discovery entry then
 /// replaces any CRD's entry.
-fn takes_over(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
+fn is_aggregated_version(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
     !listing.is_empty()
         && serving::api_service_of(&server.catalog.peek(), group, version)
             .is_some_and(|name| listing.remote(&name).is_some())
@@ -136,7 +136,7 @@ fn takes_over(server: &Server, listing: &Listing, group: &str, version: &str) ->
 /// document for the same group version.
 pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
     if let Some(paths) = index["paths"].as_object_mut() {
-        paths.retain(|key, _| owner(server, key).is_none());
+        paths.retain(|key, _| api_service_for_prefix(server, key).is_none());
     }
     server.aggregator.listing().add_to_openapi(index);
 }
@@ -144,14 +144,14 @@ pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
 /// The name of the APIService that hands this path to another server.
 pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
     match path.strip_prefix("/openapi/v3/") {
-        Some(key) if key.split('/').count() == 3 => owner(server, key),
-        _ => owner(server, path.strip_prefix('/')?),
+        Some(key) if key.split('/').count() == 3 => api_service_for_prefix(server, key),
+        _ => api_service_for_prefix(server, path.strip_prefix('/')?),
     }
 }
 
 /// For a path that begins with `apis/GROUP/VERSION`, returns the name of the APIService that
 /// assigns that group version to an aggregated server.
-fn owner(server: &Server, path: &str) -> Option<String> {
+fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
     let mut segments = path.strip_prefix("apis/")?.split('/');
     let (group, version) = segments.next().zip(segments.next())?;
     serving::api_service_of(&server.catalog.peek(), group, version)
@@ -160,9 +160,9 @@ fn owner(server: &Server, path: &str) -> Option<String> {
 /// Returns the aggregated server of an APIService. If the stored APIService is `Available`, this
 /// first waits for an availability check that is newer than this server's start and than the
 /// APIService's last change.
-async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote>> {
+async fn remote_after_availability_check(server: &Server, api_service: &str) -> Option<Arc<Remote>> {
     let was_available = || {
-        let stored = stored(server, api_service).unwrap_or_default();
+        let stored = stored_api_service(server, api_service).unwrap_or_default();
         let mut conditions = stored["status"].items("conditions").iter();
         conditions
             .any(|condition| condition["type"] == "Available" && condition["status"] == "True")
@@ -193,10 +193,10 @@ pub(super) async fn forward(
     // Only this server's own webhook calls wait for the first availability check. A client can
     // retry after a 503, but a webhook with `failurePolicy: Ignore` would be skipped.
     let remote = match request.connection.own_user {
-        Some(_) => checked_remote(server, api_service).await,
+        Some(_) => remote_after_availability_check(server, api_service).await,
         None => server.aggregator.listing().remote(api_service).cloned(),
     };
-    let remote = remote.ok_or_else(|| failure(&ForwardError::Unavailable))?;
+    let remote = remote.ok_or_else(|| forwarding_failure(&ForwardError::Unavailable))?;
     let body = read_body(&mut request.body).await?;
     if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
         Arc::make_mut(&mut request.user).uid.clear();
@@ -229,7 +229,7 @@ pub(super) async fn forward(
     } else {
         in_own_task(forwarding).await
     };
-    let (mut head, body) = response.map_err(|error| failure(&error))?.into_parts();
+    let (mut head, body) = response.map_err(|error| forwarding_failure(&error))?.into_parts();
     let body = CheckedBody::new(body, head.version);
     head.version = http::Version::default();
     if deadline.is_some() {
@@ -244,8 +244,8 @@ pub(super) async fn forward(
     let stopped = server.stop.clone().cancelled_owned();
     let body = match deadline {
         None if info.verb == "watch" => Body::from_stream(body.take_until(stopped)),
-        None => until(stopped, body),
-        Some(deadline) => until(tokio::time::sleep_until(deadline), body),
+        None => body_aborted_on(stopped, body),
+        Some(deadline) => body_aborted_on(tokio::time::sleep_until(deadline), body),
     };
     Ok(HandlerReply::Raw(Box::new(http::Response::from_parts(head, body))))
 }
@@ -264,13 +264,13 @@ async fn upgrade(
     let mut outgoing = Request::from_parts((**parts).clone(), ());
     let backend = remote
         .prepare_upgrade(&*server.catalog, sender, &mut outgoing)
-        .map_err(|error| failure(&error))?;
+        .map_err(|error| forwarding_failure(&error))?;
     let reply = slot.upgrade(&mut request, upgrading, &backend, outgoing).await;
-    reply.map_err(|why| failure(&ForwardError::Unreachable(why.to_string())))
+    reply.map_err(|why| forwarding_failure(&ForwardError::Unreachable(why.to_string())))
 }
 
 /// A body that fails when `end` completes, so that the client can tell that it is truncated.
-fn until(
+fn body_aborted_on(
     end: impl Future<Output = ()> + Send + 'static,
     body: impl Stream<Item = Result<Bytes, BodyError>> + Send + Unpin + 'static,
 ) -> Body {
@@ -283,7 +283,7 @@ fn until(
     }))
 }
 
-fn failure(error: &ForwardError) -> RequestFailure {
+fn forwarding_failure(error: &ForwardError) -> RequestFailure {
     let text = |code| RequestFailure::Text { code, text: format!("{error}\n") };
     match error {
         ForwardError::Unavailable => text(503),

@@ -79,7 +79,7 @@ pub(super) async fn aggregated(
         MediaType::Protobuf => AGGREGATED_PROTOBUF,
     };
     let mut response = if request.header(&IF_NONE_MATCH) == document.etag {
-        raw(304, content_type, Bytes::new())
+        raw_response(304, content_type, Bytes::new())
     } else {
         let record = &request.record;
         record.audit.note_response_text(|| document.text.clone());
@@ -133,13 +133,13 @@ pub(super) fn root(documents: &Documents, health: &HealthChecks) -> Value {
 }
 
 /// The response with a document of OIDC discovery, which clients may cache for an hour.
-pub(super) fn cacheable(content_type: &'static str, document: &Value) -> HandlerReply {
-    let mut response = raw(200, content_type, json::to_vec(document).into());
+pub(super) fn cacheable_reply(content_type: &'static str, document: &Value) -> HandlerReply {
+    let mut response = raw_response(200, content_type, json::to_vec(document).into());
     insert(response.headers_mut(), CACHE_CONTROL, "public, max-age=3600");
     HandlerReply::Raw(Box::new(response))
 }
 
-pub(super) fn raw(code: u16, content_type: &'static str, body: Bytes) -> Response<Body> {
+pub(super) fn raw_response(code: u16, content_type: &'static str, body: Bytes) -> Response<Body> {
     let mut response = Response::new(Body::from(body));
     *response.status_mut() = StatusCode::from_u16(code).unwrap_or(StatusCode::OK);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));

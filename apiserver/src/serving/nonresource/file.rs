@@ -12,7 +12,7 @@ use http::header::{
 use http::{HeaderMap, Response, StatusCode};
 use jiff::fmt::rfc2822::DateTimeParser;
 
-use super::documents::{insert, raw};
+use super::documents::{insert, raw_response};
 use https::header_text;
 
 /// A document with its ETag and modification time.
@@ -41,24 +41,24 @@ impl StaticDocument {
     }
 
     /// Whether a request with these headers gets the whole document.
-    pub(super) fn is_wanted_whole(&self, headers: &HeaderMap) -> bool {
-        self.wanted(headers) == RequestedContent::Whole
+    pub(super) fn is_requested_in_full(&self, headers: &HeaderMap) -> bool {
+        self.requested_content(headers) == RequestedContent::Whole
     }
 
     /// The response to a request with these headers: 200, 206, 304 or 416.
     pub(super) fn answer(&self, headers: &HeaderMap, content_type: &'static str) -> Response<Body> {
-        let mut response = match self.wanted(headers) {
-            RequestedContent::Whole => raw(200, content_type, self.bytes.clone()),
+        let mut response = match self.requested_content(headers) {
+            RequestedContent::Whole => raw_response(200, content_type, self.bytes.clone()),
             RequestedContent::Part(part) => {
                 let length = self.bytes.len();
                 let shown = format!("bytes {}-{}/{length}", part.start, part.end - 1);
-                let mut response = raw(206, content_type, self.bytes.slice(part));
+                let mut response = raw_response(206, content_type, self.bytes.slice(part));
                 insert(response.headers_mut(), CONTENT_RANGE, &shown);
                 response
             }
             RequestedContent::Nothing => {
                 let mut response = empty_response(StatusCode::NOT_MODIFIED);
-                self.tag(response.headers_mut());
+                self.insert_etag(response.headers_mut());
                 return response;
             }
             RequestedContent::Impossible(why) => return self.range_not_satisfiable(why),
@@ -69,26 +69,26 @@ impl StaticDocument {
 
     /// Adds the headers that clients need for conditional and range requests.
     pub(super) fn insert_cache_headers(&self, headers: &mut HeaderMap) {
-        self.tag(headers);
+        self.insert_etag(headers);
         insert(headers, ACCEPT_RANGES, "bytes");
         insert(headers, LAST_MODIFIED, &http_date(self.modified));
     }
 
-    fn tag(&self, headers: &mut HeaderMap) {
+    fn insert_etag(&self, headers: &mut HeaderMap) {
         if !self.etag.is_empty() {
             insert(headers, ETAG, &self.etag);
         }
     }
 
     fn range_not_satisfiable(&self, why: &str) -> Response<Body> {
-        let mut response = raw(416, "text/plain; charset=utf-8", format!("{why}\n").into());
+        let mut response = raw_response(416, "text/plain; charset=utf-8", format!("{why}\n").into());
         let headers = response.headers_mut();
         insert(headers, X_CONTENT_TYPE_OPTIONS, "nosniff");
         insert(headers, CONTENT_RANGE, &format!("bytes */{}", self.bytes.len()));
         response
     }
 
-    fn wanted(&self, headers: &HeaderMap) -> RequestedContent {
+    fn requested_content(&self, headers: &HeaderMap) -> RequestedContent {
         if self.is_cached_by_client(headers) {
             return RequestedContent::Nothing;
         }
@@ -99,7 +99,7 @@ impl StaticDocument {
         if range.is_empty() || range.contains(',') || !(condition.is_empty() || is_same) {
             return RequestedContent::Whole;
         }
-        part(range, self.bytes.len())
+        parse_range(range, self.bytes.len())
     }
 
     fn is_cached_by_client(&self, headers: &HeaderMap) -> bool {
@@ -115,7 +115,7 @@ impl StaticDocument {
 }
 
 /// Parses a `Range` header with one range: `bytes=A-B`, `bytes=A-` or `bytes=-N`.
-fn part(range: &str, length: usize) -> RequestedContent {
+fn parse_range(range: &str, length: usize) -> RequestedContent {
     const INVALID: RequestedContent = RequestedContent::Impossible("invalid range");
     let Some((start, end)) = range.strip_prefix("bytes=").and_then(|range| range.split_once('-'))
     else {
@@ -154,12 +154,12 @@ mod tests {
 
     use super::*;
 
-    fn wanted(headers: &[(HeaderName, &str)]) -> RequestedContent {
+    fn requested_content(headers: &[(HeaderName, &str)]) -> RequestedContent {
         let modified = Timestamp::from_unix_seconds(1_000_000_000).unwrap();
         let file = StaticDocument::new("0123456789".into(), "\"tag\"".to_owned(), modified);
         let mut map = HeaderMap::new();
         headers.iter().for_each(|(name, value)| insert(&mut map, name.clone(), value));
-        file.wanted(&map)
+        file.requested_content(&map)
     }
 
     #[test]
@@ -173,7 +173,7 @@ mod tests {
             (IF_MODIFIED_SINCE, "Sun, 09 Sep 2001 01:46:39 GMT", RequestedContent::Whole),
             (IF_MODIFIED_SINCE, "yesterday", RequestedContent::Whole),
         ] {
-            assert_eq!(wanted(&[(header, value)]), expected, "{value}");
+            assert_eq!(requested_content(&[(header, value)]), expected, "{value}");
         }
     }
 
@@ -190,11 +190,11 @@ mod tests {
             ("bytes=-", RequestedContent::Impossible("invalid range")),
             ("lines=1-2", RequestedContent::Impossible("invalid range")),
         ] {
-            assert_eq!(wanted(&[(RANGE, range)]), expected, "{range}");
+            assert_eq!(requested_content(&[(RANGE, range)]), expected, "{range}");
         }
         let other = [(RANGE, "bytes=2-4"), (IF_RANGE, "\"other\"")];
-        assert_eq!(wanted(&other), RequestedContent::Whole);
+        assert_eq!(requested_content(&other), RequestedContent::Whole);
         let same = [(RANGE, "bytes=2-4"), (IF_RANGE, "\"tag\"")];
-        assert_eq!(wanted(&same), RequestedContent::Part(2..5));
+        assert_eq!(requested_content(&same), RequestedContent::Part(2..5));
     }
 }

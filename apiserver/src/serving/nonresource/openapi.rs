@@ -10,7 +10,7 @@ use registry::documents::{Documents, Encoding, OpenApi, Rendered};
 use registry::internal::kept;
 
 use super::aggregated;
-use super::documents::{insert, raw};
+use super::documents::{insert, raw_response};
 use super::file::{StaticDocument, empty_response};
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, HandlerReply, RequestFailure};
@@ -38,12 +38,12 @@ pub(super) async fn v2(
 ) -> Result<HandlerReply, RequestFailure> {
     const VARIES_BY: [&str; 2] = ["Accept-Encoding", "Accept"];
     let Some((content_type, encoding)) = negotiate(request, V2_PROTOBUF) else {
-        return Ok(vary(empty_response(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
+        return Ok(reply_with_vary(empty_response(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
-    let file = file(documents.openapi.v2(encoding, now).await?);
+    let file = static_document(documents.openapi.v2(encoding, now).await?);
     let headers = &request.parts.headers;
-    if !file.is_wanted_whole(headers) {
-        return Ok(vary(file.answer(headers, content_type), &VARIES_BY));
+    if !file.is_requested_in_full(headers) {
+        return Ok(reply_with_vary(file.answer(headers, content_type), &VARIES_BY));
     }
     let body = file.bytes.clone();
     let mut response = response::compressed_and_cached(
@@ -55,7 +55,7 @@ pub(super) async fn v2(
     )
     .await;
     file.insert_cache_headers(response.headers_mut());
-    Ok(vary(response, &VARIES_BY))
+    Ok(reply_with_vary(response, &VARIES_BY))
 }
 
 /// Serves `/openapi/v3`, the index of the OpenAPI documents of all group versions.
@@ -89,25 +89,25 @@ pub(super) async fn v3(
         return Ok(HandlerReply::Raw(Box::new(empty_response(StatusCode::NOT_FOUND))));
     };
     let Some((content_type, encoding)) = negotiate(request, V3_PROTOBUF) else {
-        return Ok(vary(empty_response(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
+        return Ok(reply_with_vary(empty_response(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
     };
     let requested_hash = request.query.first("hash");
     if let Some(requested) = requested_hash {
         let hash = openapi.v3_hash(document, now).await?;
         if requested != hash {
-            let mut response = raw(301, JSON, Bytes::new());
+            let mut response = raw_response(301, JSON, Bytes::new());
             let headers = response.headers_mut();
             insert(headers, ETAG, &format!("\"{hash}\""));
             insert(headers, LOCATION, &format!("/openapi/v3/{key}?hash={hash}"));
-            return Ok(vary(response, &["Accept"]));
+            return Ok(reply_with_vary(response, &["Accept"]));
         }
     }
-    let file = file(openapi.v3(document, encoding, now).await?);
+    let file = static_document(openapi.v3(document, encoding, now).await?);
     let mut response = file.answer(&request.parts.headers, content_type);
     if requested_hash.is_some() {
         insert(response.headers_mut(), CACHE_CONTROL, "public, immutable");
     }
-    Ok(vary(response, &["Accept"]))
+    Ok(reply_with_vary(response, &["Accept"]))
 }
 
 fn negotiate(
@@ -120,12 +120,12 @@ fn negotiate(
     })
 }
 
-fn file(rendered: &Rendered) -> StaticDocument {
+fn static_document(rendered: &Rendered) -> StaticDocument {
     StaticDocument::new(rendered.bytes.clone(), format!("\"{}\"", rendered.hash), rendered.modified)
 }
 
 /// Replaces the `Vary` header.
-fn vary(mut response: Response<Body>, by: &[&'static str]) -> HandlerReply {
+fn reply_with_vary(mut response: Response<Body>, by: &[&'static str]) -> HandlerReply {
     let headers = response.headers_mut();
     headers.remove(VARY);
     for name in by {

@@ -1,8 +1,8 @@
 //! The axum [`Router`] of the non-resource paths.
 //!
-//! Handlers yield a [`HandlerReply`] or a [`RequestFailure`], not a response, because the filters audit and
-//! encode the result afterwards. The result comes back in the [`NonResourceRequest`], and axum's own response is
-//! dropped.
+//! Handlers yield a [`HandlerReply`] or a [`RequestFailure`], not a response, because the filters
+//! audit and encode the result afterwards. The result comes back in the [`NonResourceRequest`], and
+//! axum's own response is dropped.
 
 use std::future::{Ready, ready};
 use std::sync::{Arc, LazyLock};
@@ -54,7 +54,7 @@ fn routes() -> Router {
             reject_other_methods(get(handler(super::openid_configuration))),
         )
         .route("/debug/api_priority_and_fairness/{*name}", any(handler(dump)))
-        .fallback(handler(super::unrouted));
+        .fallback(handler(super::serve_unrouted_path));
     // `with_state` turns the handlers into services now, rather than for each request.
     HealthEndpoint::ALL.into_iter().fold(router, with_health).with_state(())
 }
@@ -63,7 +63,7 @@ fn routes() -> Router {
 fn with_health(router: Router, endpoint: HealthEndpoint) -> Router {
     let check = any(handler(move |server, request| {
         let sources = HealthSources { storage: &*server.backend, draining: &server.draining };
-        Ok(server.health.answer(sources, request, endpoint, tail(request, 1)))
+        Ok(server.health.answer(sources, request, endpoint, path_after_segments(request, 1)))
     }));
     let name = endpoint.name();
     router.route(&format!("/{name}"), check.clone()).route(&format!("/{name}/{{*check}}"), check)
@@ -128,7 +128,7 @@ fn routed_uri(path: &str) -> Option<Uri> {
 }
 
 /// The decoded path after its first `segments` segments: what a route's wildcard stands for.
-fn tail(request: &AuthorizedRequest, segments: usize) -> &str {
+fn path_after_segments(request: &AuthorizedRequest, segments: usize) -> &str {
     request.info.path.splitn(segments + 2, '/').nth(segments + 1).unwrap_or_default()
 }
 
@@ -149,7 +149,7 @@ fn reject_other_methods(method: MethodRouter) -> MethodRouter {
 }
 
 fn dump(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
-    Ok(super::dump(server, request, tail(request, 2)))
+    Ok(super::dump(server, request, path_after_segments(request, 2)))
 }
 
 async fn core_versions(call: RoutedRequest) {
@@ -175,7 +175,7 @@ async fn openapi_v3(call: RoutedRequest) {
     let served = call.server.served();
     let now = call.server.clock.timestamp();
     call.finish(
-        openapi::v3(&served.documents.openapi, &call.request, tail(&call.request, 2), now).await,
+        openapi::v3(&served.documents.openapi, &call.request, path_after_segments(&call.request, 2), now).await,
     );
 }
 
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_decoded_path_is_routed_as_a_path_and_nothing_else() {
+    fn special_characters_in_a_decoded_path_are_escaped_for_routing() {
         for (path, expected) in [
             ("/version//", Some("/version")),
             ("/healthz/", Some("/healthz/")),

@@ -62,7 +62,7 @@ impl RequestBody {
 
     /// Returns a second handle for retrying the request. Once `self` has been read, that handle
     /// yields the same bytes.
-    pub(super) fn share(&mut self) -> Self {
+    pub(super) fn share_for_retry(&mut self) -> Self {
         Self {
             incoming: in_memory(Bytes::new()),
             record: Arc::clone(&self.record),
@@ -72,13 +72,13 @@ impl RequestBody {
     }
 
     /// The content, if an earlier attempt has read it.
-    pub(super) fn received(&self) -> Option<Bytes> {
+    pub(super) fn buffered_content(&self) -> Option<Bytes> {
         self.shared.as_ref()?.get().cloned()
     }
 
     /// Returns the body as a stream without a size limit, for proxying to a backend.
     pub(crate) fn unread(self) -> CheckedBody<IncomingBody> {
-        self.received().map_or(self.incoming, in_memory)
+        self.buffered_content().map_or(self.incoming, in_memory)
     }
 }
 
@@ -93,7 +93,7 @@ fn in_memory(content: Bytes) -> CheckedBody<IncomingBody> {
 ///
 /// 413 if it is too large, 400 if its chunks are malformed, 500 if its connection or stream broke.
 pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
-    let whole = match body.received() {
+    let whole = match body.buffered_content() {
         Some(whole) => whole,
         None => work::without_turns(receive(body)).await?,
     };
@@ -111,7 +111,7 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
     let too_large = || Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"));
     let mut whole = BytesMut::new();
     while let Some(frame) = body.incoming.frame().await {
-        let frame = frame.map_err(|error| unreadable(&error, &body.record))?;
+        let frame = frame.map_err(|error| body_read_error(&error, &body.record))?;
         let Ok(data) = frame.into_data() else { continue };
         if whole.len() + data.len() > BODY_BYTES_MAX {
             return Err(too_large());
@@ -124,7 +124,7 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
 }
 
 /// The error for a body that cannot be read to its end.
-fn unreadable(error: &BodyError, record: &RequestContext) -> Status {
+fn body_read_error(error: &BodyError, record: &RequestContext) -> Status {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
     match cause.map(io::Error::kind) {
         Some(io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData) => {

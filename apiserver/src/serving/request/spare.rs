@@ -19,7 +19,7 @@ impl ReplayableRequest {
             query: original.query.clone(),
             info: Arc::clone(&original.info),
             user: Arc::clone(&original.user),
-            body: original.body.share(),
+            body: original.body.share_for_retry(),
             deadline: original.deadline,
             connection: Arc::clone(&original.connection),
             _proof: original._proof.clone(),
@@ -34,7 +34,7 @@ impl ReplayableRequest {
     /// The request for another attempt, without the last attempt's warnings. `None` if the last
     /// attempt dropped the body without reading it.
     pub(crate) fn rewind(self) -> Option<AuthorizedRequest> {
-        self.request.body.received()?;
+        self.request.body.buffered_content()?;
         self.request.record.warnings.lock().truncate(self.warnings);
         Some(self.request)
     }

@@ -20,8 +20,8 @@ const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
 /// The body is processed in pieces of this size. A piece must fit into one uncompressed deflate
 /// block, which holds less than 64 KiB.
 const PIECE_BYTES: Tunable = Tunable::new(16 * 1024).at_least(4096);
-/// Compression pauses after this many pieces in a row have shrunk by less than a tenth. The first two
-/// fill the encoder's window of 32 KiB, so only the third shows that nothing repeats within it.
+/// Compression pauses after this many pieces in a row have shrunk by less than a tenth. The first
+/// two fill the encoder's window of 32 KiB, so only the third shows that nothing repeats within it.
 const MISSES_BEFORE_PAUSE: usize = 3;
 /// How many pieces are sent uncompressed when compression first pauses. The number is small,
 /// because these pieces might have been compressible.
@@ -61,7 +61,7 @@ impl GzipEncoder {
         for piece in chunk.chunks(PIECE_BYTES.get()) {
             if self.pieces_to_store > 0 {
                 self.pieces_to_store -= 1;
-                push_stored(piece, out);
+                push_uncompressed_block(piece, out);
             } else {
                 self.push_deflated(piece, out)?;
             }
@@ -104,7 +104,7 @@ impl GzipEncoder {
     }
 }
 
-fn push_stored(piece: &[u8], out: &mut Vec<u8>) {
+fn push_uncompressed_block(piece: &[u8], out: &mut Vec<u8>) {
     let length = piece.len() as u16;
     out.push(0);
     out.extend(length.to_le_bytes());
@@ -127,7 +127,7 @@ mod tests {
     }
 
     /// Base64 of random bytes, like the data of a Helm release.
-    fn noise(bytes: usize) -> Vec<u8> {
+    fn incompressible_bytes(bytes: usize) -> Vec<u8> {
         let mut random = vec![0; bytes / 4 * 3];
         fastrand::fill(&mut random);
         BASE64_STANDARD.encode(random).into_bytes()
@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn a_whole_body_of_any_length_decodes() {
         for bytes in [0, 1, PIECE - 1, PIECE, PIECE + 1, 30 * PIECE] {
-            for body in [text(bytes), [text(bytes), noise(bytes), text(bytes)].concat()] {
+            for body in [text(bytes), [text(bytes), incompressible_bytes(bytes), text(bytes)].concat()] {
                 assert!(decoded(&compress(&body).unwrap()) == body, "{bytes} bytes");
             }
         }
@@ -169,33 +169,33 @@ mod tests {
     fn a_whole_body_shrinks_unless_it_is_compressed_already() {
         assert!(compress(&text(25 * PIECE)).unwrap().len() < PIECE);
 
-        let release = noise(25 * PIECE);
+        let release = incompressible_bytes(25 * PIECE);
         let compressed = compress(&release).unwrap();
         let is_stored = |piece: &&[u8]| compressed.windows(PIECE).any(|part| part == *piece);
         assert_eq!(release.chunks(PIECE).filter(is_stored).count(), 19);
     }
 
     #[test]
-    fn data_that_does_not_shrink_is_tried_less_and_less_often() {
-        let chunks: Vec<_> = (0..80).map(|_| noise(PIECE)).collect();
+    fn compression_is_attempted_less_and_less_often_on_incompressible_data() {
+        let chunks: Vec<_> = (0..80).map(|_| incompressible_bytes(PIECE)).collect();
         assert_eq!(deflated_chunks(&chunks), [0, 1, 2, 7, 8, 9, 74, 75, 76]);
     }
 
     #[test]
-    fn copies_of_data_that_does_not_shrink_are_compressed() {
-        let copies = noise(20_000).repeat(30);
+    fn repeated_random_data_is_compressed() {
+        let copies = incompressible_bytes(20_000).repeat(30);
         assert!(compress(&copies).unwrap().len() < copies.len() / 5);
     }
 
     #[test]
     fn text_is_compressed_again_soon_after_a_little_binary_data() {
-        let part = [vec![noise(PIECE), noise(PIECE), noise(PIECE)], vec![text(PIECE); 5]].concat();
+        let part = [vec![incompressible_bytes(PIECE), incompressible_bytes(PIECE), incompressible_bytes(PIECE)], vec![text(PIECE); 5]].concat();
         assert_eq!(deflated_chunks(&[part.clone(), part].concat()), [0, 1, 2, 7, 8, 9, 10, 15]);
     }
 
     #[test]
     fn a_few_bytes_that_do_not_shrink_leave_compression_on() {
-        let chunks = [noise(8), noise(8), noise(8), text(PIECE)];
+        let chunks = [incompressible_bytes(8), incompressible_bytes(8), incompressible_bytes(8), text(PIECE)];
         assert_eq!(deflated_chunks(&chunks), [0, 1, 2, 3]);
     }
 }

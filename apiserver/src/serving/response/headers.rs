@@ -7,13 +7,14 @@ use crate::connections::classified_headers::{AUDIT_ID, NOT_CACHED};
 use crate::serving::request::RequestContext;
 
 /// The initial headers of a response; [`insert_common`] completes them.
-pub(super) fn first(record: &RequestContext, content_type: &'static str) -> HeaderMap {
+pub(super) fn initial_headers(record: &RequestContext, content_type: &'static str) -> HeaderMap {
     let mut headers = record.turn.get().map(|turn| turn.headers.to_map()).unwrap_or_default();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers
 }
 
-/// Adds the flow control UID headers to a response that may not have been built with [`first`].
+/// Adds the flow control UID headers to a response that may not have been built with
+/// [`initial_headers`].
 pub(super) fn insert_classification(headers: &mut HeaderMap, record: &RequestContext) {
     for (name, uid) in record.turn.get().into_iter().flat_map(|turn| turn.headers.uids()) {
         headers.insert(name, uid);

@@ -416,7 +416,7 @@ fn with_body(
     let mut response = Response::new(body);
     *response.status_mut() =
         StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    *response.headers_mut() = headers::first(record, content_type);
+    *response.headers_mut() = headers::initial_headers(record, content_type);
     response
 }
 

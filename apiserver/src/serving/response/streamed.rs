@@ -23,7 +23,8 @@ const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
 /// Extra capacity, so that the last object of a chunk seldom makes its buffer grow.
 const SPARE_BYTES: usize = 32 * 1024;
 
-/// Marks a response whose body is still being made. Its request keeps its seats until the body ends.
+/// Marks a response whose body is still being made. Its request keeps its seats until the body
+/// ends.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UnfinishedBody;
 
@@ -73,7 +74,8 @@ pub(crate) async fn stream_if_large(
     let gzip = record.accepts_gzip().then(GzipEncoder::default);
     let sender = Box::new(ChunkSender { source, chunk: first, gzip, deadline: request.deadline });
     let state = (sender, Arc::clone(cpu), StreamJob::of(request));
-    // After an error or a panic the body gets no end mark, so the client sees that it is incomplete.
+    // After an error or a panic the body gets no end mark, so the client sees that it is
+    // incomplete.
     let chunks = futures_util::stream::try_unfold(state, |(mut sender, cpu, job)| async move {
         let chunk = cpu.run_response(&job, pin!(sender.next())).await?;
         io::Result::Ok(chunk.map(|chunk| (chunk, (sender, cpu, job))))

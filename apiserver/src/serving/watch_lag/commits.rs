@@ -26,7 +26,7 @@ impl CommitTimes {
 
     /// Records that `revision` was committed by `now`, unless it already has a time. Also drops
     /// expired entries.
-    pub(super) fn note(&mut self, revision: Revision, now: Instant) {
+    pub(super) fn record_commit(&mut self, revision: Revision, now: Instant) {
         match self.recent.back_mut() {
             _ if revision <= self.old => {}
             Some((last, _)) if revision <= *last => {}
@@ -45,7 +45,7 @@ impl CommitTimes {
     pub(super) fn time_of(&mut self, revision: Revision, now: Instant) -> Option<Instant> {
         // Record the revision first, because a watch may see it before the background task that
         // records commit times does.
-        self.note(revision, now);
+        self.record_commit(revision, now);
         if revision <= self.old {
             return None;
         }
@@ -59,12 +59,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_never_early_and_the_entries_are_bounded() {
+    fn commit_times_are_only_rounded_up_and_the_number_of_entries_is_bounded() {
         let start = Instant::now();
         let step = Duration::from_micros(100);
         let mut commits = CommitTimes::after(Revision(0));
         for number in 1..=300_000 {
-            commits.note(Revision(number.into()), start + step * number);
+            commits.record_commit(Revision(number.into()), start + step * number);
         }
         assert!(commits.recent.len() <= 10_001, "{}", commits.recent.len());
         let now = start + step * 300_000;
@@ -77,13 +77,13 @@ mod tests {
     }
 
     #[test]
-    fn whoever_sees_a_revision_first_sets_its_time() {
+    fn the_first_observation_of_a_revision_sets_its_commit_time() {
         let start = Instant::now();
         let mut commits = CommitTimes::after(Revision(1));
         let first = commits.time_of(Revision(3), start);
         let later = start + Duration::from_secs(1);
-        commits.note(Revision(2), later);
-        commits.note(Revision(3), later);
+        commits.record_commit(Revision(2), later);
+        commits.record_commit(Revision(3), later);
         assert_eq!(first, Some(start + RESOLUTION));
         assert_eq!([2, 3].map(|number| commits.time_of(Revision(number), later)), [first; 2]);
         assert_eq!(commits.time_of(Revision(1), later), None);

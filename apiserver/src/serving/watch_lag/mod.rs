@@ -54,11 +54,11 @@ pub(crate) struct ResourceLag {
 impl ResourceLag {
     /// Returns the time at which a change may be sent. If that is in the future, the delay is also
     /// recorded for `--record-writes`.
-    pub(crate) fn hold(&self, change: &Event<Object>) -> Instant {
+    pub(crate) fn schedule_delivery(&self, change: &Event<Object>) -> Instant {
         // The watch may see the first owned object before the tracker's task does, so it checks
         // too.
         let owned =
-            self.owned.as_ref().filter(|(_, ownership)| ownership.note(&change.current.object));
+            self.owned.as_ref().filter(|(_, ownership)| ownership.observe_and_check_owned(&change.current.object));
         let length = owned.map_or(self.length, |(length, _)| *length);
         let now = Instant::now();
         let committed = self.commits.lock().time_of(change.revision(), now);
@@ -107,20 +107,20 @@ impl WatchLag {
             unknown: Mutex::new(names.collect()),
         });
         tracing::warn!("watches lag: --watch-lag={lags}");
-        lag.follow_owners(&catalog.now());
+        lag.start_ownership_trackers(&catalog.now());
         let following = Arc::clone(&lag);
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             let mut served = None;
             while store.cache.wait_for(Revision(reached.0 + 1)).await.is_ok() {
                 reached = store.cache.progress();
-                following.commits.lock().note(reached, Instant::now());
+                following.commits.lock().record_commit(reached, Instant::now());
                 // Match the flag's resource names whenever the catalog changes, because a CRD may
                 // be gone again when the warnings are logged at shutdown. The write of a new CRD's
                 // status wakes this loop once the CRD is served.
                 let now = following.catalog.now();
                 if served.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &now)) {
-                    following.follow_owners(&now);
-                    following.note_names(served.insert(now));
+                    following.start_ownership_trackers(&now);
+                    following.mark_served_names_known(served.insert(now));
                 }
             }
         }));
@@ -131,7 +131,7 @@ impl WatchLag {
     pub(crate) fn delay_of(&self, store: &Arc<ObjectStore>) -> Option<ResourceLag> {
         let resource = &store.resource;
         let served = self.catalog.now();
-        self.note_names(&served);
+        self.mark_served_names_known(&served);
         let [length, if_owned] = [false, true]
             .map(|is_owned| names::delay(&self.lags, resource, is_owned, &served.resources));
         if !can_lag(resource) || (length + if_owned).is_zero() {
@@ -149,13 +149,13 @@ impl WatchLag {
 
     /// Tracks the owners of every resource from now on, because an owned object may be deleted
     /// before the first watch begins.
-    fn follow_owners(&self, served: &Served) {
+    fn start_ownership_trackers(&self, served: &Served) {
         if let Some(ownerships) = &self.ownerships {
             served.stores.iter().for_each(|store| drop(ownerships.of(store)));
         }
     }
 
-    fn note_names(&self, served: &Served) {
+    fn mark_served_names_known(&self, served: &Served) {
         let lagging = || served.resources.iter().filter(|resource| can_lag(resource));
         self.unknown
             .lock()
@@ -165,7 +165,7 @@ impl WatchLag {
     /// The warnings to log at shutdown about names in the flag that matched no resource. A typo
     /// would otherwise go unnoticed.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        self.note_names(&self.catalog.now());
+        self.mark_served_names_known(&self.catalog.now());
         let warning = |name| {
             format!("--watch-lag had no effect on {name:?}: no such resource was ever served")
         };

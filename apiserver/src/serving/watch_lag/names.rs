@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_specific_item_wins_under_any_name() {
+    fn the_most_specific_lag_entry_applies_whichever_resource_alias_it_uses() {
         let served = Resources::built_in(&RuntimeConfig::default());
         let pods = ("", "v1", "pods");
         let deployments = ("apps", "v1", "deployments");

@@ -20,7 +20,7 @@ pub(super) struct OwnershipTracker {
 
 impl OwnershipTracker {
     /// Checks the object for a controller owner, and returns whether any object has had one so far.
-    pub(super) fn note(&self, object: &Object) -> bool {
+    pub(super) fn observe_and_check_owned(&self, object: &Object) -> bool {
         if object.metadata.owner_references.iter().any(|owner| owner.controller == Some(true)) {
             self.is_owned.store(true, Ordering::Relaxed);
         }
@@ -29,20 +29,20 @@ impl OwnershipTracker {
 
     /// Checks the stored objects. If none has a controller owner, returns a subscription to their
     /// changes.
-    fn scan(&self) -> Option<Receiver<Arc<Event<Object>>>> {
+    fn scan_and_subscribe(&self) -> Option<Receiver<Arc<Event<Object>>>> {
         let subscription = self.store.upgrade()?.cache.subscribe_with_state();
-        let is_owned = subscription.initial?.entries.iter().any(|entry| self.note(&entry.object));
+        let is_owned = subscription.initial?.entries.iter().any(|entry| self.observe_and_check_owned(&entry.object));
         if is_owned { None } else { Some(subscription.events) }
     }
 
     /// Watches all changes of the resource until an object has a controller owner. Clients' watches
     /// could miss that object because of their selectors.
-    async fn follow(self: Arc<Self>, mut changes: Option<Receiver<Arc<Event<Object>>>>) {
+    async fn watch_until_owned(self: Arc<Self>, mut changes: Option<Receiver<Arc<Event<Object>>>>) {
         while let Some(channel) = &mut changes {
             changes = match channel.recv().await {
-                Some(change) if self.note(&change.current.object) => None,
+                Some(change) if self.observe_and_check_owned(&change.current.object) => None,
                 Some(_) => continue,
-                None => self.scan(),
+                None => self.scan_and_subscribe(),
             };
         }
     }
@@ -70,7 +70,7 @@ impl OwnershipTrackers {
         }
         let ownership =
             Arc::new(OwnershipTracker { store: weak, is_owned: AtomicBool::new(false) });
-        let following = Arc::clone(&ownership).follow(ownership.scan());
+        let following = Arc::clone(&ownership).watch_until_owned(ownership.scan_and_subscribe());
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(following));
         known.retain(|_, ownership| ownership.store.strong_count() > 0);
         known.insert(prefix.to_owned(), Arc::clone(&ownership));

@@ -92,7 +92,7 @@ impl LaggingServer {
         self.start = Instant::now();
     }
 
-    async fn at(&self, time: u32) {
+    async fn sleep_until_tenths(&self, time: u32) {
         sleep_until(self.start + Duration::from_millis(100) * time).await;
     }
 
@@ -137,7 +137,7 @@ async fn changes_lag_from_their_commit_but_the_initial_state_and_reads_do_not() 
         "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=1";
     let list = server.watch("admin", CONFIG_MAPS, &format!("{streaming}&timeoutSeconds=2")).await;
     let plain = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
-    server.at(2).await;
+    server.sleep_until_tenths(2).await;
     server.create(CONFIG_MAPS, "b").await;
     assert!(
         server
@@ -145,7 +145,7 @@ async fn changes_lag_from_their_commit_but_the_initial_state_and_reads_do_not() 
             .await
             .contains("\"b\"")
     );
-    server.at(3).await;
+    server.sleep_until_tenths(3).await;
     server.call("DELETE", &format!("{CONFIG_MAPS}/a"), &Value::Null).await;
     let changes = ["12 ADDED b", "13 DELETED a", "20 end"];
     assert_eq!(plain.await.unwrap().events, [&["0 ADDED a"][..], &changes].concat());
@@ -166,7 +166,7 @@ async fn a_burst_that_overflows_a_watchers_buffer_arrives_together_and_in_order(
 }
 
 #[tokio::test(start_paused = true)]
-async fn past_the_bound_the_oldest_changes_go_out_early() {
+async fn the_oldest_changes_are_sent_early_when_the_delay_queue_is_full() {
     const BYTES: usize = 1_000_000;
     let server = LaggingServer::new("--watch-lag=1s").await;
     let watch = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
@@ -187,13 +187,13 @@ async fn a_watch_from_an_old_version_gets_each_change_when_it_is_due_and_holds_n
     let server = LaggingServer::new("--watch-lag=1s").await;
     let version = server.create(CONFIG_MAPS, "known").await;
     for (time, name) in [(0, "long-due"), (200, "due"), (208, "held")] {
-        server.at(time).await;
+        server.sleep_until_tenths(time).await;
         server.create(CONFIG_MAPS, name).await;
     }
-    server.at(212).await;
+    server.sleep_until_tenths(212).await;
     let query = format!("resourceVersion={version}&timeoutSeconds=1");
     let watch = server.watch("user", CONFIG_MAPS, &query).await;
-    server.at(213).await;
+    server.sleep_until_tenths(213).await;
     let metrics = server.call("GET", "/metrics", &Value::Null).await;
     let seats = metrics.lines().find(|line| {
         line.starts_with("apiserver_flowcontrol_current_executing_seats{")
@@ -205,7 +205,7 @@ async fn a_watch_from_an_old_version_gets_each_change_when_it_is_due_and_holds_n
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_bookmark_overtakes_nothing_so_a_client_resumes_after_each_timeout() {
+async fn bookmarks_do_not_skip_delayed_changes_so_a_resumed_watch_misses_nothing() {
     let server = LaggingServer::new("--watch-lag=8s").await;
     let mut version = server.create(CONFIG_MAPS, "known").await;
     server.create("/api/v1/namespaces/lag/secrets", "unrelated").await;
@@ -215,7 +215,7 @@ async fn the_last_bookmark_overtakes_nothing_so_a_client_resumes_after_each_time
         let query = format!("resourceVersion={version}&allowWatchBookmarks=1&timeoutSeconds=3");
         let watch = server.watch("admin", CONFIG_MAPS, &query).await;
         if round == 0 {
-            server.at(5).await;
+            server.sleep_until_tenths(5).await;
             held = server.create(CONFIG_MAPS, "a").await.parse().unwrap();
         }
         let watched = watch.await.unwrap();
@@ -237,7 +237,7 @@ async fn a_client_resumes_after_a_reset_and_faults_do_not_lag() {
     server.call("POST", FAULTS, &json!({ "metadata": { "name": "f" }, "spec": spec })).await;
     let first = server.watch("user", CONFIG_MAPS, "").await;
     server.create(CONFIG_MAPS, "a").await;
-    server.at(5).await;
+    server.sleep_until_tenths(5).await;
     server.create(CONFIG_MAPS, "b").await;
     let first = first.await.unwrap();
     assert_eq!(first.events, ["10 ADDED a", "10 reset"]);
@@ -248,7 +248,7 @@ async fn a_client_resumes_after_a_reset_and_faults_do_not_lag() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn builtin_leaves_custom_resources_out() {
+async fn the_builtin_keyword_does_not_delay_custom_resources() {
     let mut server = LaggingServer::new("--watch-lag=builtin=1s").await;
     server.define_widgets().await;
     let watch = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
@@ -257,15 +257,15 @@ async fn builtin_leaves_custom_resources_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn owned_lags_all_watches_of_a_resource_from_its_first_child_on() {
+async fn the_owned_keyword_delays_all_watches_of_a_resource_once_an_object_has_a_controller() {
     let server = LaggingServer::new("--watch-lag=owned=2s").await;
     let all = server.watch("admin", CONFIG_MAPS, "allowWatchBookmarks=1&timeoutSeconds=3").await;
     let one =
         server.watch("admin", CONFIG_MAPS, "fieldSelector=metadata.name=b&timeoutSeconds=3").await;
     server.create_child(CONFIG_MAPS, "a", false).await;
-    server.at(2).await;
+    server.sleep_until_tenths(2).await;
     server.create_child(CONFIG_MAPS, "child", true).await;
-    server.at(3).await;
+    server.sleep_until_tenths(3).await;
     server.create(CONFIG_MAPS, "b").await;
     let expected =
         ["0 BOOKMARK -", "0 ADDED a", "10 BOOKMARK -", "22 ADDED child", "23 ADDED b", "30 end"];
@@ -274,13 +274,13 @@ async fn owned_lags_all_watches_of_a_resource_from_its_first_child_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shorter_lag_for_what_is_owned_keeps_the_order() {
+async fn a_shorter_lag_for_owned_resources_does_not_reorder_events() {
     let server = LaggingServer::new("--watch-lag=2s,owned=0").await;
     let watch = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=3").await;
     server.create(CONFIG_MAPS, "a").await;
-    server.at(2).await;
+    server.sleep_until_tenths(2).await;
     server.create_child(CONFIG_MAPS, "child", true).await;
-    server.at(25).await;
+    server.sleep_until_tenths(25).await;
     server.create(CONFIG_MAPS, "b").await;
     assert_eq!(
         watch.await.unwrap().events,
@@ -289,7 +289,7 @@ async fn a_shorter_lag_for_what_is_owned_keeps_the_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resource_stays_owned_without_children_but_not_past_its_crd() {
+async fn the_owned_lag_outlasts_the_owned_objects_but_ends_when_the_crd_is_deleted() {
     let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
     for (has_child, expected) in [(true, "10 ADDED a"), (false, "0 ADDED a")] {
         server.define_widgets().await;
@@ -301,12 +301,12 @@ async fn a_resource_stays_owned_without_children_but_not_past_its_crd() {
         server.create(WIDGETS, "a").await;
         assert_eq!(watch.await.unwrap().events, [expected, "20 end"]);
         server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
-        server.at(100).await;
+        server.sleep_until_tenths(100).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_cache_finds_the_children_that_are_stored() {
+async fn the_owned_lag_still_applies_after_a_crd_update_replaces_the_cache() {
     let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
     server.define_widgets().await;
     server.create_child(WIDGETS, "child", true).await;
@@ -336,7 +336,7 @@ async fn a_resource_named_owned_takes_precedence_over_the_keyword() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_once() {
+async fn record_writes_logs_each_effective_write_and_each_delayed_event_once() {
     let folder = tempfile::tempdir().unwrap();
     let flags = format!("--watch-lag=owned=1s --record-writes={}", folder.path().display());
     let server = LaggingServer::new(&flags).await;
@@ -361,7 +361,7 @@ async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_o
     ] {
         drop(server.send("admin", method, path, body).await);
     }
-    server.at(1).await;
+    server.sleep_until_tenths(1).await;
     server.ready.server.write_record.as_ref().unwrap().close().await;
     let path = folder.path().read_dir().unwrap().next().unwrap().unwrap().path();
     std::fs::File::open(&path).unwrap().lock().unwrap();
@@ -404,7 +404,7 @@ async fn the_deletions_of_a_crds_objects_arrive_before_its_watches_end() {
     server.create(WIDGETS, "a").await;
     let watch = server.watch("admin", WIDGETS, "").await;
     server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
-    server.at(80).await;
+    server.sleep_until_tenths(80).await;
     assert_eq!(server.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
     assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "90 DELETED a", "90 end"]);
 }
@@ -415,7 +415,7 @@ async fn only_a_name_that_was_never_served_gets_a_warning() {
         LaggingServer::new("--watch-lag=wd=1s,Pod=1s,podz=1s,widgets.example.org=0").await;
     server.define_widgets().await;
     server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
-    server.at(50).await;
+    server.sleep_until_tenths(50).await;
     assert_eq!(server.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
     let expected = ["podz", "widgets.example.org"].map(|name| {
         format!("--watch-lag had no effect on \"{name}\": no such resource was ever served")
@@ -431,7 +431,7 @@ async fn neither_controllers_nor_authorization_nor_a_shutdown_wait_for_the_lag()
     let watch = server.watch("user", CONFIG_MAPS, "").await;
     server.create(CONFIG_MAPS, "a").await;
     server.call("DELETE", "/api/v1/namespaces/lag", &Value::Null).await;
-    server.at(90).await;
+    server.sleep_until_tenths(90).await;
     assert_eq!(server.send("admin", "GET", "/api/v1/namespaces/lag", &Value::Null).await.0, 404);
     server.shutdown.refusing.cancel();
     assert_eq!(watch.await.unwrap().events, ["90 end"]);

@@ -60,7 +60,7 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     // budget was charged or it was marked as a `DisruptionTarget`.
     let _committing =
         if options.dry_run { None } else { Some(UncancellableWrite::begin(&*call.request.record)) };
-    let evicted = charge_and_delete(&call, &options).await;
+    let evicted = charge_budget_and_delete_pod(&call, &options).await;
     evicted.map(|version| success_reply(&call, &version, accepted))
 }
 
@@ -90,7 +90,7 @@ fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Stat
 /// Evicts the pod in up to four writes: it updates the PodDisruptionBudget, adds the pod's
 /// condition, sets its deletionTimestamp, and removes it. Returns the resource version of the last
 /// write.
-async fn charge_and_delete(
+async fn charge_budget_and_delete_pod(
     call: &ResourceRequest<'_>,
     options: &DeleteOptions,
 ) -> Result<String, Status> {
@@ -107,7 +107,7 @@ async fn charge_and_delete(
                 if options.resource_version.is_none()
                     && let BudgetEffect::SparedBy(budget) = &disruption =>
             {
-                return Err(refused(eviction::Refusal::unsettled(budget)));
+                return Err(budget_violation_error(eviction::Refusal::unsettled(budget)));
             }
             // etcd is unavailable, and the client is asked to try again.
             Err(status) if status.code == 503 && status.retry_after_seconds().is_some() => {
@@ -152,11 +152,11 @@ impl BudgetCharge {
             let charge = Arc::clone(&charge);
             let pods = Arc::clone(&pods);
             let pod = Arc::clone(&pod);
-            async move { charge.refund_if_spared(&pods, &pod).await }
+            async move { charge.refund_if_pod_survived(&pods, &pod).await }
         });
     }
 
-    async fn refund_if_spared(
+    async fn refund_if_pod_survived(
         &self,
         pods: &ObjectStore,
         pod: &ObjectEntry,
@@ -182,7 +182,7 @@ impl ResourceRequest<'_> {
         }
         let served = self.server.served();
         let store = served.stores.find("policy", "poddisruptionbudgets");
-        let store = store.ok_or_else(budgets_disabled)?;
+        let store = store.ok_or_else(budgets_disabled_error)?;
         let seen = store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
         undo::finished(store).await;
@@ -196,7 +196,7 @@ impl ResourceRequest<'_> {
                 Ok(BudgetEffect::SparedBy(metadata::text(budget, "name").to_owned()))
             }
             [budget] => self
-                .charge(store, metadata::text(budget, "name"), dry_run)
+                .charge_budget(store, metadata::text(budget, "name"), dry_run)
                 .await
                 .map(BudgetEffect::Counted),
             _ => Err(Status::other(
@@ -206,7 +206,7 @@ impl ResourceRequest<'_> {
         }
     }
 
-    async fn charge(
+    async fn charge_budget(
         &self,
         store: &Arc<ObjectStore>,
         name: &str,
@@ -226,7 +226,7 @@ impl ResourceRequest<'_> {
             }
             *status_before.lock() = live["status"].clone();
             let mut object = live.clone();
-            eviction::charge(&mut object, &self.name, &now).map_err(refused)?;
+            eviction::charge(&mut object, &self.name, &now).map_err(budget_violation_error)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
         let written = SERVER.writes(context.update(propose)).await?;
@@ -288,7 +288,7 @@ impl ResourceRequest<'_> {
 
 /// The error for an eviction while the PodDisruptionBudget API is disabled. It reads like a
 /// client's error, because kube-apiserver lists the budgets through a loopback client.
-fn budgets_disabled() -> Status {
+fn budgets_disabled_error() -> Status {
     let cause = Cause {
         reason: "UnexpectedServerResponse".to_owned(),
         message: "404 page not found".to_owned(),
@@ -304,7 +304,7 @@ fn budgets_disabled() -> Status {
     })
 }
 
-fn refused(refusal: eviction::Refusal) -> Status {
+fn budget_violation_error(refusal: eviction::Refusal) -> Status {
     let eviction::Refusal { message, retry_after_seconds } = refusal;
     let cause = Cause { reason: "DisruptionBudget".to_owned(), message, field: String::new() };
     Status::failure(

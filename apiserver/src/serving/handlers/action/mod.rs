@@ -51,7 +51,7 @@ impl SubresourceAction {
     }
 
     /// Whether the action supports the method. Connect handlers check it themselves.
-    fn takes(self, method: &Method) -> bool {
+    fn supports_method(self, method: &Method) -> bool {
         match self {
             Self::Scale => matches!(*method, Method::GET | Method::PUT | Method::PATCH),
             Self::Token | Self::Bind | Self::Evict => *method == Method::POST,
@@ -60,7 +60,7 @@ impl SubresourceAction {
     }
 
     /// The media types of the response; `None` if a backend produces it.
-    pub(super) fn produces(self) -> Option<&'static [&'static str]> {
+    pub(super) fn response_media_types(self) -> Option<&'static [&'static str]> {
         match self {
             Self::Connect(_) => None,
             _ => Some(&OBJECT_TYPES),
@@ -74,7 +74,7 @@ pub(super) async fn serve(
 ) -> Result<HandlerReply, RequestFailure> {
     let is_old_binding =
         call.request.info.resource == "bindings" && action == SubresourceAction::Bind;
-    if action.takes(&call.request.parts.method) && !is_old_binding {
+    if action.supports_method(&call.request.parts.method) && !is_old_binding {
         call.check_name_and_namespace_given()?;
     }
     Ok(match (action, &call.request.parts.method) {

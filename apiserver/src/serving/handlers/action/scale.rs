@@ -21,7 +21,7 @@ use self::field_manager::FieldManager;
 use super::super::ResourceRequest;
 use super::super::options::{WriteQuery, WriteVerb};
 use super::super::patch::{ObjectPatcher, PatchType};
-use super::super::review::transformed;
+use super::super::review::object_or_metadata;
 use super::object_reply;
 use crate::serving::request::read_body;
 use crate::serving::response::HandlerReply;
@@ -45,7 +45,7 @@ fn respond(
 ) -> Result<HandlerReply, Status> {
     let shown = match accepted.transform {
         Transform::Table(version) => table::of(call, scale, version)?,
-        form => transformed(scale, &kind(), form)?,
+        form => object_or_metadata(scale, &kind(), form)?,
     };
     Ok(object_reply(200, &shown, accepted))
 }
@@ -54,7 +54,7 @@ pub(super) async fn get(call: ResourceRequest<'_>) -> Result<HandlerReply, Statu
     let accepted = call.negotiate(&accept::OBJECT)?;
     let entry = call.entry(Freshness::Consistent).await?;
     let object = without_managed_fields(&entry.object, &call.resource);
-    if let Some(path) = convert::missing_replicas(&call.resource, &object) {
+    if let Some(path) = convert::missing_replicas_path(&call.resource, &object) {
         return Err(Status::internal_error(&format!(
             "the spec replicas field {path:?} does not exist"
         )));
@@ -101,7 +101,7 @@ pub(super) async fn patch(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
         raw: &[],
         kind: Some(&kind()),
         needs_version: call.resource.is_typed(),
-        decode: &|value| decoded(value, &manager.type_def),
+        decode: &|value| decode_scale(value, &manager.type_def),
     };
     let propose = |live: &Value| {
         let (value, problems) = patcher.patched(live)?;
@@ -173,10 +173,10 @@ async fn try_write(
 ) -> Result<Option<Value>, Status> {
     let resource = context.resource;
     let live = context.in_this_release(&stored.object);
-    let managers = convert::managers(resource, &live);
-    let before = convert::before_write(resource, &live, &managers);
+    let managers = convert::parent_field_managers(resource, &live);
+    let before = convert::scale_before_write(resource, &live, &managers);
     let mut scale = propose(&before)?;
-    let object = Box::pin(admit(context, &mut scale, &before, &live, managers)).await?;
+    let object = Box::pin(run_admission(context, &mut scale, &before, &live, managers)).await?;
     let updated = UpdatedObject { object, applied: true, uid: None };
     let written = context.update_once(stored, live, updated).await?;
     Ok(written.map(|written| scale_of(resource, &without_managed_fields(&written, resource))))
@@ -221,7 +221,7 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
 /// Runs admission and validation on the Scale, and returns the updated parent object, such as a
 /// Deployment. Admission sees only the Scale, never the parent. `before` is the old Scale with its
 /// managedFields, which only mutating admission sees.
-async fn admit(
+async fn run_admission(
     context: &WriteContext<'_>,
     scale: &mut Value,
     before: &Value,
@@ -255,7 +255,7 @@ async fn admit(
         *scale = mutated;
     }
     validate(context, scale, live)?;
-    let parent = convert::after_write(context.resource, live, scale, managers)?;
+    let parent = convert::parent_after_write(context.resource, live, scale, managers)?;
     // Rebuild the Scale from the parent, so that validating admission sees the real status and not
     // a status that the client sent.
     let result = scale_of(context.resource, &parent);
@@ -268,7 +268,7 @@ async fn admit(
 }
 
 /// Decodes a patched Scale, and also returns its strict decoding errors.
-fn decoded(scale: Value, type_def: &TypeDef) -> Result<(Value, Vec<String>), String> {
+fn decode_scale(scale: Value, type_def: &TypeDef) -> Result<(Value, Vec<String>), String> {
     let Decoded { value, problems } =
         decode(type_def, Tree::from(scale)).map_err(|mismatch| mismatch.to_string())?;
     Ok((value, problems))

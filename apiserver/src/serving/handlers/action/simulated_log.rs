@@ -34,7 +34,7 @@ pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Sta
     let changes = if follows { subscribe(call, &mut pod) } else { None };
     let container = query.first("container").filter(|name| !name.is_empty());
     let container = container.unwrap_or(pod["spec"]["containers"][0].text("name"));
-    let status = status_of(&pod, container);
+    let status = container_status(&pod, container);
     let named = format!("container {container:?} in pod {:?}", call.name);
     let state = &status["state"];
     let previous = &status["lastState"]["terminated"];
@@ -53,20 +53,20 @@ pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Sta
         state.get("running").or(state.get("terminated")).unwrap_or(previous)
     };
     let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
-    let text = text_of(&pod);
+    let text = log_text(&pod);
     let mut log = SimulatedLog {
         server: Arc::clone(call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
-        changes: if may_write(&pod, container) { changes } else { None },
+        changes: if may_log_more(&pod, container) { changes } else { None },
         sent: text.split_inclusive('\n').rev().skip(limit("tailLines")).map(str::len).sum(),
         text: text.to_owned(),
-        stamp: is_set("timestamps").then(|| stamp(started)),
+        stamp: is_set("timestamps").then(|| timestamp_prefix(started)),
         bytes_left: limit("limitBytes"),
-        since: since(call),
+        since: since_unix_seconds(call),
         wants_only_stderr: query.text("stream") == "Stderr",
     };
-    log.skip_unwanted(Timestamp::from_object(started).unwrap_or_default());
+    log.skip_filtered_text(Timestamp::from_object(started).unwrap_or_default());
     let chunks = stream::unfold(log, |mut log| async move {
         Some((Ok::<_, Infallible>(log.next_chunk().await?), log))
     });
@@ -74,7 +74,7 @@ pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Sta
 }
 
 /// The Unix time from `sinceSeconds` or `sinceTime`. Older lines are left out.
-fn since(call: &ResourceRequest<'_>) -> Option<i64> {
+fn since_unix_seconds(call: &ResourceRequest<'_>) -> Option<i64> {
     let query = &call.request.query;
     match query.text("sinceSeconds").parse::<i64>() {
         Ok(age) => Some(call.server.clock.timestamp().unix_seconds().saturating_sub(age)),
@@ -112,7 +112,7 @@ struct SimulatedLog {
 impl SimulatedLog {
     /// Skips all unsent text if the request wants only stderr, or only lines newer than `written`,
     /// the time of that text.
-    fn skip_unwanted(&mut self, written: Timestamp) {
+    fn skip_filtered_text(&mut self, written: Timestamp) {
         if self.wants_only_stderr || self.since.is_some_and(|since| written.unix_seconds() < since)
         {
             self.sent = self.text.len();
@@ -145,39 +145,39 @@ impl SimulatedLog {
         let change = self.changes.as_mut()?.events.recv();
         let change = self.server.stop.run_until_cancelled(change).await??;
         let pod = change.current.object.value(&self.pods);
-        if change.kind != EventKind::Put || !may_write(&pod, &self.container) {
+        if change.kind != EventKind::Put || !may_log_more(&pod, &self.container) {
             self.changes = None;
         }
-        if !text_of(&pod).starts_with(&self.text) {
+        if !log_text(&pod).starts_with(&self.text) {
             self.sent = 0;
         }
-        text_of(&pod).clone_into(&mut self.text);
+        log_text(&pod).clone_into(&mut self.text);
         let now = self.server.clock.timestamp();
-        self.skip_unwanted(now);
+        self.skip_filtered_text(now);
         if let Some(time) = &mut self.stamp {
-            *time = stamp(&now.to_string());
+            *time = timestamp_prefix(&now.to_string());
         }
         Some(())
     }
 }
 
-fn text_of(pod: &Value) -> &str {
+fn log_text(pod: &Value) -> &str {
     pod["metadata"]["annotations"].text(simulation::LOG_ANNOTATION)
 }
 
-fn status_of<'a>(pod: &'a Value, container: &str) -> &'a Value {
+fn container_status<'a>(pod: &'a Value, container: &str) -> &'a Value {
     let lists = ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"];
     let mut statuses = lists.into_iter().flat_map(|list| pod["status"].items(list));
     statuses.find(|status| status["name"] == container).unwrap_or_default()
 }
 
 /// Whether a container runs, or is about to.
-fn may_write(pod: &Value, container: &str) -> bool {
-    let status = status_of(pod, container);
+fn may_log_more(pod: &Value, container: &str) -> bool {
+    let status = container_status(pod, container);
     !matches!(pod["status"].text("phase"), "Succeeded" | "Failed")
         && (status.is_null() || status["state"].has("running"))
 }
 
-fn stamp(time: &str) -> String {
+fn timestamp_prefix(time: &str) -> String {
     time.replace('Z', ".000000000Z ")
 }

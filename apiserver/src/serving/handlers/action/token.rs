@@ -50,8 +50,8 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     check_given_uid(&call, &object, &uid)?;
     check_attestations(&object["spec"])?;
     let now = call.server.clock.timestamp();
-    complete(&call, &mut object, &uid, now);
-    check_seconds(lifetime(&object["spec"]))?;
+    fill_in_token_request(&call, &mut object, &uid, now);
+    check_expiration_seconds(lifetime(&object["spec"]))?;
     call.server.registry.admission.validate(&request, &object).await?;
     issue(&call, &mut object, uid, now)?;
     Ok(object_reply(201, &object, accepted))
@@ -59,7 +59,7 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
 
 /// Fills in every field of the TokenRequest except the token, so that validating admission sees
 /// what will be issued.
-fn complete(call: &ResourceRequest<'_>, request: &mut Value, uid: &str, now: Timestamp) {
+fn fill_in_token_request(call: &ResourceRequest<'_>, request: &mut Value, uid: &str, now: Timestamp) {
     let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
         ("name", json!(call.name)),
@@ -90,7 +90,7 @@ fn issue(
     let mut token = TokenSpec {
         namespace: call.namespace.clone(),
         account: ObjectRef { name: call.name.clone(), uid },
-        bound: call.bound(&spec["boundObjectRef"])?,
+        bound: call.resolve_bound_object(&spec["boundObjectRef"])?,
         audiences: audiences(call, spec),
         lifetime_seconds: seconds,
         warn_after_seconds: None,
@@ -157,7 +157,7 @@ fn lifetime(spec: &Value) -> i64 {
     spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT)
 }
 
-fn check_seconds(seconds: i64) -> Result<(), Status> {
+fn check_expiration_seconds(seconds: i64) -> Result<(), Status> {
     let path = Path::new("spec").child("expirationSeconds");
     let why = match seconds {
         ..SECONDS_MIN => "may not specify a duration less than 10 minutes",
@@ -201,7 +201,7 @@ fn audiences(call: &ResourceRequest<'_>, spec: &Value) -> Vec<String> {
 
 impl ResourceRequest<'_> {
     /// Resolves `boundObjectRef`: the object whose deletion invalidates the token.
-    fn bound(&self, reference: &Value) -> Result<Option<BoundObject>, Status> {
+    fn resolve_bound_object(&self, reference: &Value) -> Result<Option<BoundObject>, Status> {
         let text = |member: &str| reference[member].as_str().unwrap_or_default();
         if !reference.is_object() {
             return Ok(None);

@@ -71,7 +71,7 @@ async fn watch_from_now(ready: &Ready, path: &str) -> http::Response<axum::body:
     send(ready, request("admin", "GET", &watch, &Value::Null)).await
 }
 
-async fn until(holds: impl Fn() -> bool) {
+async fn wait_until(holds: impl Fn() -> bool) {
     let start = Instant::now();
     while !holds() {
         assert!(start.elapsed().as_secs() < 60);
@@ -88,7 +88,7 @@ async fn a_stalled_watcher_does_not_delay_the_collector_in_another_namespace() {
     add_widgets(&ready, "z", "owner", 1).await;
     let _stalled = watch_from_now(&ready, WIDGETS).await;
     delete_namespace(&ready, "owner").await;
-    until(|| widgets_in(&ready, "z") == 0).await;
+    wait_until(|| widgets_in(&ready, "z") == 0).await;
     assert!(widgets_in(&ready, "n") > 200);
 }
 
@@ -103,21 +103,21 @@ async fn a_stalled_watcher_does_not_delay_the_deletion_of_another_namespace() {
     for namespace in PACED {
         delete_namespace(&ready, namespace).await;
     }
-    until(|| PACED.iter().all(|namespace| widgets_in(&ready, namespace) < 500)).await;
+    wait_until(|| PACED.iter().all(|namespace| widgets_in(&ready, namespace) < 500)).await;
     delete_namespace(&ready, "n").await;
-    until(|| !has_namespace(&ready, "n")).await;
+    wait_until(|| !has_namespace(&ready, "n")).await;
     assert!(PACED.iter().all(|namespace| widgets_in(&ready, namespace) > 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn orphaning_pauses_for_a_watcher_and_keeps_a_dependent_that_comes_meanwhile() {
+async fn orphaning_waits_for_a_slow_watcher_and_also_orphans_a_dependent_added_meanwhile() {
     let ready = with_widgets(900).await;
     let _stalled = watch_from_now(&ready, WIDGETS).await;
     delete_namespace(&ready, "owner?propagationPolicy=Orphan").await;
     sleep(Duration::from_secs(1)).await;
     assert!(has_namespace(&ready, "owner"));
     add_widgets(&ready, "a", "owner", 1).await;
-    until(|| !has_namespace(&ready, "owner")).await;
+    wait_until(|| !has_namespace(&ready, "owner")).await;
     let late = ready.server.served().object("example.com", "widgets", "a", "a0").unwrap();
     assert!(late["metadata"]["ownerReferences"].is_null());
     assert_eq!(widgets_in(&ready, "n"), 900);
@@ -146,7 +146,7 @@ async fn a_watcher_that_keeps_reading_sees_all_of_a_mass_deletion() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
+async fn a_write_releases_its_seats_while_it_waits_for_a_slow_crd_change() {
     let ready = with_widgets(10).await;
     let left = || ready.server.served().objects("example.com", "widgets", "n").len();
     let has_seats = || {
@@ -180,7 +180,7 @@ async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another() {
+async fn a_sharded_deletecollection_skips_an_object_recreated_in_another_shard() {
     // This shard contains the uids `n0` to `n9`, but not `a`.
     const SHARD: &str = "shardRange(object.metadata.uid,'0x0000000000000000','0x8000000000000000')";
     let ready = with_widgets(10).await;
@@ -207,8 +207,8 @@ async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another(
 #[tokio::test(start_paused = true)]
 async fn pauses_leave_enough_time_for_the_remaining_deletions() {
     let mut pauses = PauseBudget::new(Duration::from_secs(60));
-    assert_eq!(pauses.allowed(0, 1000).as_secs(), 30);
+    assert_eq!(pauses.remaining_pause(0, 1000).as_secs(), 30);
     tokio::time::advance(Duration::from_secs(15)).await;
     pauses.sum = Duration::from_secs(5);
-    assert_eq!([500, 250, 100].map(|done| pauses.allowed(done, 1000).as_secs()), [15, 5, 0]);
+    assert_eq!([500, 250, 100].map(|done| pauses.remaining_pause(done, 1000).as_secs()), [15, 5, 0]);
 }

@@ -3,12 +3,12 @@ use serde_json::Value;
 
 use super::*;
 
-fn list(query: &str) -> String {
+fn list_error_message(query: &str) -> String {
     ListOptions::read(&Query::parse(query), false)
         .map_or_else(|status| status.message, |_| String::new())
 }
 
-fn watch(query: &str) -> String {
+fn watch_error_message(query: &str) -> String {
     let query = Query::parse(&format!("watch=1&{query}"));
     ListOptions::read(&query, true).map_or_else(|status| status.message, |_| String::new())
 }
@@ -16,13 +16,13 @@ fn watch(query: &str) -> String {
 #[test]
 fn lists_reject_an_invalid_resource_version_match() {
     assert_eq!(
-        list("resourceVersionMatch=Bogus"),
+        list_error_message("resourceVersionMatch=Bogus"),
         "ListOptions.meta.k8s.io \"\" is invalid: [resourceVersionMatch: Forbidden: \
          resourceVersionMatch is forbidden unless resourceVersion is provided, \
          resourceVersionMatch: Unsupported value: \"Bogus\": supported values: \"Exact\", \
          \"NotOlderThan\", \"\"]"
     );
-    assert_eq!(list("resourceVersionMatch=NotOlderThan&resourceVersion=0"), "");
+    assert_eq!(list_error_message("resourceVersionMatch=NotOlderThan&resourceVersion=0"), "");
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn a_watch_without_a_resource_version_sends_initial_events() {
     let options = ListOptions::read(&Query::parse("watch=1"), true).unwrap();
     assert_eq!(options.send_initial_events, Some(true));
     assert_eq!(
-        watch("continue=abc"),
+        watch_error_message("continue=abc"),
         "ListOptions.meta.k8s.io \"\" is invalid: resourceVersionMatch: Forbidden: \
          resourceVersionMatch is forbidden when continue is provided"
     );

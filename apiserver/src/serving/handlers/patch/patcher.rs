@@ -43,17 +43,17 @@ impl ObjectPatcher<'_> {
     ) -> Result<DecodedObject, Status> {
         // Avoid copying managedFields unless the patch may touch them, because they are half of a
         // typical object. An update without managedFields keeps the stored entries.
-        let target = if self.patch_type == PatchType::Json || names_managed_fields(self.patch) {
+        let target = if self.patch_type == PatchType::Json || may_touch_managed_fields(self.patch) {
             live.clone()
         } else {
             patch::managed::copy_without_managed_fields(live)
         };
-        let Patched { value, mut problems } = self.merged(target)?;
+        let Patched { value, mut problems } = self.apply_patch(target)?;
         // The document is rendered only on an error, by applying the patch again.
-        let rejected = |why: String| undecodable(&self.shown(live), &why);
-        let (object, mut further) = self.decoded(value).map_err(rejected)?;
+        let rejected = |why: String| decoding_error(&self.document_for_error(live), &why);
+        let (object, mut further) = self.decode_patched(value).map_err(rejected)?;
         if self.patch_type == PatchType::Strategic && !further.is_empty() {
-            let patched = self.merged(live.clone())?.value;
+            let patched = self.apply_patch(live.clone())?.value;
             let paths = unknown_fields(self.type_def, &patched, further.len());
             further =
                 paths.iter().map(|path| format!("unknown field {}", go_quote(path))).collect();
@@ -71,11 +71,11 @@ impl ObjectPatcher<'_> {
     /// Returns the patched `object` with its quantities spelled as the client sent them (`0.5`, not
     /// `500m`), for computing managedFields. `None` if no spelling differs.
     pub(super) fn as_sent(&self, live: &Value, object: &Value) -> Option<Value> {
-        with_sent_quantities(self.type_def, object, || Some(self.merged(live.clone()).ok()?.value))
+        with_sent_quantities(self.type_def, object, || Some(self.apply_patch(live.clone()).ok()?.value))
     }
 
     /// Applies the patch to the live object, without decoding the result.
-    fn merged(&self, live: Value) -> Result<Patched, Status> {
+    fn apply_patch(&self, live: Value) -> Result<Patched, Status> {
         let patch = self.patch.clone();
         let mut patched = match self.patch_type {
             PatchType::Json => patch::json_patch(live, patch),
@@ -91,16 +91,16 @@ impl ObjectPatcher<'_> {
 
     /// The text that error messages quote: the patched document or, for a strategic merge patch,
     /// the patch itself.
-    fn shown(&self, live: &Value) -> String {
+    fn document_for_error(&self, live: &Value) -> String {
         if self.patch_type == PatchType::Strategic {
             let patch = self.patch.clone().into_value();
             return go_text::plain(&remainder_after_merge(self.type_def, live, patch));
         }
         let text = |patched: Patched| String::from_utf8(json::to_vec(&patched.value)).ok();
-        self.merged(live.clone()).ok().and_then(text).unwrap_or_default()
+        self.apply_patch(live.clone()).ok().and_then(text).unwrap_or_default()
     }
 
-    fn decoded(&self, mut value: Value) -> Result<DecodedObject, String> {
+    fn decode_patched(&self, mut value: Value) -> Result<DecodedObject, String> {
         if self.patch_type == PatchType::Strategic {
             patch::restore(self.type_def, &mut value)?;
             return (self.decode)(value);
@@ -109,13 +109,13 @@ impl ObjectPatcher<'_> {
             check_kind(kind, &value)?;
         }
         if self.needs_version && value.text("apiVersion").is_empty() {
-            return self.without_version(&value);
+            return self.decode_without_api_version(&value);
         }
         (self.decode)(value)
     }
 
     /// Decodes a document without a version: all fields but `kind` and `apiVersion` are unknown.
-    fn without_version(&self, value: &Value) -> Result<DecodedObject, String> {
+    fn decode_without_api_version(&self, value: &Value) -> Result<DecodedObject, String> {
         let fields = value.as_object().into_iter().flat_map(Map::keys);
         let unknown = fields.filter(|name| !matches!(name.as_str(), "kind" | "apiVersion"));
         let problems = unknown.map(|name| format!("unknown field {}", go_quote(name))).collect();
@@ -126,7 +126,7 @@ impl ObjectPatcher<'_> {
 
 /// Whether the patch's `metadata` contains `managedFields` or a directive such as `$patch`. If so,
 /// the result may depend on the stored managedFields.
-fn names_managed_fields(patch: &Tree) -> bool {
+fn may_touch_managed_fields(patch: &Tree) -> bool {
     match patch.member("metadata") {
         Some(Tree::Object(fields)) => {
             fields.iter().any(|(name, _)| name == "managedFields" || name.starts_with('$'))
@@ -164,7 +164,7 @@ fn check_kind(own: &GroupVersionKind, value: &Value) -> Result<(), String> {
 }
 
 /// A 422 for a patched document that cannot be decoded as its kind.
-fn undecodable(document: &str, why: &str) -> Status {
+fn decoding_error(document: &str, why: &str) -> Status {
     let body = format!("Invalid value: {}: {why}", go_quote(document));
     let cause = Cause {
         reason: "FieldValueInvalid".to_owned(),

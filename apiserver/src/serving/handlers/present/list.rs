@@ -59,7 +59,7 @@ pub(in super::super) async fn respond_with_list(
             resource.program_type(true)
         )));
     }
-    let entries = presenter.in_row_order(entries).await;
+    let entries = presenter.sort_table_rows(entries).await;
     let syntax = presenter.syntax(request.record.pretty());
     let encoder = |syntax| ListEncoder::new(resource, form, entries.clone(), &meta, syntax);
     if !form.is_audited {
@@ -73,10 +73,10 @@ pub(in super::super) async fn respond_with_list(
         );
     }
     // The audit log needs the whole list, as JSON without the final newline.
-    let mut json = encoder(ListSyntax::Json).await.whole().await;
+    let mut json = encoder(ListSyntax::Json).await.encode_all().await;
     json.pop();
     if syntax == ListSyntax::Protobuf {
-        let body = encoder(syntax).await.whole().await.into();
+        let body = encoder(syntax).await.encode_all().await.into();
         return Ok(HandlerReply::Protobuf { code: 200, body, audited: Some(json.into()) });
     }
     Ok(HandlerReply::Json { code: 200, text: json.into(), accepted: form.accepted })
@@ -119,7 +119,7 @@ impl ListEncoder {
         Self { resource, form, syntax, entries, written: 0, head, tail: Some(tail), kept_messages }
     }
 
-    async fn whole(mut self) -> Vec<u8> {
+    async fn encode_all(mut self) -> Vec<u8> {
         let mut out = Vec::new();
         self.fill(&mut out, usize::MAX).await;
         out
@@ -181,7 +181,7 @@ impl ObjectPresenter<'_> {
 
     /// Sorts the entries if the response is a Table and the kind defines a sort key for its rows.
     /// Ties stay in name order.
-    async fn in_row_order(&self, entries: PageEntries) -> PageEntries {
+    async fn sort_table_rows(&self, entries: PageEntries) -> PageEntries {
         let is_table = matches!(self.form.accepted.transform, Transform::Table(_));
         if !is_table {
             return entries;
@@ -256,7 +256,7 @@ impl ObjectPresenter<'_> {
                 "apiVersion": api_version,
                 "items": items,
                 "kind": kind,
-                "metadata": meta.sorted(),
+                "metadata": meta.custom_resource_value(),
             }),
         }
     }

@@ -97,7 +97,7 @@ impl ListMeta {
     }
 
     /// The list metadata of a custom resource: `continue` is always present, and keys are sorted.
-    fn sorted(&self) -> Value {
+    fn custom_resource_value(&self) -> Value {
         let mut value = self.value();
         value["continue"] = json!(self.continue_token);
         value.sort_all_objects();
@@ -226,7 +226,7 @@ impl<'a> ObjectPresenter<'a> {
             return object.message(self.resource);
         }
         let from_value = || {
-            let partial = self.partial(&object.value_of_metadata(self.resource), MetaVersion::V1);
+            let partial = self.partial_object_metadata(&object.value_of_metadata(self.resource), MetaVersion::V1);
             protobuf::message(protobuf::partial_object_metadata(), &partial, None)
         };
         let message =
@@ -243,7 +243,7 @@ impl<'a> ObjectPresenter<'a> {
             Transform::Table(version) => self.push_row(object, version, out),
             Transform::PartialObjectMetadata(version)
             | Transform::PartialObjectMetadataList(version) => {
-                self.push_partial(object, version, out)
+                self.push_partial_object_metadata(object, version, out)
             }
         };
         if from_text.is_none() {
@@ -263,7 +263,7 @@ impl<'a> ObjectPresenter<'a> {
             Transform::None => value,
             Transform::Table(version) => self.row(&value, version),
             Transform::PartialObjectMetadata(version)
-            | Transform::PartialObjectMetadataList(version) => self.partial(&value, version),
+            | Transform::PartialObjectMetadataList(version) => self.partial_object_metadata(&value, version),
         })
     }
 
@@ -285,7 +285,7 @@ impl<'a> ObjectPresenter<'a> {
         out.extend_from_slice(br#","object":"#);
         match self.form.include_object {
             IncludeObject::None => out.extend_from_slice(b"null"),
-            IncludeObject::Metadata => self.push_partial(object, version, out)?,
+            IncludeObject::Metadata => self.push_partial_object_metadata(object, version, out)?,
             IncludeObject::Object if parts::is_written_as_its_value(object, self.resource) => {
                 object.push_full_json(self.resource, out);
             }
@@ -295,8 +295,9 @@ impl<'a> ObjectPresenter<'a> {
         Some(())
     }
 
-    /// Appends the same as [`Self::partial`], without parsing the object; `None` if it cannot.
-    fn push_partial(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
+    /// Appends the same as [`Self::partial_object_metadata`], without parsing the object; `None` if
+    /// it cannot.
+    fn push_partial_object_metadata(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
         out.extend_from_slice(br#"{"kind":"PartialObjectMetadata","apiVersion":""#);
         out.extend_from_slice(version.group_version().as_bytes());
         out.extend_from_slice(br#"","metadata":"#);
@@ -327,7 +328,7 @@ impl<'a> ObjectPresenter<'a> {
     fn row(&self, value: &Value, version: MetaVersion) -> Value {
         let object = match self.form.include_object {
             IncludeObject::None => Value::Null,
-            IncludeObject::Metadata => self.partial(value, version),
+            IncludeObject::Metadata => self.partial_object_metadata(value, version),
             IncludeObject::Object => value.clone(),
         };
         let conditions =
@@ -343,7 +344,7 @@ impl<'a> ObjectPresenter<'a> {
         self.resource.printer.cells(value, self.form.now)
     }
 
-    fn partial(&self, value: &Value, version: MetaVersion) -> Value {
+    fn partial_object_metadata(&self, value: &Value, version: MetaVersion) -> Value {
         let mut metadata = self.resource.printer.metadata(value);
         if let Some(type_def) = ObjectMeta::type_def() {
             type_def.put_in_order(&mut metadata);
@@ -372,7 +373,7 @@ impl<'a> ObjectPresenter<'a> {
                 let metadata = json!({ "resourceVersion": revision.to_string() });
                 // The metadata is sent regardless of `includeObject`, because clients look for its
                 // annotation.
-                let object = self.partial(&value, version);
+                let object = self.partial_object_metadata(&value, version);
                 let row = json!({
                     "cells": self.cells(&value),
                     "object": object,
@@ -381,7 +382,7 @@ impl<'a> ObjectPresenter<'a> {
             }
             Transform::PartialObjectMetadata(version)
             | Transform::PartialObjectMetadataList(version) => {
-                text::to_vec(&self.partial(&value, version))
+                text::to_vec(&self.partial_object_metadata(&value, version))
             }
         }
     }

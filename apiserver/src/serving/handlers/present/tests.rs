@@ -38,19 +38,19 @@ impl ObjectGenerator {
         Self(TestRng::deterministic_rng(RngAlgorithm::ChaCha))
     }
 
-    fn below(&mut self, end: usize) -> usize {
+    fn random_below(&mut self, end: usize) -> usize {
         self.0.random_range(0..end)
     }
 
     fn word(&mut self) -> &'static str {
         let words: Vec<_> = WORDS.split(' ').collect();
-        words[self.below(words.len())]
+        words[self.random_below(words.len())]
     }
 
     fn object(&mut self, type_def: &TypeDef, depth: usize) -> Value {
         let fields = type_def.fields.iter().filter_map(|field| {
             // Deep fields are rarer, because some types are recursive.
-            let is_present = self.below(8) > depth;
+            let is_present = self.random_below(8) > depth;
             is_present.then(|| (field.name.to_string(), self.value(&field.shape, depth + 1)))
         });
         Value::Object(fields.collect())
@@ -59,17 +59,17 @@ impl ObjectGenerator {
     fn value(&mut self, shape: &Shape, depth: usize) -> Value {
         match shape {
             Shape::String(_) => self.word().into(),
-            Shape::Bool => (self.below(2) == 0).into(),
+            Shape::Bool => (self.random_below(2) == 0).into(),
             Shape::Int32 | Shape::Int64 | Shape::Double | Shape::IntOrString => {
-                self.below(3).into()
+                self.random_below(3).into()
             }
             Shape::Bytes => "YQ==".into(),
-            Shape::Time => TIMES[self.below(2)].into(),
+            Shape::Time => TIMES[self.random_below(2)].into(),
             Shape::MicroTime => "2026-01-02T03:04:05.000006Z".into(),
             Shape::Quantity => "100m".into(),
             Shape::Struct(type_def) => self.object(type_def, depth),
             Shape::List(list) => {
-                (0..=self.below(2)).map(|_| self.value(&list.item, depth)).collect()
+                (0..=self.random_below(2)).map(|_| self.value(&list.item, depth)).collect()
             }
             Shape::Map(shape) => {
                 json!({ "a": self.value(shape, depth), "b": self.value(shape, depth) })
@@ -79,7 +79,7 @@ impl ObjectGenerator {
     }
 
     /// Generates an object whose metadata is complete enough for it to be stored.
-    fn stored(&mut self, resource: &Resource, name: &str) -> Value {
+    fn storable_object(&mut self, resource: &Resource, name: &str) -> Value {
         let mut object = self.object(resource.type_def(), 0);
         object["metadata"] = self.object(ObjectMeta::type_def().unwrap(), 1);
         registry::objects::metadata::set(&mut object, "name", name.into());
@@ -101,7 +101,7 @@ fn presenter(
     }
 }
 
-fn assert_forms_agree(resource: &Resource, object: &Object) {
+fn assert_fast_and_slow_rendering_agree(resource: &Resource, object: &Object) {
     let table = Transform::Table(MetaVersion::V1);
     let metadata = Transform::PartialObjectMetadata(MetaVersion::V1);
     // Rendering the first Table caches the row's fields, so the later Tables exercise that cache.
@@ -133,13 +133,13 @@ fn assert_forms_agree(resource: &Resource, object: &Object) {
 async fn check_generated(store: &ObjectStore, versions: &[Arc<Resource>], count: usize) {
     let mut generator = ObjectGenerator::new();
     for name in (0..count).map(|number| format!("o{number}")) {
-        let object = generator.stored(&store.resource, &name);
+        let object = generator.storable_object(&store.resource, &name);
         let key = store.resource.key("n", &name);
         let entry = store.create(&key, &object, RawTexts::default()).await.unwrap();
         let unstored = Object::unstored(object, store.resource.layout);
         for resource in versions {
-            assert_forms_agree(resource, &entry.object);
-            assert_forms_agree(resource, &unstored);
+            assert_fast_and_slow_rendering_agree(resource, &entry.object);
+            assert_fast_and_slow_rendering_agree(resource, &unstored);
         }
     }
 }
@@ -178,7 +178,7 @@ async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
     let entry = store.create(&key, &large, RawTexts::default()).await.unwrap();
     for resource in &widgets.served {
         let before = parts::row_cost(&entry.object, resource);
-        assert_forms_agree(resource, &entry.object);
+        assert_fast_and_slow_rendering_agree(resource, &entry.object);
         assert!(parts::row_cost(&entry.object, resource) < before);
     }
 }
@@ -193,7 +193,7 @@ async fn fast_table_rows_equal_fully_parsed_ones_for_every_kind() {
     for resource in served.resources.iter().filter(|resource| resource.is_stored_as_served()) {
         let presenter = presenter(resource, Transform::Table(MetaVersion::V1), IncludeObject::None);
         for name in ["a", "b", "c"] {
-            let object = Object::unstored(generator.stored(resource, name), resource.layout);
+            let object = Object::unstored(generator.storable_object(resource, name), resource.layout);
             let mut row = Vec::new();
             presenter.push_item_json(&object, &mut row);
             assert_eq!(row, presenter.item_from_value(&object), "{resource:?}");
@@ -202,7 +202,7 @@ async fn fast_table_rows_equal_fully_parsed_ones_for_every_kind() {
 }
 
 #[test]
-fn the_table_of_a_library_user_may_read_any_field() {
+fn a_table_defined_outside_this_crate_can_read_any_field() {
     static TABLE: Table = Table {
         columns: &[Column::text("UID", ""), Column::text("Times", "")],
         cells: |object, _| vec![cell(object, "/metadata/uid"), cell(object, "/spec/times")],

@@ -59,8 +59,8 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
         ReviewKind::LocalSubjectAccess(namespace) => Some(namespace.as_str()),
     };
     let spec = &object["spec"];
-    let resource = given(spec, "resourceAttributes");
-    let other = given(spec, "nonResourceAttributes");
+    let resource = object_field(spec, "resourceAttributes");
+    let other = object_field(spec, "nonResourceAttributes");
     if resource.is_some() == other.is_some() {
         let (path, detail) = match other {
             _ if release.has(Change::ReviewErrorsAtSpec) => ("spec", ONE_OF),
@@ -70,7 +70,7 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
                 "cannot be specified in combination with resourceAttributes",
             ),
         };
-        errors.push(Error::invalid(&path, shown(other), detail));
+        errors.push(Error::invalid(&path, attributes_for_error(other), detail));
     }
     let is_nobody = text(spec, "user").is_empty() && !spec["groups"].is_array();
     if *review != ReviewKind::SelfSubjectAccess && is_nobody {
@@ -90,7 +90,7 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
         }
         if other.is_some() {
             let path = Path::new("spec.nonResourceAttributes");
-            errors.push(Error::invalid(&path, shown(other), "disallowed on this kind of request"));
+            errors.push(Error::invalid(&path, attributes_for_error(other), "disallowed on this kind of request"));
         }
     }
     errors
@@ -113,7 +113,7 @@ fn check_metadata(namespace: Option<&str>, metadata: &Value, errors: &mut ErrorL
 
 fn check_selectors(resource: &Value, errors: &mut ErrorList) {
     for name in ["fieldSelector", "labelSelector"] {
-        let Some(selector) = given(resource, name) else { continue };
+        let Some(selector) = object_field(resource, name) else { continue };
         let path = Path::new("spec.resourceAttributes").child(name);
         let raw = text(selector, "rawSelector");
         let requirements = selector["requirements"].as_array().map_or(&[][..], Vec::as_slice);
@@ -170,7 +170,7 @@ fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: 
     }
 }
 
-pub(super) fn given<'v>(object: &'v Value, name: &str) -> Option<&'v Value> {
+pub(super) fn object_field<'v>(object: &'v Value, name: &str) -> Option<&'v Value> {
     object.get(name).filter(|value| value.is_object())
 }
 
@@ -180,7 +180,7 @@ pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
 
 /// Formats `nonResourceAttributes` as the invalid value in a field error, with the field names of
 /// kube-apiserver's internal type.
-fn shown(attributes: Option<&Value>) -> Shown {
+fn attributes_for_error(attributes: Option<&Value>) -> Shown {
     match attributes {
         None => Shown::json(&Value::Null),
         Some(attributes) => {

@@ -143,15 +143,15 @@ pub(super) async fn serve(
     let manager = request.field_manager(&options.field_manager);
     let writer = Writer { manager: &manager, now: server.clock.timestamp() };
     let object = with_managed_fields(&review, object, writer, release);
-    let object = Box::pin(admit(server, &request, &review, object, options.dry_run)).await?;
-    let answer = Box::pin(answer(server, &request.user, &review, object)).await;
-    let answer = transformed(answer, &kind, accepted.transform)?;
+    let object = Box::pin(validate_with_admission(server, &request, &review, object, options.dry_run)).await?;
+    let answer = Box::pin(evaluate_review(server, &request.user, &review, object)).await;
+    let answer = object_or_metadata(answer, &kind, accepted.transform)?;
     let text = codec::json::to_vec(&answer).into();
     Ok(HandlerReply::Json { code: 201, text, accepted })
 }
 
 /// Returns the object, or only its metadata if the client asked for that.
-pub(super) fn transformed(
+pub(super) fn object_or_metadata(
     answer: Value,
     kind: &GroupVersionKind,
     form: Transform,
@@ -192,7 +192,7 @@ fn normalize_metadata(review: &ReviewKind, object: &mut Value) -> Result<(), Sta
 
 /// Validates a review. If admission webhooks apply to it, the mutating webhooks run before the
 /// validation, and the validating webhooks after it.
-async fn admit(
+async fn validate_with_admission(
     server: &Server,
     request: &AuthorizedRequest,
     review: &ReviewKind,
@@ -232,7 +232,7 @@ async fn admit(
 }
 
 /// Evaluates a valid review.
-async fn answer(server: &Server, user: &User, review: &ReviewKind, mut object: Value) -> Value {
+async fn evaluate_review(server: &Server, user: &User, review: &ReviewKind, mut object: Value) -> Value {
     let now = server.clock.timestamp();
     let spec = &object["spec"];
     let status = match review {
@@ -285,7 +285,7 @@ fn with_managed_fields(
 
 async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
     let token = spec["token"].as_str().unwrap_or_default();
-    match server.access.review_token(token, &texts(&spec["audiences"]), now).await {
+    match server.access.review_token(token, &string_items(&spec["audiences"]), now).await {
         Ok(found) => json!({
             "authenticated": true,
             "user": found.user.info(),
@@ -297,8 +297,8 @@ async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
 
 /// Authorizes the attributes in `spec` for `user`, and returns the review's status.
 async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
-    let selectors = selectors::written(&spec["resourceAttributes"]);
-    let (verb, target) = question(spec, &selectors);
+    let selectors = selectors::to_selector_strings(&spec["resourceAttributes"]);
+    let (verb, target) = verb_and_target(spec, &selectors);
     let attributes = Attributes { user, verb, target };
     let Verdict { authorization: answer, failure, .. } =
         decide(&*server.access.chain, &attributes).await;
@@ -309,7 +309,7 @@ async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
     if !answer.reason.is_empty() {
         status["reason"] = json!(answer.reason);
     }
-    let of_selectors = spec.get("resourceAttributes").map(selectors::problems).unwrap_or_default();
+    let of_selectors = spec.get("resourceAttributes").map(selectors::evaluation_errors).unwrap_or_default();
     let problems: Vec<String> = failure.into_iter().chain(of_selectors).collect();
     if !problems.is_empty() {
         status["evaluationError"] = json!(problems.join("; "));
@@ -318,7 +318,7 @@ async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
 }
 
 /// The verb and target of an access review's spec.
-fn question<'s>(
+fn verb_and_target<'s>(
     spec: &'s Value,
     selectors: &'s selectors::SelectorStrings,
 ) -> (&'s str, Target<'s>) {
@@ -345,7 +345,7 @@ fn question<'s>(
 }
 
 /// The strings in a JSON array.
-fn texts(list: &Value) -> Vec<String> {
+fn string_items(list: &Value) -> Vec<String> {
     let items = list.as_array().into_iter().flatten();
     items.filter_map(Value::as_str).map(str::to_owned).collect()
 }
@@ -355,7 +355,7 @@ fn subject(spec: &Value) -> User {
     User {
         name: spec["user"].as_str().unwrap_or_default().to_owned(),
         uid: spec["uid"].as_str().unwrap_or_default().to_owned(),
-        groups: texts(&spec["groups"]),
-        extra: extra.map(|(key, values)| (key.clone(), texts(values))).collect(),
+        groups: string_items(&spec["groups"]),
+        extra: extra.map(|(key, values)| (key.clone(), string_items(values))).collect(),
     }
 }

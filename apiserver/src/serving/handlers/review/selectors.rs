@@ -8,7 +8,7 @@ use kinds::internal::format_requirement;
 use serde_json::Value;
 use validation::label_selector::LabelSelector;
 
-use super::check::{given, text};
+use super::check::{object_field, text};
 
 /// A review's selectors in query string syntax, such as `a=b,c!=d`, which authorizers expect.
 pub(super) struct SelectorStrings {
@@ -17,7 +17,7 @@ pub(super) struct SelectorStrings {
 }
 
 /// The selectors of a valid review's `resourceAttributes`.
-pub(super) fn written(resource: &Value) -> SelectorStrings {
+pub(super) fn to_selector_strings(resource: &Value) -> SelectorStrings {
     let write = |name: &str, term: fn(&Value) -> Option<String>| {
         let selector = &resource[name];
         match text(selector, "rawSelector") {
@@ -53,11 +53,11 @@ fn label_term(requirement: &Value) -> Option<String> {
 }
 
 /// The evaluation errors for invalid selectors.
-pub(super) fn problems(resource: &Value) -> Vec<String> {
-    let fields = given(resource, "fieldSelector").and_then(|selector| {
+pub(super) fn evaluation_errors(resource: &Value) -> Vec<String> {
+    let fields = object_field(resource, "fieldSelector").and_then(|selector| {
         how_ignored(selector, |raw| FieldSelector::parse(raw).is_ok(), is_valid_field_requirement)
     });
-    let labels = given(resource, "labelSelector").and_then(|selector| {
+    let labels = object_field(resource, "labelSelector").and_then(|selector| {
         how_ignored(selector, |raw| LabelSelector::parse(raw).is_ok(), is_valid_label_requirement)
     });
     [("fieldSelector", fields), ("labelSelector", labels)]
@@ -116,11 +116,11 @@ mod tests {
             (json!({"requirements": [either]}), Some(ignored)),
             (json!({"requirements": [equal, either]}), Some(partially.as_str())),
         ] {
-            let told = problems(&json!({"fieldSelector": selector}));
+            let told = evaluation_errors(&json!({"fieldSelector": selector}));
             assert_eq!(told, expected.into_iter().collect::<Vec<_>>(), "{selector}");
         }
         let labels = json!({"rawSelector": "a b"});
         let both = json!({"fieldSelector": {"rawSelector": "a"}, "labelSelector": labels});
-        assert_eq!(problems(&both).len(), 2);
+        assert_eq!(evaluation_errors(&both).len(), 2);
     }
 }

@@ -67,7 +67,7 @@ pub(super) fn encode(
     // event of each watch has column definitions.
     let can_share = !matches!(encoding.accepted.transform, Transform::Table(_))
         && encoding.framing == EventFraming::Stream;
-    if can_share && let Some(bytes) = reuse(watch, events) {
+    if can_share && let Some(bytes) = reuse_cached_batch(watch, events) {
         return bytes;
     }
     let mut out = Vec::with_capacity(expected_bytes);
@@ -104,7 +104,7 @@ pub(super) fn encode(
 
 /// Returns the cached bytes if another watch on this thread has just encoded the same events. In
 /// that case, also counts the events as sent in the metrics.
-fn reuse(watch: &WatchContext, events: &[PendingEvent]) -> Option<Bytes> {
+fn reuse_cached_batch(watch: &WatchContext, events: &[PendingEvent]) -> Option<Bytes> {
     RECENT.with_borrow(|recent| {
         let batch = recent.iter().find(|batch| batch.matches(watch, events))?;
         batch.events.iter().for_each(|event| watch.metrics.sent(event.length));

@@ -21,8 +21,8 @@ pub(super) struct ChangeQueue {
     held: Option<Box<DelayedChanges>>,
 }
 
-/// The changes that wait for their delay. They are taken out of the channel at once, because the cache
-/// ends a watch whose channel is full.
+/// The changes that wait for their delay. They are taken out of the channel at once, because the
+/// cache ends a watch whose channel is full.
 struct DelayedChanges {
     delay: ResourceLag,
     /// Each change, with the time at which it is due.
@@ -31,7 +31,8 @@ struct DelayedChanges {
 }
 
 impl ChangeQueue {
-    /// With a `delay`, this moves the changes that are not due yet from `backlog` into its own queue.
+    /// With a `delay`, this moves the changes that are not due yet from `backlog` into its own
+    /// queue.
     pub(super) fn new(
         channel: Receiver<ObjectChange>,
         backlog: &mut Vec<ObjectChange>,
@@ -39,7 +40,7 @@ impl ChangeQueue {
     ) -> Self {
         let held = delay.map(|delay| {
             let due =
-                backlog.iter().take_while(|change| delay.hold(change) <= Instant::now()).count();
+                backlog.iter().take_while(|change| delay.schedule_delivery(change) <= Instant::now()).count();
             let mut held = Box::new(DelayedChanges { delay, changes: VecDeque::new(), bytes: 0 });
             backlog.drain(due..).for_each(|change| held.push(change));
             held
@@ -67,26 +68,26 @@ impl ChangeQueue {
 
     /// The revision just before the first change that `--watch-lag` is delaying. `None` if no
     /// change is delayed.
-    pub(super) fn before_held(&self) -> Option<Revision> {
+    pub(super) fn revision_before_delayed(&self) -> Option<Revision> {
         let (_, first) = self.held.as_ref()?.changes.front()?;
         Some(Revision(first.revision().0.saturating_sub(1)))
     }
 
-    /// The revision up to which this watch has been handed every change, so that a bookmark may name it.
-    /// `None` if changes are still waiting in the channel. `progress` is the cache's revision, which the
-    /// caller must read before this call.
+    /// The revision up to which this watch has been handed every change, so that a bookmark may
+    /// name it. `None` if changes are still waiting in the channel. `progress` is the cache's
+    /// revision, which the caller must read before this call.
     pub(super) fn complete_up_to(&self, progress: Revision) -> Option<Revision> {
         // If the cache has closed the channel, later changes were never put into it, so being empty
         // proves nothing.
         let is_complete = self.channel.is_empty() && !self.channel.is_closed();
-        self.before_held().or(is_complete.then_some(progress))
+        self.revision_before_delayed().or(is_complete.then_some(progress))
     }
 }
 
 impl DelayedChanges {
     fn push(&mut self, change: ObjectChange) {
         self.bytes += change.current.bytes as u64;
-        self.changes.push_back((self.delay.hold(&change), change));
+        self.changes.push_back((self.delay.schedule_delivery(&change), change));
     }
 
     /// Whether the queue has reached the limits of the cache's history. The two share their
@@ -95,7 +96,8 @@ impl DelayedChanges {
         self.changes.len() >= HISTORY_EVENTS_MAX || self.bytes >= HISTORY_BYTES_MAX
     }
 
-    /// The oldest change, if it is due. When the queue is full, that change goes out early, so that none is lost.
+    /// The oldest change, if it is due. When the queue is full, that change goes out early, so that
+    /// none is lost.
     fn try_next(&mut self, channel: &mut Receiver<ObjectChange>) -> Option<ObjectChange> {
         while !self.is_full()
             && let Ok(change) = channel.try_recv()
@@ -122,8 +124,8 @@ impl DelayedChanges {
                 self.push(channel.recv().await?);
                 continue;
             };
-            // Held changes are still delivered after the channel has closed. If that was because the CRD
-            // is gone, the client has no other way to learn that its objects were deleted.
+            // Held changes are still delivered after the channel has closed. If that was because
+            // the CRD is gone, the client has no other way to learn that its objects were deleted.
             tokio::select! {
                 Some(change) = channel.recv() => self.push(change),
                 () = tokio::time::sleep_until(due) => {}

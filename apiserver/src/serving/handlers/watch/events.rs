@@ -26,8 +26,8 @@ const EVENT_BYTES: usize = 80;
 pub(super) enum PendingEvent {
     /// The type of the event, and its object.
     Object(&'static str, ObjectEntry),
-    /// An object that no longer matches the selectors, which is sent as `DELETED`. This holds its last
-    /// matching state, and the revision at which it stopped matching.
+    /// An object that no longer matches the selectors, which is sent as `DELETED`. This holds its
+    /// last matching state, and the revision at which it stopped matching.
     Unselected(ObjectEntry, Revision),
     Bookmark(Revision),
     /// The bookmark that ends the initial events of a streaming list.
@@ -55,7 +55,8 @@ impl PendingEvent {
 }
 
 impl WatchContext {
-    /// Whether the object is in the watched namespace, has the watched name, and matches the selectors.
+    /// Whether the object is in the watched namespace, has the watched name, and matches the
+    /// selectors.
     pub(super) fn selects(&self, object: &Object) -> bool {
         (self.namespace.is_empty() || object.metadata.namespace == self.namespace)
             && (self.name.is_empty() || object.metadata.name == self.name)
@@ -63,7 +64,7 @@ impl WatchContext {
     }
 
     /// Converts a change to the served version, and returns its event for this watch, if any.
-    pub(super) async fn event_of(
+    pub(super) async fn event_for_change(
         &self,
         change: Arc<Event<Object>>,
     ) -> Result<Option<PendingEvent>, Status> {
@@ -85,7 +86,8 @@ impl WatchContext {
         }
     }
 
-    /// For a watch, an object is added when it starts to match the selectors, and deleted when it stops.
+    /// For a watch, an object is added when it starts to match the selectors, and deleted when it
+    /// stops.
     fn selected_event(&self, change: &Event<Object>) -> Option<PendingEvent> {
         let matched_before = change.previous.as_ref().filter(|entry| self.selects(&entry.object));
         let matches_now = change.kind == EventKind::Put && self.selects(&change.current.object);
@@ -102,7 +104,8 @@ impl WatchContext {
         }
     }
 
-    /// Encodes an event and appends it to `out`. Appends nothing if the requested format cannot represent it.
+    /// Encodes an event and appends it to `out`. Appends nothing if the requested format cannot
+    /// represent it.
     pub(super) fn push(&mut self, pending: &PendingEvent, out: &mut Vec<u8>) {
         let Accepted { media_type, transform, .. } = self.encoding.accepted;
         let is_plain_json = media_type != MediaType::Protobuf && transform == Transform::None;
@@ -155,7 +158,8 @@ impl WatchContext {
         self.push_json(event_type, &text, out);
     }
 
-    /// Appends an event whose object is given as JSON, unless the watch's media type cannot represent it.
+    /// Appends an event whose object is given as JSON, unless the watch's media type cannot
+    /// represent it.
     fn push_json(&self, event_type: &str, object: &[u8], out: &mut Vec<u8>) {
         let EventEncoding { accepted, framing, .. } = self.encoding;
         if let Some(event) = frame::write(accepted.media_type, framing, event_type, object) {

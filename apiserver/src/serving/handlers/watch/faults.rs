@@ -13,8 +13,8 @@ use crate::serving::request::{FAULT_ANNOTATION, caller};
 /// The time for sending earlier events before a connection reset, which discards unsent data.
 const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
-/// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault fires
-/// at once, the audit event names it.
+/// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault
+/// fires at once, the audit event names it.
 pub(super) async fn register(call: &ResourceRequest<'_>) -> Option<Box<OpenWatch>> {
     let faults = call.server.rehearsal.as_ref()?;
     let request = &call.request;
@@ -46,7 +46,7 @@ pub(super) async fn next(
             }
             Order::End(end) => {
                 faults.end().await;
-                return break_off(stream, end).await;
+                return end_with_fault(stream, end).await;
             }
         };
         let input = tokio::select! {
@@ -65,7 +65,7 @@ pub(super) async fn next(
 }
 
 /// Ends the watch with a 410 event, with a reset, or cleanly.
-async fn break_off(
+async fn end_with_fault(
     stream: &mut WatchStream,
     end: WatchEnd,
 ) -> Option<Result<Bytes, AbortResponse>> {

@@ -1,7 +1,8 @@
 //! The watch handler.
 //!
-//! `serve` reads the options and makes a [`WatchContext`]. `subscribe` attaches that to the cache and queues
-//! the initial events. `stream` then waits for changes, which `events` and `batches` encode.
+//! `serve` reads the options and makes a [`WatchContext`]. `subscribe` attaches that to the cache
+//! and queues the initial events. `stream` then waits for changes, which `events` and `batches`
+//! encode.
 
 mod batches;
 mod changes;
@@ -108,7 +109,7 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     let events = watch.start(filter, start, seats, faults, job).await?;
     let media_type = accepted.media_type;
     Ok(match framing {
-        EventFraming::Stream => HandlerReply::Raw(Box::new(streamed(events, media_type))),
+        EventFraming::Stream => HandlerReply::Raw(Box::new(streaming_response(events, media_type))),
         EventFraming::Messages => {
             let message_type = web_socket::MessageType::of(media_type);
             // The only possible error is an injected reset. A WebSocket ignores it and closes
@@ -124,7 +125,7 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
 }
 
 /// A streaming response for the events.
-fn streamed(
+fn streaming_response(
     events: impl futures_util::Stream<Item = Result<Bytes, AbortResponse>> + Send + 'static,
     media_type: MediaType,
 ) -> Response<Body> {
@@ -173,7 +174,8 @@ struct WatchContext {
 }
 
 impl WatchContext {
-    /// Decides when the watch ends, and registers it with flow control, the metrics and the shutdown.
+    /// Decides when the watch ends, and registers it with flow control, the metrics and the
+    /// shutdown.
     fn new(call: &ResourceRequest<'_>, options: ListOptions, encoding: EventEncoding) -> Self {
         let lasts = match options.timeout_seconds {
             Some(seconds) => Duration::from_secs(seconds.into()),

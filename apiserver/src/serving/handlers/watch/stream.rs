@@ -1,6 +1,7 @@
 //! The event stream of a watch: initial events, then changes and bookmarks, until it ends.
 //!
-//! It is a state machine: [`WatchStream::next_input`] only waits, and [`WatchStream::step`] acts on the result.
+//! It is a state machine: [`WatchStream::next_input`] only waits, and [`WatchStream::step`] acts on
+//! the result.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -231,8 +232,8 @@ impl WatchStream {
         self.state = WatchState::Ending;
     }
 
-    /// Decides how many pending events go out together: at least one, and more while they are small and
-    /// cheap to encode.
+    /// Decides how many pending events go out together: at least one, and more while they are small
+    /// and cheap to encode.
     fn plan_batch(&self, batching: EventBatching) -> BatchPlan {
         // A WebSocket message holds one event.
         let is_single = self.watch.encoding.framing == EventFraming::Messages
@@ -293,7 +294,7 @@ impl WatchStream {
             };
             cursor.position = cursor.position.max(change.revision());
             if change.revision() > cursor.skip_up_to {
-                match self.watch.event_of(change).await {
+                match self.watch.event_for_change(change).await {
                     Ok(event) => self.pending.extend(event),
                     Err(status) => self.end_with(status),
                 }

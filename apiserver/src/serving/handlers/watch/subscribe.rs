@@ -26,8 +26,8 @@ use crate::serving::request::seats::HeldSeats;
 const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
 
 impl WatchContext {
-    /// Subscribes to the cache, and returns the chunks of the response. If the cache cannot serve the
-    /// requested revision, the watch still starts, and its only event is the error.
+    /// Subscribes to the cache, and returns the chunks of the response. If the cache cannot serve
+    /// the requested revision, the watch still starts, and its only event is the error.
     pub(super) async fn start(
         self,
         filter: Filter,
@@ -66,8 +66,9 @@ impl WatchContext {
         }))
     }
 
-    /// Waits until the cache is as fresh as the watch requires, and subscribes. Also returns the cache's
-    /// count of resets, by which the watch can later tell that the cache has dropped its history.
+    /// Waits until the cache is as fresh as the watch requires, and subscribes. Also returns the
+    /// cache's count of resets, by which the watch can later tell that the cache has dropped its
+    /// history.
     async fn subscribe(
         &self,
         filter: Filter,
@@ -152,14 +153,14 @@ impl WatchContext {
         let changes = ChangeQueue::new(events, &mut backlog, delay);
         for change in backlog {
             if change.revision() > requested {
-                pending.extend(self.event_of(change).await?);
+                pending.extend(self.event_for_change(change).await?);
             }
         }
         Ok(WatchCursor {
             // The existing objects already include every change up to `revision`.
             skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },
             // Changes that `--watch-lag` still holds back have not been queued yet.
-            position: requested.max(changes.before_held().unwrap_or(revision)),
+            position: requested.max(changes.revision_before_delayed().unwrap_or(revision)),
             resets,
             changes,
             next_bookmark: self.first_bookmark(),

@@ -6,7 +6,7 @@ use crate::connections::Shutdown;
 use crate::serving::testing::{request, send, start};
 
 #[tokio::test(start_paused = true)]
-async fn only_the_watches_that_were_too_slow_for_their_client_are_counted() {
+async fn the_terminated_watchers_metric_counts_only_clients_that_read_too_slowly() {
     const SECRETS: &str = "/api/v1/namespaces/default/secrets";
     let ready = start("", Shutdown::default()).await;
     let watch = async |path: &str| {

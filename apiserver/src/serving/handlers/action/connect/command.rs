@@ -6,7 +6,7 @@ use features::Gate;
 use relay::internal::{Backend, Streams, with_query};
 use serde_json::Value;
 
-use super::{ConnectSubresource, ResourceRequest, outgoing};
+use super::{ConnectSubresource, ResourceRequest, backend_request};
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
@@ -54,7 +54,7 @@ pub(super) async fn serve(
         with_query(&format!("/{}/{pod}/{container}", connect.subresource()), parameters.collect())
     };
     let slot = call.server.relays.slot(&call.request)?;
-    let outgoing = outgoing(&call.request, &target)?;
+    let outgoing = backend_request(&call.request, &target)?;
     let reply = slot.upgrade(&mut call.request, upgrading, kubelet, outgoing).await;
     Ok(reply.map_err(|why| Status::other(format!("error dialing backend: {why}")))?)
 }

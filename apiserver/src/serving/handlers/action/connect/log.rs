@@ -51,7 +51,7 @@ pub(super) async fn serve(
     match head.status.as_u16() {
         200..=206 => {}
         300..=399 => return Err(failed("redirects forbidden".to_owned()).into()),
-        code => return Err(refusal(code, &read_error_text(body).await, &call.name).into()),
+        code => return Err(kubelet_error_status(code, &read_error_text(body).await, &call.name).into()),
     }
     Ok(reply(&mut call.request, slot.body(body)))
 }
@@ -59,7 +59,7 @@ pub(super) async fn serve(
 /// Sends a real or simulated log as plain text, or over a WebSocket if the client asks for one.
 pub(super) fn reply(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
     if web_socket::is_requested(&request.parts.headers) {
-        return over_web_socket(request, log);
+        return reply_over_web_socket(request, log);
     }
     let mut response = Response::new(log);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
@@ -93,7 +93,7 @@ async fn read_error_text(mut body: Chunks) -> String {
 }
 
 /// The Status for a kubelet's error.
-fn refusal(code: u16, text: &str, pod: &str) -> Status {
+fn kubelet_error_status(code: u16, text: &str, pod: &str) -> Status {
     let (reason, message) = match code {
         400 => return Status::bad_request(text),
         500 => return Status::internal_error(text),
@@ -130,7 +130,7 @@ fn refusal(code: u16, text: &str, pod: &str) -> Status {
 }
 
 /// Sends the log as WebSocket messages, starting with an empty message.
-fn over_web_socket(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
+fn reply_over_web_socket(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
     let offered = request.header(&SEC_WEBSOCKET_PROTOCOL).split(',').map(str::trim);
     let chosen =
         offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|known| *known == name)).next();

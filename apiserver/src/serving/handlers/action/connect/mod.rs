@@ -99,7 +99,7 @@ impl ConnectSubresource {
                 options["ports"] = ports.collect::<Result<_, _>>()?;
             }
             Self::Proxy => {
-                let path = proxy::clean(proxy::split_path(call).1);
+                let path = proxy::normalize_path(proxy::split_path(call).1);
                 if !path.is_empty() {
                     options["path"] = json!(path);
                 }
@@ -109,7 +109,7 @@ impl ConnectSubresource {
         Ok(options)
     }
 
-    fn takes(self, method: &Method) -> bool {
+    fn supports_method(self, method: &Method) -> bool {
         match self {
             Self::Exec | Self::Attach | Self::PortForward => {
                 matches!(*method, Method::GET | Method::POST)
@@ -140,11 +140,11 @@ pub(super) async fn serve(
     call: ResourceRequest<'_>,
     connect: ConnectSubresource,
 ) -> Result<HandlerReply, RequestFailure> {
-    if !connect.takes(&call.request.parts.method) {
+    if !connect.supports_method(&call.request.parts.method) {
         return Err(Status::method_not_allowed().into());
     }
     call.check_name_and_namespace_given()?;
-    let options = admitted_options(&call, connect).await?;
+    let options = options_after_admission(&call, connect).await?;
     let server = call.server;
     let serving = async {
         if connect == ConnectSubresource::Proxy {
@@ -161,7 +161,7 @@ pub(super) async fn serve(
 
 /// Builds the request's options object, and returns it after admission has run on it. Log options
 /// are only validated.
-async fn admitted_options(
+async fn options_after_admission(
     call: &ResourceRequest<'_>,
     connect: ConnectSubresource,
 ) -> Result<Value, RequestFailure> {
@@ -255,7 +255,7 @@ async fn connect_to_pod(
     };
     let flags = kubelet_flags(&call).ok_or_else(|| {
         if is_simulated {
-            no_container("pod", &call.name, connect)
+            simulated_target_error("pod", &call.name, connect)
         } else {
             Status::other(format!("error dialing backend: {NO_CONNECTIONS}"))
         }
@@ -268,7 +268,7 @@ async fn connect_to_pod(
 }
 
 /// Builds the request to a backend, without the client's credentials and identity headers.
-fn outgoing(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, Status> {
+fn backend_request(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, Status> {
     let mut headers = request.parts.headers.clone();
     relay::internal::remove_from_request(&mut headers);
     let mut builder = Request::builder().method(&request.parts.method).uri(target);
@@ -281,7 +281,7 @@ fn outgoing(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, St
 
 /// The error for connecting to a simulated pod. It is a 400, because clients would retry after a
 /// 5xx.
-fn no_container(kind: &str, name: &str, connect: ConnectSubresource) -> Status {
+fn simulated_target_error(kind: &str, name: &str, connect: ConnectSubresource) -> Status {
     let subresource = connect.subresource();
     Status::bad_request(format!(
         "no container runs for {kind} {name}: this cluster is a simulation, and has no {subresource}"
@@ -338,7 +338,7 @@ fn no_content() -> HandlerReply {
 mod tests {
     use super::*;
 
-    fn refusal(pod: &Value, container: &str) -> String {
+    fn container_error_message(pod: &Value, container: &str) -> String {
         check_container(pod, "p", container).unwrap_err().message
     }
 
@@ -346,9 +346,9 @@ mod tests {
     fn the_only_container_need_not_be_named() {
         let one = json!({ "spec": { "containers": [{ "name": "a" }] } });
         assert!(check_container(&one, "p", "").is_ok() && check_container(&one, "p", "a").is_ok());
-        assert_eq!(refusal(&one, "b"), "container b is not valid for pod p");
+        assert_eq!(container_error_message(&one, "b"), "container b is not valid for pod p");
         let none = json!({ "spec": {} });
-        assert_eq!(refusal(&none, ""), "a container name must be specified for pod p");
+        assert_eq!(container_error_message(&none, ""), "a container name must be specified for pod p");
     }
 
     #[test]
@@ -358,7 +358,7 @@ mod tests {
             "initContainers": [{ "name": "i" }],
         }});
         assert_eq!(
-            refusal(&pod, ""),
+            container_error_message(&pod, ""),
             "a container name must be specified for pod p, choose one of: [a b] or one of the init \
              containers: [i]"
         );

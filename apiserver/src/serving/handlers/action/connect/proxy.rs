@@ -18,8 +18,8 @@ use validation::text::go_quote;
 
 use super::node::{CONNECT_MAX, KubeletAddress};
 use super::{
-    ConnectSubresource, NO_CONNECTIONS, ResourceRequest, kubelet_flags, no_container, object,
-    outgoing,
+    ConnectSubresource, NO_CONNECTIONS, ResourceRequest, kubelet_flags, simulated_target_error, object,
+    backend_request,
 };
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::response::{HandlerReply, RequestFailure};
@@ -56,7 +56,7 @@ impl<'a> ProxyTarget<'a> {
         host: &str,
         port: Option<i64>,
     ) -> Result<Backend, Status> {
-        kubelet_flags(call).ok_or_else(|| unreachable(NO_CONNECTIONS))?;
+        kubelet_flags(call).ok_or_else(|| unreachable_error(NO_CONNECTIONS))?;
         let port = port.and_then(|port| u16::try_from(port).ok());
         let port = port
             .ok_or_else(|| Status::bad_request(format!("invalid port {}", go_quote(self.port))))?;
@@ -82,7 +82,7 @@ pub(super) fn split_path<'a>(call: &'a ResourceRequest<'_>) -> (&'a str, &'a str
 
 /// Normalizes a path to have a leading slash and no empty segments. Many backends treat `//a` as
 /// `/a`, so admission must see `/a` too.
-pub(super) fn clean(path: &str) -> String {
+pub(super) fn normalize_path(path: &str) -> String {
     let segments = path.split('/').filter(|segment| !segment.is_empty());
     let end = path.ends_with('/').then_some("/");
     segments.flat_map(|segment| ["/", segment]).chain(end).collect()
@@ -94,11 +94,11 @@ pub(super) async fn serve(
     path: &str,
 ) -> Result<HandlerReply, RequestFailure> {
     let backend = match call.resource.described.plural.as_str() {
-        "nodes" => node(&call).await,
-        "services" => service(&call).await,
-        _ => pod(&call).await,
+        "nodes" => node_backend(&call).await,
+        "services" => service_backend(&call).await,
+        _ => pod_backend(&call).await,
     };
-    forward(call, &Backend { reach: Reach::GlobalUnicast, ..backend? }, &clean(path)).await
+    forward(call, &Backend { reach: Reach::GlobalUnicast, ..backend? }, &normalize_path(path)).await
 }
 
 async fn forward(
@@ -125,7 +125,7 @@ async fn forward(
     let path = escape_path(if path.is_empty() { "/" } else { path });
     let host =
         parts.uri.authority().map_or(call.request.header(&HOST), Authority::as_str).to_owned();
-    let mut outgoing = outgoing(&call.request, &format!("{path}{query}"))?;
+    let mut outgoing = backend_request(&call.request, &format!("{path}{query}"))?;
     for (name, value) in [("host", &host), ("x-forwarded-uri", &format!("{prefix}{path}"))] {
         if let Some(value) = HeaderValue::from_str(value).ok().filter(|value| !value.is_empty()) {
             outgoing.headers_mut().insert(name, value);
@@ -144,7 +144,7 @@ async fn forward(
     Ok(reply.map_err(|error| match error {
         Error::AddressNotAllowed => Status::bad_request(error.to_string()),
         Error::NoSuchHost(host) => Status::bad_request(format!("lookup {host}: no such host")),
-        _ => unreachable(&error.to_string()),
+        _ => unreachable_error(&error.to_string()),
     })?)
 }
 
@@ -157,7 +157,7 @@ fn redirect_to(location: &str) -> HandlerReply {
     HandlerReply::Raw(Box::new(response))
 }
 
-fn unreachable(why: &str) -> Status {
+fn unreachable_error(why: &str) -> Status {
     Status::service_unavailable(format!("error trying to reach service: {why}"))
 }
 
@@ -166,22 +166,22 @@ fn is_simulated(call: &ResourceRequest<'_>, address: &Value) -> bool {
     call.server.catalog.is_simulated() && address.is_some_and(simulation::is_simulated_address)
 }
 
-async fn node(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+async fn node_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "node")?;
     let node = KubeletAddress::find(call, target.name)?;
-    let flags = kubelet_flags(call).ok_or_else(|| unreachable(NO_CONNECTIONS))?;
+    let flags = kubelet_flags(call).ok_or_else(|| unreachable_error(NO_CONNECTIONS))?;
     if target.port.is_empty() || target.port == node.port(flags).to_string() {
         return node.kubelet(flags).await;
     }
     target.backend(call, &node.host, target.port.parse().ok())
 }
 
-async fn pod(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+async fn pod_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "pod")?;
     let pod = object(call, target.name).await?;
     let address = &pod["status"]["podIPs"][0];
     if is_simulated(call, address) {
-        return Err(no_container("pod", target.name, ConnectSubresource::Proxy));
+        return Err(simulated_target_error("pod", target.name, ConnectSubresource::Proxy));
     }
     if !address.text("ip").parse().is_ok_and(is_global_unicast) {
         return Err(Status::bad_request(Error::AddressNotAllowed.to_string()));
@@ -201,7 +201,7 @@ fn port_of_pod(pod: &Value, target: &ProxyTarget<'_>) -> Option<i64> {
     target.port.parse().ok()
 }
 
-async fn service(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+async fn service_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "service")?;
     let name = target.name;
     let mut port_name = target.port.to_owned();
@@ -229,15 +229,15 @@ async fn service(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     }
     match ready.first() {
         Some((address, _)) if is_simulated(call, address) => {
-            return Err(no_container("service", name, ConnectSubresource::Proxy));
+            return Err(simulated_target_error("service", name, ConnectSubresource::Proxy));
         }
-        Some(_) if kubelet_flags(call).is_none() => return Err(unreachable(NO_CONNECTIONS)),
+        Some(_) if kubelet_flags(call).is_none() => return Err(unreachable_error(NO_CONNECTIONS)),
         _ => {}
     }
     ready.retain(|(address, _)| !is_simulated(call, address));
     fastrand::shuffle(&mut ready);
     let pod = |name: &str| served.object("", "pods", &call.namespace, name);
-    match ready.into_iter().find(|(address, _)| is_of_pod(address, &call.namespace, pod)) {
+    match ready.into_iter().find(|(address, _)| matches_target_pod_ip(address, &call.namespace, pod)) {
         Some((address, port)) => target.backend(call, address.text("ip"), port),
         None => {
             let asked = go_quote(if subsets.is_empty() { name } else { &call.name });
@@ -248,7 +248,7 @@ async fn service(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
 
 /// Whether an endpoint has the address of the pod that it names, in its own namespace. Whoever may
 /// write Endpoints could otherwise reach any host.
-fn is_of_pod(endpoint: &Value, namespace: &str, pod: impl Fn(&str) -> Option<Value>) -> bool {
+fn matches_target_pod_ip(endpoint: &Value, namespace: &str, pod: impl Fn(&str) -> Option<Value>) -> bool {
     let target = endpoint.member("targetRef");
     let Ok(address) = endpoint.text("ip").parse::<IpAddr>() else { return false };
     let has_address = |pod: Value| {
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pods_port_is_a_number_or_its_first() {
+    fn the_proxy_port_must_be_numeric_and_defaults_to_the_first_container_port() {
         let ports = json!([{ "containerPort": 1 }, { "name": "web", "containerPort": 2 }]);
         let pod = json!({ "spec": { "containers": [{}, { "ports": ports }] } });
         let port = |pod, id| port_of_pod(pod, &ProxyTarget::parse(id, "pod").unwrap());
@@ -294,7 +294,7 @@ mod tests {
     /// Guards against server-side request forgery through a forged endpoint address (compare
     /// CVE-2020-8555).
     #[test]
-    fn an_endpoint_counts_only_with_the_address_of_a_pod_in_its_namespace() {
+    fn an_endpoint_is_proxied_to_only_if_it_has_the_ip_of_a_pod_in_its_namespace() {
         let pod = |name: &str| {
             (name == "a").then(|| json!({ "status": { "podIPs": [{ "ip": "192.0.2.1" }] } }))
         };
@@ -307,7 +307,7 @@ mod tests {
         ] {
             let endpoint =
                 json!({ "ip": ip, "targetRef": { "namespace": namespace, "name": name } });
-            assert_eq!(is_of_pod(&endpoint, "own", pod), counts, "{endpoint}");
+            assert_eq!(matches_target_pod_ip(&endpoint, "own", pod), counts, "{endpoint}");
         }
     }
 }

@@ -14,18 +14,18 @@ use serde_json::{Value, json};
 const UNSET: i64 = i32::MIN as i64;
 
 /// Builds the object's current Scale, with managedFields, to which an update or patch is applied.
-pub(super) fn before_write(resource: &Resource, object: &Value, managers: &ScaleParent) -> Value {
+pub(super) fn scale_before_write(resource: &Resource, object: &Value, managers: &ScaleParent) -> Value {
     let mut scale = scale_of(resource, object);
-    if missing_replicas(resource, object).is_some() {
+    if missing_replicas_path(resource, object).is_some() {
         scale["spec"] = spec(UNSET);
     }
-    set_entries(&mut scale, managers.scale_entries());
+    set_managed_fields(&mut scale, managers.scale_entries());
     scale
 }
 
 /// Returns a copy of `live` with the replica count from `scale`, and with managedFields updated to
 /// match.
-pub(super) fn after_write(
+pub(super) fn parent_after_write(
     resource: &Resource,
     live: &Value,
     scale: &Value,
@@ -34,7 +34,7 @@ pub(super) fn after_write(
     let mut object = copy_without_managed_fields(live);
     let count = replicas(scale);
     if count == UNSET
-        && let Some(path) = missing_replicas(resource, live)
+        && let Some(path) = missing_replicas_path(resource, live)
     {
         return Err(Status::bad_request(format!(
             "the spec replicas field {path:?} cannot be empty"
@@ -42,7 +42,7 @@ pub(super) fn after_write(
     }
     match resource.strategy.scale() {
         Some(paths) => {
-            check_parents(live, paths.spec_replicas.members())?;
+            check_ancestors_are_objects(live, paths.spec_replicas.members())?;
             paths.spec_replicas.set(&mut object, count.into());
         }
         None => object["spec"]["replicas"] = count.into(),
@@ -51,7 +51,7 @@ pub(super) fn after_write(
         Some(path) => managers.entries_after(scale, resource.api_version(), &path),
         None => live["metadata"].items("managedFields").to_vec(),
     };
-    set_entries(&mut object, entries);
+    set_managed_fields(&mut object, entries);
     let version = metadata::text(scale, "resourceVersion");
     if !version.is_empty() {
         metadata::set(&mut object, "resourceVersion", version.into());
@@ -61,7 +61,7 @@ pub(super) fn after_write(
 
 /// Fails if an ancestor of the replicas field exists but is not an object, for example if it is
 /// `null`. Missing ancestors are fine, because they are created.
-fn check_parents(mut value: &Value, path: &[String]) -> Result<(), Status> {
+fn check_ancestors_are_objects(mut value: &Value, path: &[String]) -> Result<(), Status> {
     for depth in 1..path.len() {
         let Some(parent) = value.get(&path[depth - 1]) else { break };
         if !parent.is_object() {
@@ -75,7 +75,7 @@ fn check_parents(mut value: &Value, path: &[String]) -> Result<(), Status> {
     Ok(())
 }
 
-fn set_entries(object: &mut Value, entries: Vec<Value>) {
+fn set_managed_fields(object: &mut Value, entries: Vec<Value>) {
     metadata::set(
         object,
         "managedFields",
@@ -83,7 +83,7 @@ fn set_entries(object: &mut Value, entries: Vec<Value>) {
     );
 }
 
-pub(super) fn managers(resource: &Resource, object: &Value) -> ScaleParent {
+pub(super) fn parent_field_managers(resource: &Resource, object: &Value) -> ScaleParent {
     let mut parent = ScaleParent::of(object, |version| replicas_path(resource, version));
     parent.retain_versions(|version| {
         resource.is_typed() || resource.crd_scales().any(|(known, _)| known == version)
@@ -101,7 +101,7 @@ fn replicas_path(resource: &Resource, api_version: &str) -> Option<Path> {
 }
 
 /// The path of a custom resource's replicas field, if the object lacks it.
-pub(super) fn missing_replicas(resource: &Resource, object: &Value) -> Option<String> {
+pub(super) fn missing_replicas_path(resource: &Resource, object: &Value) -> Option<String> {
     let path = &resource.strategy.scale()?.spec_replicas;
     path.get(object).is_none().then(|| format!(".{}", path.selector()))
 }
@@ -120,7 +120,7 @@ pub(super) fn scale_of(resource: &Resource, object: &Value) -> Value {
     for member in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
         metadata::set(&mut scaled, member, object["metadata"][member].clone());
     }
-    let ScaleFields { desired, observed, selector } = counts(resource, object);
+    let ScaleFields { desired, observed, selector } = scale_fields(resource, object);
     let mut status = json!({ "replicas": observed });
     if !selector.is_empty() {
         status["selector"] = json!(selector);
@@ -141,7 +141,7 @@ struct ScaleFields {
     selector: String,
 }
 
-fn counts(resource: &Resource, object: &Value) -> ScaleFields {
+fn scale_fields(resource: &Resource, object: &Value) -> ScaleFields {
     let number = |value: Option<&Value>| value.and_then(Value::as_i64).unwrap_or(0);
     match resource.strategy.scale() {
         Some(paths) => {

@@ -44,7 +44,7 @@ impl<'a> FieldManager<'a> {
         force: bool,
     ) -> Result<Value, Status> {
         if self.is_of_custom_resource && live["metadata"]["managedFields"].is_null() {
-            return Err(unconvertible(
+            return Err(conversion_error(
                 "failed to create manager for existing fields: failed to convert live object",
                 &Value::Null,
             ));
@@ -57,7 +57,7 @@ impl<'a> FieldManager<'a> {
         let [old, new] = [live, &scale].map(managed::copy_without_managed_fields);
         // A Scale omits zero replicas, so applying zero is always a change.
         if self.is_of_custom_resource && (old != new || applied["spec"]["replicas"] == 0) {
-            return Err(unconvertible("failed to convert new object", applied));
+            return Err(conversion_error("failed to convert new object", applied));
         }
         Ok(scale)
     }
@@ -75,7 +75,7 @@ impl<'a> FieldManager<'a> {
 
 /// kube-apiserver's error for an apply to a custom resource's Scale, which it passes to a CRD
 /// converter that does not know that kind.
-fn unconvertible(step: &str, scale: &Value) -> Status {
+fn conversion_error(step: &str, scale: &Value) -> Status {
     let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(scale, field));
     Status::other(format!(
         "{step} ({namespace}/{name}; {VERSION}, Kind=Scale) to proper version: \

@@ -5,7 +5,7 @@ use codec::accept::{MetaVersion, Transform};
 use kinds::table::{Column, age_of};
 use serde_json::{Value, json};
 
-use super::{kind, replicas, transformed};
+use super::{kind, replicas, object_or_metadata};
 use crate::serving::handlers::ResourceRequest;
 use crate::serving::handlers::present::IncludeObject;
 
@@ -32,7 +32,7 @@ pub(super) fn of(
     let object = match IncludeObject::parse(call.request.query.text("includeObject"))? {
         IncludeObject::None => Value::Null,
         IncludeObject::Metadata => {
-            transformed(scale, &kind(), Transform::PartialObjectMetadata(version))?
+            object_or_metadata(scale, &kind(), Transform::PartialObjectMetadata(version))?
         }
         IncludeObject::Object => scale,
     };

@@ -16,7 +16,7 @@ struct TestSocket {
     ended: JoinHandle<()>,
 }
 
-async fn begin(message_type: MessageType) -> TestSocket {
+async fn open_test_socket(message_type: MessageType) -> TestSocket {
     let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
     let (events, receiver) = mpsc::channel(16);
     let receiver = stream::unfold(receiver, |mut receiver| async {
@@ -39,12 +39,12 @@ async fn closing_code(client: &mut WebSocketStream<DuplexStream>) -> Option<Clos
 
 #[tokio::test(start_paused = true)]
 async fn each_event_is_a_message() {
-    let mut socket = begin(MessageType::Text).await;
+    let mut socket = open_test_socket(MessageType::Text).await;
     for text in ["{}\n", "{\"a\":1}\n"] {
         socket.events.send(text.into()).await.unwrap();
         assert_eq!(socket.client.next().await.unwrap().unwrap(), Message::text(text));
     }
-    let mut socket = begin(MessageType::Binary).await;
+    let mut socket = open_test_socket(MessageType::Binary).await;
     socket.events.send(Bytes::from_static(&[0xff, 0])).await.unwrap();
     let message = socket.client.next().await.unwrap().unwrap();
     assert_eq!(message, Message::binary(&[0xff, 0][..]));
@@ -52,7 +52,7 @@ async fn each_event_is_a_message() {
 
 #[tokio::test(start_paused = true)]
 async fn events_may_exceed_the_client_message_limit() {
-    let mut socket = begin(MessageType::Text).await;
+    let mut socket = open_test_socket(MessageType::Text).await;
     let large = "x".repeat(4 * CLIENT_MESSAGE_BYTES_MAX);
     socket.events.send(large.clone().into()).await.unwrap();
     assert_eq!(socket.client.next().await.unwrap().unwrap(), Message::text(large));
@@ -60,7 +60,7 @@ async fn events_may_exceed_the_client_message_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn the_end_of_the_watch_is_a_normal_close() {
-    let mut socket = begin(MessageType::Text).await;
+    let mut socket = open_test_socket(MessageType::Text).await;
     drop(socket.events);
     assert_eq!(closing_code(&mut socket.client).await, Some(CloseCode::Normal));
     let start = Instant::now();
@@ -71,13 +71,13 @@ async fn the_end_of_the_watch_is_a_normal_close() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_leaves_ends_the_watch() {
-    let mut socket = begin(MessageType::Text).await;
+    let mut socket = open_test_socket(MessageType::Text).await;
     socket.client.close(None).await.unwrap();
     assert_eq!(socket.client.next().await.unwrap().unwrap(), Message::Close(None));
     socket.ended.await.unwrap();
     assert!(socket.events.is_closed());
 
-    let TestSocket { client, events, ended } = begin(MessageType::Text).await;
+    let TestSocket { client, events, ended } = open_test_socket(MessageType::Text).await;
     drop(client);
     ended.await.unwrap();
     assert!(events.is_closed());
@@ -85,7 +85,7 @@ async fn a_client_that_leaves_ends_the_watch() {
 
 #[tokio::test(start_paused = true)]
 async fn pings_get_pongs_and_client_messages_are_ignored() {
-    let mut socket = begin(MessageType::Text).await;
+    let mut socket = open_test_socket(MessageType::Text).await;
     socket.client.send(Message::text("hello")).await.unwrap();
     socket.client.send(Message::Ping("are you there".into())).await.unwrap();
     let pong = socket.client.next().await.unwrap().unwrap();
@@ -96,7 +96,7 @@ async fn pings_get_pongs_and_client_messages_are_ignored() {
 
 #[tokio::test(start_paused = true)]
 async fn an_oversized_client_message_closes_the_socket() {
-    let socket = begin(MessageType::Text).await;
+    let socket = open_test_socket(MessageType::Text).await;
     let (mut sink, mut stream) = socket.client.split();
     let sending = tokio::spawn(async move {
         // Sending may fail, because the server can close the socket before it has read the whole
@@ -130,7 +130,7 @@ async fn frames_that_are_not_masked_break_the_protocol() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_never_reads_times_out() {
-    let socket = begin(MessageType::Text).await;
+    let socket = open_test_socket(MessageType::Text).await;
     let start = Instant::now();
     socket.events.send("x".repeat(4 * PIPE_BYTES).into()).await.unwrap();
     socket.ended.await.unwrap();
@@ -139,7 +139,7 @@ async fn a_client_that_never_reads_times_out() {
 
 #[tokio::test(start_paused = true)]
 async fn the_closing_handshake_times_out() {
-    let socket = begin(MessageType::Text).await;
+    let socket = open_test_socket(MessageType::Text).await;
     let start = Instant::now();
     drop(socket.events);
     socket.ended.await.unwrap();
