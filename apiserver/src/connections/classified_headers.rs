@@ -1,4 +1,4 @@
-//! The response headers that depend on a request's classification.
+//! The response headers that report a request's API Priority and Fairness classification.
 
 use apf::controller::Classification;
 use http::header::CACHE_CONTROL;
@@ -20,7 +20,7 @@ impl ClassifiedHeaders {
         Self(uids.map(|uid| uid.try_into().ok()))
     }
 
-    /// The headers to start a response with.
+    /// Builds a response's initial headers: `Cache-Control` and the two UIDs.
     pub(crate) fn to_map(&self) -> HeaderMap {
         let mut headers = HeaderMap::new();
         headers.insert(CACHE_CONTROL, NOT_CACHED);

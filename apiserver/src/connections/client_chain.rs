@@ -1,5 +1,7 @@
-//! A client's certificates while its connection is open. They are verified after the handshake, and
-//! again when the CAs change or their validity begins or ends, instead of for each request.
+//! Tracks the validity of a client's certificate chain while its connection is open.
+//!
+//! The chain is not verified for each request. It is verified after the handshake, and again when
+//! the CAs change or a certificate becomes valid or expires.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -34,7 +36,7 @@ pub struct ClientCertificate {
     pub(crate) not_after: Option<i64>,
 }
 
-/// What the last verification of a chain found.
+/// The result of the most recent verification of a certificate chain.
 #[derive(Debug)]
 struct ChainValidity {
     /// The last Unix second at which the whole chain is valid: under the client CA, and under the
@@ -65,7 +67,8 @@ impl ClientCertificate {
         Self { holder, verified, front_proxy, validity, not_after: None }
     }
 
-    /// The certificate's validity at a given time: a connection can outlive it, or its CA.
+    /// Returns the identity, and whether it is trusted at the given time. This can change on an
+    /// open connection, because the certificate can expire or its CA can be removed.
     #[must_use]
     pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
         let [is_client, is_front_proxy] = self.validity.ends().map(|end| now_unix_seconds <= end);
@@ -105,7 +108,8 @@ pub(super) struct ClientChain {
 impl ClientChain {
     /// Verifies the chain that a client sent; `None` if it sent no certificate.
     pub(super) async fn verify(tls: ServerTls, sent: &[CertificateDer<'static>]) -> Option<Self> {
-        // Verify large chains one at a time, so that untrusted clients can occupy only one CPU.
+        // Verify large chains one at a time, so that untrusted clients can keep at most one CPU
+        // busy.
         static UNUSUAL: Semaphore = Semaphore::const_new(1);
         let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
             && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX.get();

@@ -13,10 +13,11 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
-/// A TLS stream whose flushes are left to its [`CorkFlusher`].
+/// A TLS stream that ignores flushes. Its [`CorkFlusher`] sends the buffered data later.
 pub(super) struct CorkedStream<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
 
-/// Sends what a [`CorkedStream`] stream holds. Both belong to one task, so their lock is never contended.
+/// Flushes the data that a [`CorkedStream`] has buffered. Both belong to one task, so their lock is
+/// never contended.
 pub(super) struct CorkFlusher<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
 
 pub(super) fn cork<IO>(stream: Box<TlsStream<IO>>) -> (CorkedStream<IO>, CorkFlusher<IO>) {

@@ -17,7 +17,8 @@ use tokio::io::{
     AsyncBufRead, AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf,
 };
 
-/// Passes a watch from its response to its connection. Clones share their state.
+/// Hands a watch's event stream from the response body over to the connection's task, which then
+/// sends the events without hyper. Clones share their state.
 #[derive(Clone, Default)]
 pub(super) struct WatchHandover(Arc<Mutex<Option<OfferedWatch>>>);
 
@@ -45,7 +46,8 @@ impl WatchHandover {
         }))
     }
 
-    /// The rest of a watch, if hyper is no longer needed for it.
+    /// Takes the watch's remaining events, once the watch has gone idle and hyper has flushed its
+    /// output.
     pub(super) fn take(&self) -> Option<BodyDataStream> {
         self.0.lock().take_if(|offer| offer.is_flushed).map(|offer| offer.events)
     }
@@ -85,7 +87,8 @@ impl<IO: AsyncBufRead + AsyncWrite + Unpin> DetachableStream<IO> {
                 None => break,
             }
         }
-        // The metrics and the audit log learn of the end before the client does.
+        // Drop the stream before the final chunk, so that metrics and the audit log record the end
+        // of the watch before the client sees it.
         drop(events);
         self.write_chunk(&[]).await
     }
@@ -135,7 +138,8 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for DetachableStream<IO> {
         self.stream.is_write_vectored()
     }
 
-    /// hyper calls this only when its own buffer is empty.
+    /// Also marks a pending watch handover as flushed. That is safe, because hyper calls this only
+    /// when its own buffer is empty.
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(context))?;
         if let Some(offer) = &mut *self.handover.0.lock() {

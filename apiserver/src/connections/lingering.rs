@@ -9,11 +9,12 @@ use tokio::time::{Instant, timeout_at};
 
 use super::limits;
 
-/// How much is discarded. It exceeds the largest valid body, so that the sender of an oversized
-/// body gets its 413.
+/// The most bytes to read and discard before closing. It exceeds the largest valid body, so that
+/// the sender of an oversized body gets its 413.
 const LINGERING_BYTES_MAX: u64 = 8 << 20;
 
-/// Until when a connection is read after its last response; `None` if no body was left unread.
+/// The deadline for discarding incoming data after the last response. It is `None` if no request
+/// body was left unread.
 #[derive(Default)]
 pub(super) struct LingeringClose(Mutex<Option<Instant>>);
 

@@ -14,7 +14,7 @@ use super::limiter::ConnectionLimiter;
 use super::serve::{RequestHandler, serve};
 use super::{ConnectionThreads, ServerTls, Shutdown, limits, plain_http};
 
-/// The silence after which TCP probes a client, as in kube-apiserver.
+/// How long a connection is idle before TCP keep-alive probes begin, as in kube-apiserver.
 const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(180);
 
 /// A bound socket with its TLS configuration and limits.

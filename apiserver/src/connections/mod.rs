@@ -54,7 +54,7 @@ pub use tls::{ClientAuthorities, ServerTls, TlsError};
 pub(crate) use unread_watch::WatchBody;
 pub use workers::ConnectionThreads;
 
-// The names of earlier releases.
+// Aliases that keep the names from earlier versions of this crate working.
 #[doc(hidden)]
 pub use self::{
     ClientAuthorities as Authorities, ConnectionThreads as Workers, IncomingBody as Arriving,
@@ -77,24 +77,27 @@ pub mod limits {
     /// The timeout for the headers of later HTTP/1 requests, which is kube-apiserver's idle
     /// timeout.
     pub const IDLE_MAX: Duration = Duration::from_secs(90);
-    /// The buffer limit for request headers. kube-apiserver allows 1 MiB, but any unauthenticated
-    /// client can hold this much, and no Kubernetes client comes near it.
+    /// The buffer limit for request headers. It is below kube-apiserver's 1 MiB, because any
+    /// unauthenticated client can make the server buffer this much. No Kubernetes client comes near
+    /// it.
     pub const HEAD_BYTES_MAX: usize = 256 * 1024;
     /// Bytes of an unread HTTP/1 request body that are drained to keep the connection alive, as in
     /// kube-apiserver.
     pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
     /// The timeout for draining an unread body, after which the connection is closed.
     pub const UNREAD_MAX: Duration = Duration::from_secs(5);
-    /// Headers per HTTP/1 request. Impersonation sends one for each group.
+    /// The most headers in an HTTP/1 request. It is high because impersonation sends a header per
+    /// group.
     pub const HEADERS_MAX: usize = 1_000;
     /// How many streams a client may reset before the server has accepted them; more end the
     /// connection. It is twice the stream limit, so that a client can cancel two full rounds of
     /// requests.
     pub const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
-    /// Bytes of the body of one stream that are buffered. The connection's window has that much
-    /// for every stream, or queued requests would starve those that have seats.
+    /// How many request body bytes are buffered per HTTP/2 stream. The connection's window allows
+    /// this much for every stream. Otherwise requests queued by APF could use it up and starve
+    /// running requests.
     pub const RECEIVE_BYTES_MAX: u32 = 256 * 1024;
-    /// Bytes of the response of one stream that are buffered.
+    /// How many response bytes are buffered per HTTP/2 stream.
     pub const SEND_BYTES_MAX: usize = 128 * 1024;
     /// The write timeout: how long a client may go without reading.
     pub const WRITE_STALL_MAX: Duration = Duration::from_secs(60);
@@ -106,8 +109,8 @@ pub mod limits {
     pub const PING_TIMEOUT: Duration = Duration::from_secs(15);
     /// How long connections may stay open during shutdown after the last response.
     pub const DRAIN_MAX: Duration = Duration::from_secs(1);
-    /// The listen backlog, if the OS allows this many. A further client is ignored, and retries
-    /// only after a second.
+    /// The listen backlog, unless the OS has a lower limit. When it is full, connection attempts
+    /// are dropped, and clients retry only after a second.
     pub const BACKLOG: u32 = 4096;
     /// The pause after a failed accept, such as when file descriptors run out.
     pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -120,9 +123,10 @@ pub struct ConnectionInfo {
     pub peer: SocketAddr,
     /// The client's certificate, if it presented one.
     pub certificate: Option<ClientCertificate>,
-    /// Unused; kept because the field is released.
+    /// Unused. It remains because removing a public field would break the published API.
     pub last_request: LastRequest,
-    /// Set only if the server calls itself, which needs no credentials.
+    /// The user for requests that the server sends to itself, which carry no credentials. `None` on
+    /// all other connections.
     pub(crate) own_user: Option<Arc<User>>,
     /// Whether the client is the server's loader of manifests.
     pub(crate) is_loader: bool,
@@ -130,11 +134,12 @@ pub struct ConnectionInfo {
     closing: CancellationToken,
     stall_timeout: StallTimeout,
     next: Mutex<Option<UpgradeTask>>,
-    /// Cloned by each request that began while the certificate was valid, until its response ends.
+    /// Its reference count tracks the in-flight requests that began while the client certificate
+    /// was valid. Each holds a clone until its response ends.
     certified_requests: Arc<()>,
 }
 
-/// Holds nothing. It remains because released structs have a field of this type.
+/// An empty placeholder. It remains because structs in the published API have a field of this type.
 #[derive(Debug, Default)]
 pub struct LastRequest(());
 
@@ -148,7 +153,7 @@ impl fmt::Debug for UpgradeTask {
 }
 
 impl ConnectionInfo {
-    /// A connection from an address.
+    /// Describes a new connection from `peer`.
     #[must_use]
     pub fn new(peer: SocketAddr, certificate: Option<ClientCertificate>) -> Self {
         Self {
@@ -189,7 +194,7 @@ impl ConnectionInfo {
         *self.next.lock() = Some(UpgradeTask(Box::pin(next)));
     }
 
-    /// A guard for a request that the client certificate may have authenticated.
+    /// If the client certificate is valid, returns a guard that counts a request as relying on it.
     fn certified_request(&self) -> Option<Arc<()>> {
         self.certificate.as_ref()?.earliest_expiry().map(|_| Arc::clone(&self.certified_requests))
     }

@@ -7,12 +7,12 @@ use tokio::time::{Instant, timeout_at};
 /// The prefixes of HTTP requests. A TLS record begins with a byte below 0x20.
 const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"];
 
-/// kube-apiserver's response.
+/// The response that kube-apiserver sends to plain HTTP on its TLS port.
 const RESPONSE: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-/// Responds with 400 and returns true if the client sent plain HTTP. A silent client is left to the
-/// handshake, which has the same deadline.
+/// Responds with 400 and returns true if the client sent plain HTTP. If the client sends nothing,
+/// returns false, and the TLS handshake then times out at the same deadline.
 pub(super) async fn reject(stream: &mut TcpStream, deadline: Instant) -> bool {
     let mut head = [0; 5];
     let peeked = timeout_at(deadline, stream.peek(&mut head)).await;

@@ -46,7 +46,8 @@ pub(super) async fn http_1<IO>(
     }
 }
 
-/// Lets hyper serve HTTP/1 requests. Returns the stream with the rest of a watch, or `None` at the end.
+/// Lets hyper serve HTTP/1 requests until a watch goes idle, and then returns the stream and the
+/// watch's remaining events. Returns `None` if the connection ends or is upgraded first.
 async fn until_idle_watch<IO>(
     stream: DetachableStream<IO>,
     responder: &Arc<ConnectionResponder<impl RequestHandler>>,
@@ -125,7 +126,7 @@ fn http_2_builder(streams_max: u32) -> http2::Builder<TokioExecutor> {
     builder
 }
 
-/// Completes when the connection is to take no more requests.
+/// Completes when the connection should stop accepting requests.
 async fn closing(connection: &ConnectionInfo, stop: &CancellationToken) {
     when_woken(stop.run_until_cancelled(connection.closing.cancelled())).await;
 }

@@ -17,23 +17,25 @@ use super::limits::HEAD_BYTES_MAX;
 /// The longest path and query that the crate `http` can hold.
 const URL_BYTES_MAX: usize = 65_534;
 
-/// What the crate `http` rejects in a query. Go accepts these unescaped.
+/// The characters that the `http` crate rejects in a query. Go accepts them unescaped.
 const MUST_BE_ESCAPED: &[u8] = b"\"<>";
 
 const BAD_REQUEST: &str = "HTTP/1.1 400 Bad Request\r\n";
 const URL_TOO_LONG: &str = "HTTP/1.1 414 URI Too Long\r\n";
 const HEAD_TOO_LARGE: &str = "HTTP/1.1 431 Request Header Fields Too Large\r\n";
-/// What follows hyper's status line. Responses of handlers have other headers first.
+/// The headers that begin hyper's own error responses, and so identify them. Responses from our
+/// handlers begin with other headers.
 const HYPERS_HEADERS: &[u8] = b"connection: close\r\ncontent-length: 0\r\ndate: ";
 
-/// A connection on which hyper's 414, 431 and some of its 400s get a Status.
+/// A stream wrapper that replaces hyper's empty 414, 431 and some 400 responses by responses with a
+/// Kubernetes Status body.
 pub(super) struct ExplainRejectedHead<IO> {
     stream: IO,
     /// The bytes read since the last write.
     unanswered_bytes: usize,
     /// The first character of the request's URL that should have been escaped, if any.
     unescaped: Option<u8>,
-    /// What is left to write of the replacement.
+    /// The bytes of the replacement response that have not been written yet.
     replacement: Bytes,
 }
 
@@ -46,7 +48,8 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
         self.stream
     }
 
-    /// Whether these bytes are hyper's rejection. The next flush then writes the replacement.
+    /// If `written` is hyper's own error response, queues a replacement for the next flush and
+    /// returns true.
     fn replaces(&mut self, written: &[u8]) -> bool {
         let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;
         let unescaped = self.unescaped.take();

@@ -1,4 +1,5 @@
-//! Passes a request from hyper to the handler, and fits the response to its connection.
+//! Passes a request from hyper to the handler, and adds connection-level handling to the response:
+//! timeouts, draining the request body, and closing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -68,8 +69,8 @@ pub(super) fn hyper_service<C: RequestHandler>(
     TowerToHyperService::new(SetSensitiveRequestHeadersLayer::new(SENSITIVE_HEADERS).layer(service))
 }
 
-/// As an extension of a response or the error of a body: resets the HTTP/2 stream, or closes the
-/// HTTP/1 connection.
+/// Resets the HTTP/2 stream, or closes the HTTP/1 connection. Use it as a response extension, or
+/// return it as the error of a response body.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the response is aborted")]
 pub(crate) struct AbortResponse;
@@ -95,7 +96,8 @@ async fn respond(
     }
     if let Some(abort) = response.extensions_mut().remove::<AbortResponse>() {
         if is_http_2 {
-            // Data that arrives after the reset would count as the client's error.
+            // Drain the body first: h2 would count data that arrives after the reset as a protocol
+            // error.
             rest.read().await;
         }
         return Err(abort);
@@ -116,7 +118,8 @@ async fn respond(
     if is_http_2 {
         response = stall_timeout::track(response, connection);
     } else if connection.closing.is_cancelled() || !is_reusable {
-        // hyper writes the response before it learns that the connection is closing.
+        // Set the header here, because hyper writes the response before it learns that the
+        // connection closes.
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     if can_detach && is_stream && response.extensions().get::<WatchBody>().is_some() {

@@ -12,7 +12,7 @@ use crate::identity::pki::{self, CaBundle, Pki, PkiFileGroup};
 use crate::identity::reloading::{self, ReloadedFiles};
 use https::crypto;
 
-/// The TLS settings of the flags and certificates.
+/// Builds the TLS configuration from the flags and the loaded certificates.
 pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<ServerTls, TlsError> {
     let config = &settings.config;
     let authorities = ClientAuthorities {
@@ -62,7 +62,8 @@ struct CertificateFiles {
 }
 
 impl ReloadedFiles for CertificateFiles {
-    /// This server polls. kube-apiserver gets file notifications, and also polls each minute.
+    /// How often the files are polled. kube-apiserver uses file notifications, and also polls each
+    /// minute.
     const INTERVAL: Duration = Duration::from_secs(5);
     const FAILURE: &str = "the certificates are not reloaded in full";
 
@@ -122,7 +123,8 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<S
         Ok(new) => return (new, None),
         Err(why) => why,
     };
-    // A broken file must not keep a CA trusted that was removed from another.
+    // Reload each group of files separately, so that one broken file does not prevent the removal
+    // of a CA from another file.
     let new = PkiFileGroup::ALL.into_iter().fold(None, |new: Option<(Pki, ServerTls)>, part| {
         let base = new.as_ref().map_or(old, |(pki, _)| pki);
         accept(base.clone().reread_supported(part, config)).ok().flatten().or(new)
@@ -167,7 +169,8 @@ mod tests {
         let data = tempfile::tempdir().unwrap();
         let [old, new, proxy] =
             [(); 3].map(|()| rcgen::generate_simple_self_signed([]).unwrap().cert.pem());
-        // A NULL after the signature, which Go ignores.
+        // Append an ASN.1 NULL after the signature. Go accepts such a certificate, but this server
+        // does not.
         let mut odd = pki::certificates(&new)[0].to_vec();
         odd.extend([5, 0]);
         let length = u16::try_from(odd.len() - 4).unwrap();

@@ -38,7 +38,8 @@ pub trait RequestHandler: Clone + Send + Sync + 'static {
 
 /// Serves a connection until it ends.
 ///
-/// Its task is as large as its largest phase for as long as it lives, so large phases are boxed.
+/// A future always takes the memory of its largest state, so large sub-futures are boxed to keep
+/// idle connections small.
 pub(super) async fn serve<IO>(
     stream: IO,
     peer: SocketAddr,
@@ -80,7 +81,8 @@ pub(super) async fn serve<IO>(
     });
     let responder = Arc::new(ConnectionResponder::new(service, Arc::clone(&connection)));
     let serving = async {
-        // hyper would let a silent HTTP/2 client delay a shutdown.
+        // Wait for the first bytes here. Inside hyper, an HTTP/2 client that sends nothing would
+        // delay shutdown.
         if !matches!(shutdown.graceful.run_until_cancelled(stream.fill_buf()).await, Some(Ok(_))) {
             return;
         }
@@ -128,7 +130,7 @@ async fn revoked(
 /// Polls a future only when it was woken. A connection's task runs for every request, and would
 /// otherwise poll it each time, under locks that all connections share.
 pub(crate) fn when_woken<F: Future>(future: F) -> impl Future<Output = F::Output> {
-    // Without the box, the set would allocate room for the future twice.
+    // Without the box, `FuturesUnordered` would allocate room for the future twice.
     let mut only = FuturesUnordered::from_iter([Box::pin(future)]);
     async move {
         match only.next().await {

@@ -59,11 +59,13 @@ impl StallTimeout {
     }
 }
 
-/// Marks a response of unknown size that waits for nothing but its client, such as a large list.
+/// A response extension that applies the stall timeout to a body of unknown size. It is for bodies
+/// that only a slow client can delay, such as a large list.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LargeBody;
 
-/// Tracks a large body or a watch. Other streams, such as logs, have their own limits.
+/// Applies the stall timeout to a large response or a watch. Other streams, such as logs, have
+/// their own limits.
 pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) -> Response<Body> {
     if response.extensions().get::<WatchBody>().is_some() {
         return response.map(drop_when_unread);
@@ -81,7 +83,7 @@ pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) 
     response.map(|body| in_chunks(body, move || tracked.record_progress()))
 }
 
-/// A response that is tracked until this is dropped.
+/// A guard that keeps a response registered with the stall timeout until it is dropped.
 struct TrackedResponse {
     number: u64,
     connection: Arc<ConnectionInfo>,

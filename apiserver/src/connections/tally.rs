@@ -28,7 +28,8 @@ impl<K> Default for PermitCounter<K> {
 }
 
 impl<K: Ord + Clone> PermitCounter<K> {
-    /// A permit, if `has_room` accepts the number of all permits and that of the holder's own.
+    /// Takes a permit if `has_room(total, own)` returns true. Its arguments are the number of
+    /// permits held in total and by this holder.
     pub(crate) fn take(
         &self,
         holder: K,

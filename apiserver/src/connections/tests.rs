@@ -36,7 +36,7 @@ use crate::identity::pki::{Authority, Pair, PemFile, Subject};
 
 const NOW: i64 = 1_780_000_000;
 
-/// More than socket buffers and HTTP/2 windows hold.
+/// A response size that exceeds the socket buffers and HTTP/2 windows.
 const LARGE_BYTES: usize = 8 << 20;
 
 /// Responds with the protocol and client identity, or the headers if any are sensitive. `/wait`

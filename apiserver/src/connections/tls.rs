@@ -58,7 +58,7 @@ pub struct ServerTls {
 }
 
 impl ServerTls {
-    /// [`Self::speaking`] with the default versions and cipher suites.
+    /// Like [`Self::speaking`], with the default TLS versions and cipher suites.
     ///
     /// # Errors
     ///
@@ -122,7 +122,8 @@ impl ServerTls {
         Self { withheld_proxies, ..self }
     }
 
-    /// Whether a chain is valid under a withheld front proxy CA.
+    /// Whether a chain is valid under a front proxy CA that kube-apiserver would trust, but this
+    /// server does not.
     pub(super) fn is_withheld_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
         let Some((leaf, rest)) = chain.split_first() else { return false };
         !self.withheld_proxies.is_empty()
@@ -141,7 +142,8 @@ impl ServerTls {
             && self.withheld_proxies == other.withheld_proxies
     }
 
-    /// The last second at which a chain is valid under the client CA, and under the front proxy CA.
+    /// Verifies a chain against the client CA and against the front proxy CA. For each, returns the
+    /// last Unix second at which the chain is valid, or `None` if that CA rejects it.
     pub(super) fn verify(&self, chain: &[CertificateDer<'_>]) -> [Option<i64>; 2] {
         let Some((leaf, intermediates)) = chain.split_first() else { return [None; 2] };
         let now = UnixTime::now();
@@ -225,16 +227,17 @@ impl ClientVerifier {
     }
 }
 
-/// The CAs of a file; none without a file.
+/// Parses the CA certificates in `file`. Returns an empty bundle if there is no file.
 fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
     let Some(file) = file else { return Ok(CaBundle::default()) };
     file.certificates().map(CaBundle::of_parsable).map_err(|error| content_error(file, error))
 }
 
-/// Checks that a client holds the key of its certificate.
+/// Checks that a client holds the private key of its certificate.
 ///
-/// A key that is too short cannot be checked. Its certificate is never verified, so the handshake
-/// goes on: the log then names the cause, and a token on that connection still counts.
+/// If the key is too short, the check is skipped and the handshake continues. That is safe, because
+/// such a certificate never passes verification. It lets the log name the cause, and lets the
+/// client still authenticate with a token.
 fn check_possession(
     certificate: &CertificateDer<'_>,
     check: impl FnOnce(&Certificate<'_>) -> Result<HandshakeSignatureValid, rustls::Error>,

@@ -38,10 +38,11 @@ enum WatchWaitsFor {
     ClientSinceLastCheck,
 }
 
-/// Drops `body` when its client has read nothing from one check to the next.
+/// Wraps a watch's body so that it is dropped if the client reads nothing between two periodic
+/// checks.
 pub(super) fn drop_when_unread(body: Body) -> Body {
-    // Small chunks show the progress of a slow client, which may need several checks' time for one
-    // large event.
+    // Split events into chunks, so that a slow client shows progress even if one large event takes
+    // it several check intervals.
     let body = in_chunks(body, || ());
     let shared =
         Arc::new(Mutex::new(WatchBodyState { body: Some(body), waits_for: WatchWaitsFor::Client }));

@@ -19,11 +19,13 @@ const WORKERS_MAX: usize = 8;
 /// opens fewer.
 const FEW_CONNECTIONS: Tunable = Tunable::new(32);
 
-/// Threads that run until the last clone is dropped. The default is none: the caller's runtime.
+/// The threads that serve connections. They run until the last clone is dropped. The default value
+/// has no threads, and serves connections on the caller's runtime.
 #[derive(Clone, Default)]
 pub struct ConnectionThreads {
     threads: Arc<[ConnectionThread]>,
-    /// While fewer connections are open, a new one stays on the caller's runtime.
+    /// While fewer connections than this are open, new connections are served on the caller's
+    /// runtime.
     min_connections: usize,
 }
 

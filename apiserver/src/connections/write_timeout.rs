@@ -16,7 +16,8 @@ use super::limits;
 pub(crate) struct WriteTimeoutWaiver(Arc<AtomicBool>);
 
 impl WriteTimeoutWaiver {
-    /// Lets the client pause for as long as it likes. TCP still notices one that has vanished.
+    /// Lets the client stop reading for any length of time. TCP still detects a client that is
+    /// gone.
     pub(crate) fn grant(&self) {
         self.0.store(true, Ordering::Relaxed);
     }

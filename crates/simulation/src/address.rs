@@ -10,11 +10,11 @@ use crate::cluster::Index;
 use crate::object::{Object, Resource, hash};
 use crate::{Pass, bounds};
 
-/// The addresses below this are kept for the nodes that the server starts with.
+/// How many addresses at the start of the first range are reserved for the server's initial nodes.
 const KEPT: u32 = 1 << 13;
 
-/// This many pods fill half of the first address range. In a fuller range, finding a free address
-/// takes long.
+/// With more pods than this, addresses come from the second range. This many pods fill half of the
+/// first range, and finding a free address in a fuller range is slow.
 const PODS_IN_FIRST_RANGE: usize = 60_000 / bounds::SCALE;
 
 pub(crate) fn nth(offset: u32) -> String {
@@ -55,7 +55,7 @@ pub(crate) fn in_status(resource: Resource, status: &Value) -> Option<&str> {
     }
 }
 
-/// The address that the object has, or else a free one.
+/// Returns the object's current IP address, or else reserves a free address for it.
 pub(crate) fn assign(pass: &mut Pass<'_>) -> Option<String> {
     if let Some(address) = of(pass.object) {
         return Some(address.to_owned());

@@ -1,4 +1,4 @@
-//! Which objects' controllers must run after a change.
+//! Finds the objects that must be reconciled after an object has changed.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::object::{Id, Object, Resource};
 use crate::references::ReferenceKind;
 use crate::{autoscaler, job, node, outage, placement, state, volume};
 
-/// What a change affects.
+/// The work that controllers have to do because one object has changed.
 #[derive(Debug, Default)]
 pub struct Affected {
     /// The objects whose controllers must run.
@@ -35,7 +35,7 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
     // Affinity and anti-affinity can select namespaces by their labels.
     may_fit |=
         *resource == Resource::Namespace && has_changed(&|old, new| old.labels() != new.labels());
-    // A new pod can complete its gang.
+    // A new pod can bring its PodGroup up to `minCount`, which lets the whole group be scheduled.
     may_fit |= new.is_some_and(|new| new.pod.group.is_some()) && has_changed(&|_, _| false);
     // A pod that arrives on a node or begins to terminate can satisfy an affinity or a spread.
     may_fit |= !object.node().is_empty()
@@ -94,7 +94,8 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
             found.extend(cluster.get(Resource::Node, "", name));
         }
         Resource::Autoscaler => {
-            // Two autoscalers are enough: a third does not change whether a target has exactly one.
+            // Requeue at most two autoscalers. Each checks only whether it is the target's sole
+            // autoscaler, and adding or removing a third does not change that.
             for target in old.into_iter().chain(new).filter_map(autoscaler::target_of) {
                 found.extend(cluster.find(&Index::Scaling(target)).take(2));
             }
@@ -116,7 +117,7 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
     Affected { ids, may_fit, workload: Some(cluster.workload_of(object)) }
 }
 
-/// What the change of an object of this kind affects.
+/// Returns what must be reconciled or rescheduled after an object of this kind has changed.
 #[must_use]
 pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
     if kind != ReferenceKind::AttributesClass {

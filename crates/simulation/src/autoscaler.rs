@@ -10,7 +10,8 @@ use crate::cluster::Index;
 use crate::object::{Id, Object, Resource, number};
 use crate::{Pass, Verb, conditions, time};
 
-/// If somebody undoes a correction, it is repeated no more often than in Kubernetes.
+/// If somebody undoes the autoscaler's scaling, it waits this long before it scales again. This is
+/// the sync period in Kubernetes.
 const REPEAT_SECONDS: i64 = 15;
 
 const ABLE: &str = "AbleToScale";
@@ -26,6 +27,7 @@ pub(crate) fn target_of(autoscaler: &Object) -> Option<Id> {
     Some(resource.id(&autoscaler.id.namespace, target.text("name")))
 }
 
+/// Reconciles one HorizontalPodAutoscaler.
 /// Upstream: `reconcileAutoscaler`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let Some(id) = target_of(pass.object) else {
@@ -43,7 +45,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         vec![conditions::new(ABLE, false, "FailedGetScale", &message)]
     };
     found.into_iter().for_each(|condition| conditions::set(&mut status, condition, &now));
-    // Tools judge by the first condition that they know, and a stored status may have another order.
+    // Put `AbleToScale` first, whatever the stored order is: tools derive the autoscaler's health
+    // from the first condition that they recognize.
     if let Some(all) = status["conditions"].as_array_mut() {
         all.sort_by_key(|condition| condition["type"] != ABLE);
     }
@@ -77,7 +80,8 @@ fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Vec<Value>
     ]
 }
 
-/// Brings the target within the limits if that is due, and returns the condition that says so.
+/// Scales a target that is outside `minReplicas..=maxReplicas`, and returns the `AbleToScale`
+/// condition. Returns `None` if the target is within the limits, or it is too early to scale again.
 fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     let desired = current.max(number(spec, "minReplicas")).min(number(spec, "maxReplicas"));

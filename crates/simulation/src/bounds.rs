@@ -1,6 +1,7 @@
-//! How much one object may make its controller plan, create and keep.
+//! Limits on how many objects a controller may write, create and keep for one owner.
 //!
-//! Sizes are in units. An ordinary pod is one, and a large object counts as several.
+//! Sizes are measured in *units* of 32 KiB of estimated memory. An ordinary pod is one unit, and a
+//! large object is several.
 
 use serde_json::Value;
 
@@ -8,20 +9,21 @@ use crate::cluster::{Cluster, Index};
 use crate::object::Resource;
 use crate::{Millis, node};
 
-/// The model tests reach each bound with a fiftieth of the pods.
+/// Divides the limits in this crate's tests, so that the tests reach them with few pods.
 pub(crate) const SCALE: usize = if cfg!(test) { 50 } else { 1 };
 
 const UNIT_BYTES: usize = 32 << 10;
-/// The memory of a parsed JSON value beside its text.
+/// The estimated memory overhead of each parsed JSON value, not counting its strings.
 const VALUE_BYTES: usize = 100;
 /// Text counts several times, because the store keeps a pod's earlier versions.
 const TEXT_COPIES: usize = 3;
 
 /// The most writes in one plan. The next plan follows at once, and sees any change of the spec.
 pub(crate) const PLAN_MAX: usize = 250 / SCALE;
-/// The ended pods that an owner keeps while it creates more.
+/// How many succeeded or failed pods (in size units) an owner keeps when old pods are trimmed.
 pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
-/// What an object may create in each second, once it has created [`held_max`] in a row.
+/// The rate limit on creates for one owner, in size units. It applies after an initial burst of
+/// [`held_max`] units.
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
@@ -33,8 +35,9 @@ pub(crate) const PODS_WITH_EVENTS_MAX: usize = 1000;
 /// the status and of the endpoints.
 const PODS_WITH_SMALL_BATCHES_MAX: usize = 250;
 
-/// How many objects one plan creates for an owner that has `held`: 1, 2, 4 and so on, or 1, 11, 121.
-/// That follows from what exists, so a restart does not disturb it.
+/// How many objects one plan may create for an owner that already has `held` objects. Batches grow
+/// as 1, 2, 4, or as 1, 11, 121 in a large cluster. The size depends only on existing objects, so a
+/// restart of the server does not reset it.
 pub(crate) fn batch(pods_in_cluster: usize, held: usize) -> usize {
     let factor = if pods_in_cluster > PODS_WITH_SMALL_BATCHES_MAX { 10 } else { 1 };
     held * factor + 1

@@ -10,12 +10,14 @@ use crate::bounds::{self, ENDED_MAX, PLAN_MAX};
 use crate::object::{Object, Resource};
 use crate::{Pass, Verb};
 
-/// What a pass has used, in units unless it says otherwise.
+/// Tracks how much of the write limits one controller pass has used. Sizes are in the units of
+/// `bounds`, in which an ordinary pod is 1.
 #[derive(Default)]
 pub(crate) struct Budget {
     /// The units that the rate limit still allows this pass to create.
     allowance: usize,
-    /// What each pod costs beyond its size, because each pass matches it against the selector.
+    /// Extra size units charged for each pod if the owner's selector is large, because every pass
+    /// matches each pod against that selector.
     surcharge: usize,
     /// How many objects the owner has, and their size.
     held_count: usize,
@@ -24,7 +26,7 @@ pub(crate) struct Budget {
     created_count: usize,
     created: usize,
     written: usize,
-    /// Nothing more may be created, although other writes may follow.
+    /// Whether a limit on creates has been reached. Updates and deletes are still allowed.
     pub(crate) is_spent: bool,
 }
 
@@ -37,13 +39,14 @@ impl Budget {
 }
 
 impl Pass<'_> {
-    /// Counts an existing pod, claim or EndpointSlice as this object's.
+    /// Counts an existing pod, claim or EndpointSlice against the limit on what one object may own.
     pub(crate) fn hold(&mut self, object: &Object) {
         self.budget.held_count += 1;
         self.budget.held += object.units() + self.budget.surcharge;
     }
 
-    /// Whether one more object may be created. Ask before building it.
+    /// Whether the limits allow creating one more object. Call this first, to avoid building an
+    /// object that would be dropped.
     pub(crate) fn may_create(&mut self, resource: Resource) -> bool {
         let Budget { allowance, held, created, is_spent, .. } = self.budget;
         if self.plan.is_full || is_spent {
@@ -73,7 +76,8 @@ impl Pass<'_> {
         );
     }
 
-    /// Whether the plan has room for this write, which is then counted.
+    /// Charges a write to the budget. Returns false if the write exceeds a limit and must be
+    /// dropped.
     pub(crate) fn admits(&mut self, verb: Verb, resource: Resource, object: &Value) -> bool {
         if verb == Verb::UpdateStatus {
             return true;
@@ -95,7 +99,8 @@ impl Pass<'_> {
         true
     }
 
-    /// Whether the owner may have `total` pods of the size of the largest in `pods`.
+    /// Whether `total` pods fit the per-owner limit, assuming each is as large as the largest in
+    /// `pods`.
     pub(crate) fn has_room_for(&self, total: i64, pods: &[&Object]) -> bool {
         let each = pods.iter().map(|pod| pod.units()).max().unwrap_or(1) + self.budget.surcharge;
         usize::try_from(total).is_ok_and(|total| total <= bounds::held_max(self.cluster) / each)

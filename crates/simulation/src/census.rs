@@ -1,6 +1,7 @@
-//! How many pods a scheduling rule selects in each topology domain.
+//! Caches how many pods a scheduling rule selects in each topology domain.
 //!
-//! A count is kept for the next pod with that rule, which then reads only the pods that have changed.
+//! When the next pod with the same rule is scheduled, only the pods that have changed since then
+//! are counted again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use tuning::Tunable;
 use crate::cluster::Cluster;
 use crate::object::{Id, Object};
 
-/// How many rules are remembered.
+/// The limit on the number of scheduling rules whose pod counts are cached.
 const RULES_MAX: Tunable = Tunable::new(256);
 /// A new rule clears the cache if all counts together hold more pods than this. Many rules can
 /// select the same pods.
@@ -18,7 +19,7 @@ const PODS_MAX: usize = 250_000;
 /// After this many changes of pods, all counts are dropped.
 const CHANGES_MAX: Tunable = Tunable::new(16_384);
 
-/// The pods that one rule selects.
+/// How many pods one scheduling rule selects, by topology domain.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Count {
     /// The number of domains, including those without a pod.

@@ -1,4 +1,5 @@
-//! The objects, with the indexes that keep work proportional to a change.
+//! The simulation's in-memory copy of the cluster's objects. Its indexes let controllers handle a
+//! change without scanning all objects.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +25,7 @@ use crate::run::hash;
 use crate::verdicts::Verdicts;
 use crate::{Plan, address, autoscaler, volume};
 
-/// A key of the index. An `Arc<str>` is a namespace.
+/// A key for looking up objects in the cluster's index. Every `Arc<str>` field is a namespace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Index {
     /// Objects by the UID of their controller.
@@ -35,13 +36,15 @@ pub(crate) enum Index {
     Labeled(Arc<str>, String, String),
     /// Nodes by label.
     NodeLabeled(String, String),
-    /// Objects by one label that their selector requires, or by an empty one.
+    /// Objects that have a selector, by one label that the selector requires. The label's key and
+    /// value are empty if the selector requires no specific label.
     Selecting(Arc<str>, String, String),
-    /// Pods that have not ended, by node. Unscheduled pods have the empty name.
+    /// Pods that have not succeeded or failed, by node name. The name is empty for unscheduled
+    /// pods.
     Running(String),
     /// Pods that have ended, by node.
     Ended(String),
-    /// Pods that have not ended, and that have a node or are about to.
+    /// Pods that are bound to a node or have one reserved, and have not ended, by namespace.
     Placed(Arc<str>),
     /// Placed pods with required anti-affinity, by the topology key and the hash of each term.
     Repelling(String, u64),
@@ -51,7 +54,7 @@ pub(crate) enum Index {
     AwaitingPeers(u64),
     /// Pods that have not ended, by PodGroup.
     Grouped(Arc<str>, String),
-    /// Pods by claim.
+    /// Pods by the namespace and name of each PersistentVolumeClaim that they mount.
     Mounting(Arc<str>, String),
     /// Claims without a volume, and volumes without a claim.
     Unbound(Resource),
@@ -73,32 +76,36 @@ pub struct Cluster {
     pub(crate) features: Features,
     /// The rules that choose the outcome of pods without a state annotation.
     pub(crate) rules: Rules,
-    /// `--simulate-pod-events`
+    /// Whether routine pod events are recorded however many pods there are
+    /// (`--simulate-pod-events`).
     pub(crate) has_all_pod_events: bool,
     /// Whether pods also get an IPv6 address.
     pub(crate) has_ipv6: bool,
-    /// Signing changes nothing, so a panic cannot break it.
+    /// Signs tokens and certificates. It is unwind-safe because signing mutates no state.
     pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
-    /// An object keeps its slot when it changes, so most changes leave the indexes as they are.
+    /// The objects. The indexes refer to an object by its position (slot) here. An update keeps the
+    /// slot, so most updates leave the indexes unchanged.
     slots: Vec<Option<Box<Object>>>,
     free_slots: Vec<usize>,
     objects: BTreeMap<Id, usize>,
     pod_count: usize,
     /// How many versions of objects the cluster has received.
     versions: u64,
-    /// The slots of the nodes, by their number of pods and their name.
+    /// Maps each node's pod count and name to its position in `slots`, so the emptiest node is
+    /// first.
     by_load: BTreeMap<(usize, String), usize>,
     pub(crate) device_claims: DeviceClaims,
     pub(crate) references: References,
     pub(crate) parsed: Parsed,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<Verdicts>>,
     index: BTreeMap<Index, Members>,
-    /// The node or address that an object is about to get.
+    /// The node or IP address that is reserved for each object while the write that assigns it is
+    /// pending.
     reserved: BTreeMap<Id, BTreeSet<Index>>,
 }
 
 impl Cluster {
-    /// An empty cluster of this release.
+    /// Creates an empty cluster with this emulated Kubernetes version and these feature gates.
     #[must_use]
     pub fn new(features: Features) -> Self {
         Self { features, ..Self::default() }
@@ -114,7 +121,7 @@ impl Cluster {
     }
 
     pub(crate) fn replace(&mut self, id: &Id, content: Option<Content>) -> Affected {
-        // All versions and indexes share the text of one id.
+        // Reuse the stored id, so that all versions and index entries share its strings.
         let id = &self.object(id).map_or(id, |known| &known.id).clone();
         let mut new = content.map(|content| Box::new(Object::new(id.clone(), content)));
         if let Some(new) = &mut new {
@@ -176,7 +183,8 @@ impl Cluster {
         self.change(id, |this| this.reserved.entry(id.clone()).or_default().insert(key.clone()));
     }
 
-    /// Ends [`Self::reserve`]. Returns the pods that may fit now because a binding has failed.
+    /// Frees what [`Self::reserve`] reserved. If the plan's binding has failed, returns the waiting
+    /// pods, which may fit on the freed node.
     pub fn release(&mut self, id: &Id, plan: &Plan) -> Vec<Id> {
         if !self.end_reservation(id, plan) {
             return Vec::new();
@@ -208,7 +216,7 @@ impl Cluster {
         has_ended
     }
 
-    /// The objects of a resource.
+    /// The ids of all objects of a resource.
     #[must_use]
     pub fn ids(&self, resource: Resource) -> Vec<Id> {
         self.list(resource, "").map(|object| object.id.clone()).collect()
@@ -242,7 +250,7 @@ impl Cluster {
         self.find(&Index::Running(node.to_owned())).len()
     }
 
-    /// How many pods of this pod's controller a node has.
+    /// Counts the pods on `node` that have the same controller as `pod`.
     pub(crate) fn siblings_on(&self, node: &str, pod: &Object) -> usize {
         siblings(pod, node).and_then(|key| self.index.get(&key)).map_or(0, Members::len)
     }
@@ -257,7 +265,8 @@ impl Cluster {
         std::iter::successors(first_from(String::new()), move |key| first_from(format!("{key}\0")))
     }
 
-    /// The topology key and the hash of each term in the anti-affinity of placed pods, from this key on.
+    /// Lists the anti-affinity terms of scheduled pods as (topology key, term hash). The list is
+    /// sorted by topology key, and starts at `key`.
     pub(crate) fn terms_from(&self, key: String) -> impl Iterator<Item = (&str, u64)> {
         self.index.range(Index::Repelling(key, 0)..).map_while(|(key, _)| match key {
             Index::Repelling(key, hash) => Some((key.as_str(), *hash)),
@@ -265,7 +274,7 @@ impl Cluster {
         })
     }
 
-    /// The rules of the unschedulable pods, each once.
+    /// The distinct affinity and topology spread rules of the pods that are unschedulable.
     pub(crate) fn awaited_peers(&self) -> impl Iterator<Item = &PeerRules> {
         let keys = self.index.range(Index::AwaitingPeers(0)..=Index::AwaitingPeers(u64::MAX));
         keys.filter_map(|(key, _)| self.find(key).next()?.pod.peer_rules.as_deref())
@@ -311,8 +320,9 @@ impl Cluster {
             .filter(|found| found.uid() == owner.uid)
     }
 
-    /// The topmost owner that manages pods, or else the object itself. The other pods of a namespace
-    /// are grouped by their controller, under an id that names no object.
+    /// Returns the workload that an object belongs to: its topmost owner that manages pods, or else
+    /// the object itself. A pod without such an owner gets a synthetic id, made of its namespace
+    /// and its controller's UID.
     pub(crate) fn workload_of(&self, object: &Object) -> Id {
         match (object.id.resource, self.controller_of(object)) {
             (Resource::Pod, Some(owner)) if owner.id.resource != Resource::Pod => {
@@ -348,7 +358,8 @@ impl Cluster {
         !pod.has_ended && !self.node_name(pod).is_empty()
     }
 
-    /// The candidate pods for a selector: the pods with the rarest of the labels that it requires.
+    /// Narrows down the pods that a selector may match, using the required label that the fewest
+    /// pods have. Returns `None` if no label is required.
     fn labeled<'l>(
         &self,
         namespace: &str,
@@ -360,7 +371,7 @@ impl Cluster {
         by_label.min_by_key(ExactSizeIterator::len)
     }
 
-    /// The pods of a namespace that take room on a node and match a selector.
+    /// The pods of a namespace that match `selector`, are assigned to a node, and have not ended.
     pub(crate) fn placed_matching<'a>(
         &'a self,
         namespace: &str,
@@ -416,7 +427,8 @@ impl Cluster {
         self.slots[slot].replace(new)
     }
 
-    /// Changes one object or its reservations, and then updates the indexes and the scheduler's verdicts.
+    /// Runs `change`, which modifies one object or its reservations. Then updates the indexes and
+    /// invalidates the scheduler's cache.
     fn change<T>(&mut self, id: &Id, change: impl FnOnce(&mut Self) -> T) -> T {
         let indexed = |this: &Self| {
             let slot = this.objects.get(id).copied();
@@ -451,7 +463,7 @@ impl Cluster {
         result
     }
 
-    /// Adds an object under a key, or removes it if it has no slot.
+    /// Adds the object to the index under `key`, or removes it from there if `slot` is `None`.
     fn set_in_index(&mut self, key: &Index, id: &Id, slot: Option<usize>) {
         let mut entry = match self.index.entry(key.clone()) {
             Entry::Occupied(entry) => entry,

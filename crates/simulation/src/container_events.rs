@@ -9,9 +9,10 @@ use crate::cluster::Index;
 use crate::object::Resource;
 use crate::{Pass, failed_pull};
 
-/// An owner with more pods gets none of these events, which would double the writes of a rollout.
+/// If a pod's owner has more pods than this, its containers get no start and stop events. Those
+/// events would double the writes of a rollout.
 const PODS_MAX: usize = 100;
-/// The most containers of each list in a pod's spec that get events.
+/// Only this many containers of each type (init, regular, ephemeral) get events.
 const CONTAINERS_MAX: usize = 8;
 
 /// Adds the events for containers that start or stop with this status. Restarts get no event, since

@@ -13,7 +13,8 @@ use tuning::Tunable;
 
 use crate::Id;
 
-/// How many versions stay parsed. That covers the objects that are changing at a time.
+/// How many object versions keep their parsed JSON in memory. This is enough for the objects that
+/// are being changed at any one time.
 const PARSED_MAX: Tunable = Tunable::new(if cfg!(test) { 2 } else { 1024 });
 
 /// Parses one version of an object. It must return the same value each time.
@@ -23,14 +24,15 @@ pub type Source = Box<dyn Fn() -> Value + Send + Sync>;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Ticket(u64);
 
-/// The versions that were parsed from a [`Source`], oldest first.
+/// A queue of the object versions that were parsed from a [`Source`], oldest first.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Parsed(Arc<AssertUnwindSafe<Mutex<Versions>>>);
 
 type Versions = VecDeque<(Id, Ticket)>;
 
 impl Parsed {
-    /// The next version whose JSON should be dropped.
+    /// If too many versions are parsed, removes and returns the oldest, so that its JSON can be
+    /// dropped.
     pub(crate) fn take_surplus(&self) -> Option<(Id, Ticket)> {
         let mut versions = self.0.lock();
         (versions.len() > PARSED_MAX.get()).then(|| versions.pop_front())?

@@ -24,27 +24,29 @@ const USAGES: [&str; 3] = [CLIENT_USAGE, "digital signature", "key encipherment"
 const VALID_SECONDS_MAX: i64 = 365 * 86_400;
 /// A certificate is valid from this long before it is signed, for clients whose clocks are behind.
 const BACKDATED_SECONDS: i64 = 300;
-/// If a certificate lasts at least this long, its end is backdated as well as its start.
+/// For a certificate with at least this lifetime, `notAfter` is backdated as well as `notBefore`.
 const LONG_SECONDS: i64 = 8 * 3600;
 /// Kubernetes deletes a request that is older than this. A store that had no signer may still hold
 /// old requests, and signing them would grant access unexpectedly.
 const REQUEST_SECONDS_MAX: i64 = 86_400;
 
-/// A token or a certificate in PEM, or why there is none.
+/// A signed token or PEM certificate, or the error from signing it.
 pub type Signed = Result<String, Box<dyn Error>>;
 
-/// The server's keys.
+/// Signs service account tokens and client certificates with the server's keys.
 pub trait Signer: Debug + Send + Sync {
     /// The CA with which clients verify the server, in PEM.
     fn root_ca(&self) -> &str;
 
-    /// A token that lasts as long as this Secret and the account with this name and uid.
+    /// Issues a token that is valid for as long as this Secret and this ServiceAccount exist.
     fn token(&self, namespace: &str, secret: &str, account: &str, uid: &str) -> Signed;
 
-    /// A client certificate for a request in PEM, valid in these Unix seconds.
+    /// Issues a client certificate for a PEM-encoded request. `valid` is its lifetime in Unix
+    /// seconds.
     fn certificate(&self, request: &[u8], valid: Range<i64>) -> Signed;
 }
 
+/// Fills in a service account token Secret, or deletes it if its ServiceAccount is missing.
 /// Upstream: `TokensController.syncSecret`.
 pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
     let secret = pass.object;
@@ -53,7 +55,7 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
         return;
     }
     let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
-    // Suites for envtest write the token themselves, and often create no account.
+    // Test suites written for envtest fill in the token themselves, often without a ServiceAccount.
     let is_handmade = uid.is_empty() && !secret.value()["data"].is_blank("token");
     let account = pass.sibling(Resource::ServiceAccount, name);
     let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
@@ -92,6 +94,7 @@ fn is_older(pass: &mut Pass<'_>, seconds: i64) -> bool {
     end.is_none_or(|end| pass.has_reached(end))
 }
 
+/// Signs an approved CertificateSigningRequest for a client certificate.
 /// Upstream: `signer.handle`.
 pub(crate) fn sign_request(pass: &mut Pass<'_>) {
     let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());

@@ -13,7 +13,8 @@ use crate::{Millis, Pass, Verb, conditions, job, time};
 /// count as active.
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 const MINUTE: Millis = 60_000;
-/// The limit, in units, on a CronJob's Jobs that are unfinished or being deleted.
+/// The limit on a CronJob's Jobs that are unfinished or being deleted. A large Job counts as
+/// several.
 pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
 
 /// Upstream: `ControllerV2.syncCronJob`.
@@ -39,7 +40,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
 }
 
-/// The latest scheduled time for which no Job has been started.
+/// Returns the scheduled time for which a Job should start now, if any. Of several missed times,
+/// only the latest is used.
 fn due(pass: &mut Pass<'_>) -> Option<Millis> {
     let (cron_job, spec) = (pass.object, pass.object.spec());
     if cron_job.is_deleted || spec.flag("suspend") {
@@ -51,7 +53,7 @@ fn due(pass: &mut Pass<'_>) -> Option<Millis> {
         pass.warn("InvalidSchedule", "spec.schedule names no time that exists");
         return None;
     };
-    // A Job is named after its minute, so there is at most one in each.
+    // A Job's name contains its scheduled minute, so at most one Job can start per minute.
     let earliest = scheduled.map_or(since + 1, |time| (time / MINUTE + 1) * MINUTE);
     pass.has_reached(next.max(earliest));
     let is_late =
@@ -59,7 +61,8 @@ fn due(pass: &mut Pass<'_>) -> Option<Millis> {
     (last >= earliest && !is_late).then_some(last)
 }
 
-/// Returns whether the Job for this time exists after the plan.
+/// Creates the Job for a scheduled time, if `concurrencyPolicy` and the limits allow it. Returns
+/// whether that Job exists or is about to be created.
 fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
     let (spec, name) = (pass.object.spec(), format!("{}-{}", pass.object.name(), time / MINUTE));
     if pass.sibling(Resource::Job, &name).is_some() {
@@ -92,7 +95,8 @@ fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
     pass.took_last
 }
 
-/// Whether another Job may start. A deleted one counts, because finalizers can keep it and its pods.
+/// Whether the limits allow another Job. Jobs that are being deleted still count, because
+/// finalizers can keep them and their pods alive.
 fn has_room(pass: &mut Pass<'_>) -> bool {
     let jobs = pass.cluster.owned(Resource::Job, pass.object);
     let jobs: Vec<_> = jobs.filter(|job| job.is_deleted || job::ending(job).is_none()).collect();
@@ -108,14 +112,14 @@ fn has_room(pass: &mut Pass<'_>) -> bool {
     has_room
 }
 
-/// The pods that a Job has or will have, in units.
+/// Estimates the total size of a Job's current or future pods. An ordinary pod counts as 1.
 fn pods_of(pass: &Pass<'_>, job: &Object) -> usize {
     let mut pods = pass.cluster.find(&Index::Owned(Resource::Pod, job.uid().to_owned()));
     let present = pods.len() * pods.next().map_or(0, Object::units);
     present.max(planned_pods(pass, job.spec()))
 }
 
-/// The pods of a Job with this spec if none fails, in units.
+/// Estimates the total size of the pods that a Job with this spec creates if none fails.
 fn planned_pods(pass: &Pass<'_>, spec: &Value) -> usize {
     let count = spec.int("completions").or(spec.int("parallelism")).unwrap_or(1);
     let each = bounds::units(spec.member("template"));
@@ -139,7 +143,7 @@ fn trim_history(pass: &mut Pass<'_>, mut ended: Vec<&Object>) {
     }
 }
 
-/// A plain deletion of a Job would orphan its pods.
+/// Deletes a Job in the foreground, because the default propagation policy would orphan its pods.
 fn delete(pass: &mut Pass<'_>, job: &Object) {
     pass.delete(Verb::DeleteForeground, job).event("SuccessfulDelete", "Deleted job {name}");
 }

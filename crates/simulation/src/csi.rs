@@ -1,7 +1,7 @@
-//! What CSINodes, CSIDrivers and CSIStorageCapacities say about the nodes for a pod's claims.
+//! Filters nodes for a pod's claims, using CSINodes, CSIDrivers and CSIStorageCapacities.
 //!
-//! The pods of a driver are only simulated, and report nothing. So a driver is on every node and has
-//! room for every volume, until someone writes the objects that it would have written.
+//! A CSI driver's pods do not really run, so they never create these objects. Until someone else
+//! does, every driver is assumed to be on every node and to have unlimited capacity.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,6 +47,8 @@ impl<'a> Attachments<'a> {
         all.collect()
     }
 
+    /// Returns why the node cannot attach these volumes: it lacks the driver, or is at its volume
+    /// limit.
     /// Upstream: `CSILimits.Filter`.
     pub(crate) fn unschedulable_reason(&self, cluster: &Cluster, node: &Object) -> Option<String> {
         let csi_node = cluster.references.get(CsiNode, "", node.name());
@@ -69,7 +71,8 @@ impl<'a> Attachments<'a> {
     }
 }
 
-/// Selects the nodes that have room for a new volume of this claim; `None` if all have.
+/// Returns selectors for the nodes with enough storage capacity to provision this claim, or `None`
+/// if capacity does not restrict the nodes.
 /// Upstream: `hasEnoughCapacity`.
 pub(crate) fn nodes_with_room(cluster: &Cluster, claim: &Object) -> Option<Vec<Selector>> {
     let driver = volume::provisioner(cluster, claim)?;
@@ -90,14 +93,15 @@ pub(crate) fn nodes_with_room(cluster: &Cluster, claim: &Object) -> Option<Vec<S
     Some(pools.filter_map(|pool| pool.get("nodeTopology")).map(Selector::from_json).collect())
 }
 
-/// The driver and the handle of a claim's CSI volume. The claim's UID stands for a future handle.
+/// Returns the CSI driver name and volume handle for a claim. If the claim has no volume yet, its
+/// UID is used as the handle.
 fn identity<'a>(cluster: &'a Cluster, claim: &'a Object) -> Option<(&'a str, &'a str)> {
     let Some(own) = volume::own_volume(cluster, claim) else {
         return Some((volume::provisioner(cluster, claim)?, claim.uid()));
     };
     let source = own.spec().get("csi")?;
     let driver = source.text("driver");
-    // A simulated volume counts for the driver that would have created it.
+    // Attribute a simulated volume to the real driver that would have provisioned it.
     let replaced = own.annotation(PROVISIONED_BY).filter(|_| driver == volume::DRIVER);
     Some((replaced.unwrap_or(driver), source.text("volumeHandle")))
 }

@@ -21,7 +21,7 @@ const TOLERATED: [(&str, &str); 6] = [
     ("unschedulable", "NoSchedule"),
 ];
 
-/// The pods that stay on a node.
+/// The pods of one DaemonSet that are kept on one node.
 #[derive(Clone, Copy)]
 struct Residents<'a> {
     /// The node's oldest pod, which is the only one that the DaemonSet's status counts.
@@ -49,7 +49,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         (!pod.is_active(), pod.node().is_empty(), pod.created(), ready_since)
     });
     let mut by_node = BTreeMap::new();
-    // A surge does not wait for a terminating pod.
+    // With `maxSurge`, ignore terminating pods, so that their replacements can start at once.
     for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
         let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
         // The pod garbage collector deletes this pod, unless its node comes back.
@@ -114,12 +114,13 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }));
 }
 
-/// A limit of the rolling update, as a number of nodes.
+/// Resolves `maxSurge` or `maxUnavailable`, which may be a percentage, to a number of nodes.
 fn limit(set: &Object, field: &str, nodes: i64) -> i64 {
     share(&set.spec()["updateStrategy"]["rollingUpdate"][field], nodes, Round::Up)
 }
 
-/// Deletes the outdated one of two pods once it is of no use. Returns whether both stay.
+/// On a node with both an updated and an outdated pod, deletes the outdated pod if it is not ready
+/// or the updated pod is available. Returns whether the node keeps both pods.
 /// Upstream: `podsShouldBeOnNode`.
 fn hand_over(pass: &mut Pass<'_>, residents: Residents<'_>, hash: &str) -> bool {
     let Residents { oldest, second: Some(second) } = residents else { return false };
@@ -159,7 +160,7 @@ fn new_daemon(pass: &Pass<'_>, hash: &str) -> Value {
     pod
 }
 
-/// Leaves the binding to the scheduler, which may choose only this node.
+/// Sets the pod's node affinity so that the scheduler can bind it only to `node`.
 /// Upstream: `ReplaceDaemonSetPodNodeNameNodeAffinity`.
 fn pinned(mut pod: Value, node: &str) -> Value {
     let field = json!({ "key": "metadata.name", "operator": "In", "values": [node] });

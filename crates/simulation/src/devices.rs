@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::object::Object;
 
-/// What an item of a pod's `resourceClaims` can name.
+/// The kind of object that an entry in a pod's `spec.resourceClaims` refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClaimKind {
     /// A ResourceClaim.
@@ -35,6 +35,7 @@ impl DeviceClaims {
         self.0.retain(|key| key.0 != kind);
     }
 
+    /// Whether all ResourceClaims and templates that the pod refers to are usable.
     /// Upstream: `DynamicResources.PreEnqueue`.
     pub(crate) fn has_all_of(&self, pod: &Object) -> bool {
         let mut wanted = pod.pod.device_claims.iter();

@@ -1,4 +1,4 @@
-//! The disks in a pod's own spec that two pods of one node cannot share.
+//! Detects conflicts between the inline disk volumes (EBS, GCE, iSCSI, RBD) of pods on one node.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,8 @@ impl Disks {
                 add(hash(("iscsi", disk.text("iqn"))), !disk.flag("readOnly"));
             } else if let Some(disk) = volume.get("rbd") {
                 let image = hash(("rbd", disk.text("pool"), disk.text("image")));
-                // One common monitor means the same Ceph cluster.
+                // Add an entry for each monitor: two volumes that share any monitor are in the same
+                // Ceph cluster.
                 for monitor in disk.items("monitors") {
                     add(hash((image, monitor.as_str())), !disk.flag("readOnly"));
                 }
@@ -39,6 +40,7 @@ impl Disks {
         self.0.is_empty()
     }
 
+    /// Whether both pods use the same disk, and at least one needs exclusive access.
     /// Upstream: `isVolumeConflict`.
     pub(crate) fn clash(&self, other: &Self) -> bool {
         let (fewer, more) =

@@ -8,8 +8,8 @@ use serde_json::{Map, json};
 use crate::object::{Object, Resource, Round, count, share};
 use crate::{Cluster, Pass, conditions, time};
 
-/// How long an evicted pod counts as gone before it is deleted. The deletion follows within the
-/// same request.
+/// How long a pod in `status.disruptedPods` counts as unhealthy while it is not yet deleted. This
+/// can be short, because the eviction request itself deletes the pod.
 const EVICTION_SECONDS: i64 = 3;
 
 /// Upstream: `DisruptionController.trySync`.
@@ -68,7 +68,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     pass.set_status(status);
 }
 
-/// The sum of the replicas of the pods' workloads; `None` if one has no known scale.
+/// Sums the desired replicas of the workloads that own these pods. Returns `None` if any owner's
+/// replica count is unknown.
 /// Upstream: `getExpectedScale`.
 fn scale(cluster: &Cluster, pods: &[&Object]) -> Option<i64> {
     let mut replicas = BTreeMap::new();

@@ -15,6 +15,7 @@ pub(crate) fn claim_name(pod: &str, volume: &Value) -> Option<String> {
     volume.has("ephemeral").then(|| format!("{pod}-{}", volume.text("name")))
 }
 
+/// Creates the next missing PersistentVolumeClaim for the pod's ephemeral volumes.
 /// Upstream: `ephemeralController.handleVolume`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let pod = pass.object;
@@ -42,7 +43,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
 }
 
-/// Why its ephemeral volumes keep a pod from being scheduled.
+/// Returns why the pod cannot be scheduled if the claim of an ephemeral volume is missing, or is
+/// not owned by the pod.
 pub(crate) fn unschedulable_reason(cluster: &Cluster, pod: &Object) -> Option<String> {
     if !pod.pod.has_ephemeral_volumes {
         return None;

@@ -9,19 +9,20 @@ use crate::time::{self, Millis};
 pub(crate) const SCHEDULED: &str = "Scheduled";
 pub(crate) const FAILED_SCHEDULING: &str = "FailedScheduling";
 
-/// An Event about a plan's object.
+/// An Event about the object that is being reconciled.
 #[derive(Debug)]
 pub struct Event {
     /// Whether its type is `Warning`.
     pub is_warning: bool,
-    /// Its reason.
+    /// The Event's `reason`, such as `FailedCreate`.
     pub reason: &'static str,
-    /// Its message.
+    /// The Event's human-readable `message`.
     pub message: String,
 }
 
 impl Event {
-    /// The Event object. Its name follows from its content, so that a repetition is found.
+    /// Builds the Event's JSON. The name is derived from the content, so a repeated Event gets the
+    /// same name and can be merged.
     #[must_use]
     pub fn object(&self, subject: &Value, source: &str, now: Millis) -> Value {
         let Self { is_warning, reason, message } = self;
@@ -58,7 +59,8 @@ fn identity(subject: &Value, reason: &str, message: &str) -> String {
     if reason != FAILED_SCHEDULING {
         return format!("{uid}{reason}{message}");
     }
-    // Attempts that differ only in their numbers of nodes share an Event.
+    // Leave out the node counts, so that `FailedScheduling` messages with the same causes are
+    // merged.
     let words = message.split([' ', ',', '.']);
     let mut words: Vec<_> = words.filter(|it| !it.starts_with(char::is_numeric)).collect();
     words.sort_unstable();

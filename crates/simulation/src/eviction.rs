@@ -19,7 +19,7 @@ pub(crate) fn is_on_tainted_node(cluster: &Cluster, pod: &Object) -> bool {
     node.is_some_and(|node| placement::evicting_taints(node).next().is_some())
 }
 
-/// How long the taints of its node let a pod stay; `None` if for ever.
+/// How long the pod tolerates its node's `NoExecute` taints; `None` if there is no limit.
 fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
     let node = cluster.get(Resource::Node, "", pod.node())?;
     let taints: Vec<_> = placement::evicting_taints(node).collect();
@@ -61,6 +61,7 @@ pub(crate) fn is_only_marked(_: &Cluster, pod: &Object) -> bool {
     pod.pod.is_disrupted && !pod.is_deleted
 }
 
+/// Resets a stale `DisruptionTarget` condition to false on a pod that was never deleted.
 /// Upstream: `syncStalePodDisruption`.
 pub(crate) fn clear_stale_mark(pass: &mut Pass<'_>) {
     let (cluster, pod) = (pass.cluster, pass.object);

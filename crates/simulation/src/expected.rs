@@ -11,14 +11,15 @@ use crate::labels::PodSelector;
 use crate::object::{Object, Resource, controller_of};
 use crate::{daemon_set, job, revisions, service};
 
-/// The object that a plan is for.
+/// The resource and selector of the owner for which a plan creates objects.
 #[derive(Debug)]
 pub(crate) struct Creator {
     resource: Resource,
     selector: Option<Box<PodSelector>>,
 }
 
-/// The fields that the creator reads back, each with its name for a message.
+/// The field values by which an owner recognizes an object that it created. Each is paired with a
+/// description for error messages.
 pub(crate) type Marks = Vec<(&'static str, Value)>;
 
 impl Creator {
@@ -26,7 +27,8 @@ impl Creator {
         Self { resource: object.id.resource, selector: object.selector.clone() }
     }
 
-    /// Whether the selector matches a new object, if it has to.
+    /// Whether the owner's selector matches a new object. Always true for resources that owners do
+    /// not find by selector.
     pub(crate) fn selects(&self, resource: Resource, object: &Value) -> bool {
         let labels = object.member("metadata").member("labels");
         !matches!(resource, Resource::Pod | Resource::ReplicaSet | Resource::Revision)
@@ -64,7 +66,8 @@ impl Creator {
         marks
     }
 
-    /// What admission has changed in an object that was sent with these marks.
+    /// Compares a created object with the fields that were `sent`, and names the first field that
+    /// admission has changed.
     pub(crate) fn misses(
         &self,
         sent: &Marks,

@@ -13,7 +13,7 @@ const BACKING_OFF: &str = "ImagePullBackOff";
 /// without a fraction, and can be up to a second shorter.
 const FAILED_FOR: Millis = 3000;
 
-/// The error of the pull, in the words of containerd.
+/// The error message of a failed image pull, worded as containerd words it.
 pub(crate) fn error(image: &str) -> String {
     format!(
         "rpc error: code = NotFound desc = failed to pull and unpack image \"{image:.500}\": \
@@ -34,7 +34,7 @@ pub(crate) fn state(image: &str, old: &Value) -> Value {
     json!({ "waiting": { "reason": FAILED, "message": error(image) } })
 }
 
-/// Begins the back-off of the containers that have shown their error for long enough.
+/// Moves containers from `ErrImagePull` to `ImagePullBackOff` once enough time has passed.
 pub(crate) fn back_off(pass: &mut Pass<'_>, status: &mut Value, outcome: Option<Outcome>) {
     let stored = pass.object.status();
     for (_, list) in CONTAINER_LISTS {
@@ -53,7 +53,8 @@ pub(crate) fn back_off(pass: &mut Pass<'_>, status: &mut Value, outcome: Option<
     }
 }
 
-/// The message is compared too, so that a status which a test has written by hand stays.
+/// Whether the container has the simulated `ErrImagePull` state. The message must match too, so
+/// that a status written by a test is left alone.
 fn shows_error(container: &Value) -> bool {
     let waiting = &container["state"]["waiting"];
     waiting["reason"] == FAILED && waiting["message"] == error(container.text("image"))
@@ -61,7 +62,8 @@ fn shows_error(container: &Value) -> bool {
 
 fn is_back_off_due(pass: &mut Pass<'_>, outcome: Option<Outcome>) -> bool {
     let duration = match outcome {
-        // A state that ends soon must still leave time for the back-off.
+        // If `image-error` is set to last only briefly, leave half of that time for
+        // `ImagePullBackOff`.
         Some(Outcome { first: State::ImageError, then: Some((lasts, _)), .. }) => {
             FAILED_FOR.min(lasts / 2)
         }

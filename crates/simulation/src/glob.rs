@@ -1,8 +1,8 @@
-//! Patterns for images and command lines: `*` is any text, and `#` a number that is captured.
+//! Glob patterns for images and command lines: `*` matches any text, and `#` captures a number.
 //!
-//! Each part between stars is taken where it first fits, so no pattern makes the search go back.
+//! Each part between stars matches at its earliest position, so matching never backtracks.
 
-/// The numbers in `text`, if all of it matches.
+/// Matches the whole text `all` against `glob`, and returns the numbers that each `#` captured.
 pub(crate) fn captures<'a>(glob: &str, all: &'a str) -> Option<Vec<&'a str>> {
     let (mut numbers, mut text) = (Vec::new(), all);
     let mut parts = glob.split('*').enumerate().peekable();
@@ -28,7 +28,8 @@ fn strip<'a>(
     let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
     let (first, others) = literals.split_first()?;
     others.iter().try_fold(all.get(start..)?.strip_prefix(first)?, |text, literal| {
-        // A number must begin at the first digit of a run, so a long run is scanned only once.
+        // Never start a number in the middle of a digit sequence, so that long sequences are
+        // scanned once.
         if all.as_bytes()[..all.len() - text.len()].last().is_some_and(u8::is_ascii_digit) {
             return None;
         }

@@ -1,4 +1,5 @@
-//! What `controllers` needs beyond the released items. It may change at any time.
+//! Items for the `controllers` crate. They are not part of the stable API, and may change at any
+//! time.
 
 use std::sync::Arc;
 
@@ -22,7 +23,8 @@ pub fn configure(cluster: &mut Cluster, rules: Rules, signer: Option<Arc<dyn Sig
     (cluster.rules, cluster.signer.0) = (rules, signer);
 }
 
-/// `--simulate-pod-events`
+/// Sets whether routine pod events are recorded however many pods there are
+/// (`--simulate-pod-events`).
 pub fn set_pod_events(cluster: &mut Cluster, has_all: bool) {
     cluster.has_all_pod_events = has_all;
 }
@@ -37,7 +39,7 @@ pub fn device_claims(cluster: &mut Cluster) -> &mut DeviceClaims {
     &mut cluster.device_claims
 }
 
-/// The objects that are only looked up, which the caller keeps up to date.
+/// The read-only objects, such as CSINodes and PodGroups. The caller must keep them up to date.
 pub fn references(cluster: &mut Cluster) -> &mut References {
     &mut cluster.references
 }
@@ -48,7 +50,8 @@ pub fn is_optional(resource: Resource) -> bool {
     resource >= Resource::ReplicationController
 }
 
-/// [`Cluster::set`], which leaves it to the caller when to try the unscheduled pods again.
+/// Like [`Cluster::set`], but does not list the unscheduled pods. The caller decides when to retry
+/// them.
 pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
     cluster.drop_oldest_parsed_json();
     let content = source.map(|source| match id.resource {
@@ -64,8 +67,8 @@ pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
     cluster.replace(id, content)
 }
 
-/// Returns a filter for the controllers that may have work with this object. It ignores their
-/// memory of earlier runs.
+/// Returns a predicate that says whether a controller may have work to do on this object. It does
+/// not consider retries or deadlines from earlier runs.
 pub fn concerned<'a>(cluster: &'a Cluster, id: &Id) -> impl Fn(&Controller) -> bool + use<'a> {
     let object = cluster.object(id);
     move |controller| object.is_some_and(|object| controller.concerns(cluster, object))
@@ -78,7 +81,8 @@ pub fn has_version(cluster: &Cluster, id: &Id, uid: &str, resource_version: &str
     known.is_some_and(|it| it.uid() == uid && *it.summary.resource_version == *resource_version)
 }
 
-/// [`Cluster::release`]. Returns whether unscheduled pods may fit now.
+/// Frees the plan's reservation, like [`Cluster::release`]. Returns whether unscheduled pods may
+/// fit now.
 pub fn release(cluster: &mut Cluster, id: &Id, plan: &Plan) -> bool {
     cluster.drop_oldest_parsed_json();
     cluster.end_reservation(id, plan)

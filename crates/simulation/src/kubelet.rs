@@ -16,7 +16,8 @@ use crate::{
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
-/// How long the kubelet waits for the DELETE request that marked a pod to remove it.
+/// A DELETE request first sets `deletionTimestamp`, and then removes the pod. The kubelet waits
+/// this long for the second step before it removes the pod itself.
 const REMOVAL_SECONDS: i64 = 2;
 /// Each list of containers in a pod's spec, with the matching list in its status.
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
@@ -35,6 +36,7 @@ enum Stage {
     Ended(u8),
 }
 
+/// Computes and writes the status of a pod on a simulated node.
 /// Upstream: `Kubelet.generateAPIPodStatus`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let pod = pass.object;
@@ -94,8 +96,8 @@ pub(crate) fn finish_deletion(pass: &mut Pass<'_>) {
     }
 }
 
-/// Whether a pod's deletion was left half done. A DELETE marks the pod and then removes it, and a
-/// shutdown or a denial can come in between.
+/// Whether a pod's deletion was left half done. A DELETE sets `deletionTimestamp` and then removes
+/// the pod, and a server shutdown or an admission denial can prevent the second step.
 fn is_stranded(pass: &mut Pass<'_>) -> bool {
     let pod = pass.object;
     pod.is_deleted
@@ -122,7 +124,7 @@ fn stop(pass: &mut Pass<'_>) -> Option<u8> {
     Some(if takes <= grace && pod.spec()["restartPolicy"] == "Always" { 0 } else { KILLED })
 }
 
-/// Ephemeral containers run until the pod ends.
+/// Sets the statuses of the ephemeral containers, which run until the pod ends.
 fn run_ephemeral(pass: &Pass<'_>, status: &mut Value) {
     const STATUSES: &str = "ephemeralContainerStatuses";
     let pod = pass.object;
@@ -148,12 +150,13 @@ fn container_id(pod: &Object, container: &Value, suffix: &str) -> String {
     format!("simulated://{}-{}{suffix}", pod.uid(), digest(container.text("name")))
 }
 
-/// The status of the first container, which stands for all.
+/// The status of the first container. All regular containers of a simulated pod share one state.
 fn first(pod: &Object) -> &Value {
     &pod.status().member("containerStatuses")[0]
 }
 
-/// The outcome that the pod should have, or `None` to leave its status alone.
+/// Returns the pod's simulated behaviour, from its annotation or from the rules. `None` means that
+/// its status is left alone.
 fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
     let pod = pass.object;
     let (place, state) = if let Some(own) = pod.annotation(ANNOTATION) {
@@ -180,7 +183,7 @@ fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
         .ok()
 }
 
-/// The state that an outcome has reached.
+/// Returns the state that the pod should be in now. For `A for 5s then B`, it depends on the time.
 fn current(pass: &mut Pass<'_>, outcome: Outcome) -> State {
     let Some((lasts, next)) = outcome.then else { return outcome.first };
     let pod = pass.object;
@@ -364,7 +367,8 @@ fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: Stage,
     }
 }
 
-/// The Ready condition of a pod whose containers are ready.
+/// Computes the Ready condition from the readiness gates and the node's health, for a pod whose
+/// containers are ready.
 fn gated_readiness(pod: &Object, node: &Object) -> Value {
     if outage::is_down(node) && outage::is_marked(pod, node) {
         return outage::mark();

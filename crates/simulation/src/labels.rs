@@ -1,14 +1,16 @@
-//! Labels, annotations and selectors in little memory, because every object keeps them.
+//! Compact representations of labels, annotations and selectors, which stay in memory for every
+//! object.
 
 use api::json::Fields;
 use api::selector::{Labels, Selector};
 use serde_json::{Value, json};
 
-/// A map of strings in two allocations.
+/// An immutable string map that needs only two allocations, however many entries it has.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct TextMap {
     text: Box<str>,
-    /// Where each key starts, where its value starts, and where that ends. Sorted by key.
+    /// For each entry, the offsets in `text` of the key's start, the value's start and the value's
+    /// end. Sorted by key.
     offsets: Box<[[u32; 3]]>,
 }
 
@@ -68,7 +70,7 @@ impl PodSelector {
         })
     }
 
-    /// The labels that must have one value, with that value.
+    /// The (key, value) pairs that every matching object must have among its labels.
     pub(crate) fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
         self.labels.pairs().chain(self.expressions.required_values())
     }

@@ -102,18 +102,19 @@ pub enum Program {
 /// One control loop.
 #[derive(Debug)]
 pub struct Controller {
-    /// Its service account in `kube-system`.
+    /// The name of the controller's service account in `kube-system`.
     pub account: &'static str,
-    /// Its names in `--controllers`.
+    /// The names by which `--controllers` enables or disables this controller.
     pub names: &'static [&'static str],
-    /// The resource whose objects it runs on.
+    /// The resource that this controller reconciles.
     pub resource: Resource,
-    /// The program that it stands in for.
+    /// The Kubernetes component that runs this controller in a real cluster.
     pub program: Program,
-    /// The source of its events, which for most is the account's name.
+    /// The `source.component` of the controller's Events. It defaults to `account`.
     source: &'static str,
     sync: fn(&mut Pass<'_>),
-    /// Quick tests that an object must pass. Most changes of a pod concern only one of its controllers.
+    /// Cheap predicates that an object must satisfy for `sync` to run. They save work, because most
+    /// changes to a pod concern only one of the pod controllers.
     conditions: &'static [fn(&Cluster, &Object) -> bool],
 }
 
@@ -174,7 +175,8 @@ impl Controller {
         self.plan_within(cluster, id, now, failure, None, usize::MAX)
     }
 
-    /// [`Self::plan`], which creates no more than `allowance` units. `deadline` is that of the last plan.
+    /// Like [`Self::plan`], but stops creating objects after `allowance` size units. `deadline` is
+    /// carried over from the previous plan.
     fn plan_within(
         &self,
         cluster: &Cluster,
@@ -201,7 +203,7 @@ impl Controller {
         self.conditions.iter().all(|holds| holds(cluster, object))
     }
 
-    /// Whether `--controllers` means this one by `name`.
+    /// Whether `name`, as given in `--controllers`, refers to this controller.
     #[must_use]
     pub fn is_named(&self, name: &str) -> bool {
         self.names.contains(&name.strip_suffix("-controller").unwrap_or(name))

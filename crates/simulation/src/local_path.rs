@@ -1,4 +1,5 @@
-//! What kind's provisioner does differently from others: its volumes are directories on one node.
+//! Simulates the local-path provisioner of kind clusters, whose volumes are directories on one
+//! node.
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -21,7 +22,7 @@ pub(crate) fn refusal(claim: &Object) -> Option<&'static str> {
     }
 }
 
-/// Puts a claim's new volume on a node.
+/// Makes a new volume a `hostPath` volume with affinity to `node`.
 pub(crate) fn place(volume: &mut Value, claim: &Object, node: &Object) {
     let path = format!(
         "/var/local-path-provisioner/{}_{}_{}",

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::Id;
 
-/// The objects' slots, ordered by id. Most keys have one object, for which a map would take 600
-/// bytes.
+/// The positions in `Cluster::slots` of the objects under one index key, ordered by id. Most keys
+/// have a single object, so `One` avoids a map of 600 bytes.
 #[derive(Debug)]
 pub(crate) enum Members {
     One(Id, usize),

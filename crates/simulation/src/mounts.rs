@@ -1,4 +1,4 @@
-//! Whether a node can have the volumes of all of a pod's claims.
+//! Checks whether a node can mount the volumes for all of a pod's claims.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -12,7 +12,8 @@ use crate::volume;
 
 const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bind";
 
-/// A pod's claims, with the results that do not depend on the node.
+/// Filters nodes by a pod's claims. Whatever does not depend on the node is computed once, in
+/// `new`.
 pub(crate) struct Mounts<'a> {
     cluster: &'a Cluster,
     claims: &'a [&'a Object],

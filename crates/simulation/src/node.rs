@@ -9,18 +9,18 @@ use crate::{Cluster, Millis, Pass, Verb, address, conditions, eviction, kubelet,
 /// The most nodes that a server starts with.
 pub const NODES_MAX: u32 = 5000;
 
-/// The pods that a node has room for, unless its status says otherwise.
+/// The default pod capacity of a node, used unless its status sets another.
 pub(crate) const PODS_MAX: usize = 110;
 
 pub(crate) const LEASES: &str = "kube-node-lease";
 
-/// The ready node with this number, whose kubelet has this version.
+/// Builds a ready Node named `node-{index}` that reports `version` as its kubelet version.
 #[must_use]
 pub fn new_node(index: u32, version: &str, now: Millis) -> Value {
     named_node(&format!("node-{index}"), index, version, now)
 }
 
-/// [`new_node`] with another name.
+/// Like [`new_node`], but the caller chooses the name.
 #[must_use]
 pub fn named_node(name: &str, index: u32, version: &str, now: Millis) -> Value {
     let mut status = json!({ "nodeInfo": {
@@ -45,7 +45,7 @@ fn set_beta_labels(labels: &mut Value) {
     }
 }
 
-/// Fills in what a node's status lacks. What a test has written stays.
+/// Fills in the missing fields of a node's status, and keeps the fields that a test has written.
 /// Upstream: `Kubelet.setNodeStatus`.
 pub(crate) fn register(pass: &mut Pass<'_>) {
     let mut status = pass.object.status().clone();
@@ -79,7 +79,8 @@ fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
 
 const UNAVAILABLE: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
-/// Keeps the taints that follow from a node's conditions and from a cordon, and its beta labels.
+/// Updates a node's taints to match its conditions and `spec.unschedulable`, and sets its beta
+/// labels.
 /// Upstream: `doNoScheduleTaintingPass`.
 pub(crate) fn reconcile(pass: &mut Pass<'_>) {
     let node = pass.object;
@@ -117,6 +118,7 @@ pub(crate) fn reconcile(pass: &mut Pass<'_>) {
     });
 }
 
+/// Creates the node's heartbeat Lease if it is missing.
 /// Upstream: `ensureLease`.
 pub(crate) fn create_lease(pass: &mut Pass<'_>) {
     let node = pass.object;
@@ -129,6 +131,7 @@ pub(crate) fn create_lease(pass: &mut Pass<'_>) {
     }
 }
 
+/// Renews the node's heartbeat Lease every ten seconds.
 /// Upstream: `retryUpdateLease`.
 pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
     let Some(lease) = pass.cluster.get(Resource::Lease, LEASES, pass.object.name()) else { return };
@@ -145,8 +148,8 @@ fn lease_spec(pass: &Pass<'_>) -> Value {
 }
 
 const ORPHANED: &str = "PodGC: node no longer exists";
-/// How long the pods of a deleted Node wait for it to come back. Kubernetes waits 40 s, which would
-/// time out the tests that were written against our releases.
+/// How long a deleted Node may take to come back before its pods are collected. Kubernetes waits 40
+/// s, which would time out tests written for earlier versions of this server.
 const QUARANTINE: Millis = 3_000;
 
 fn is_failed_as_orphan(pod: &Object) -> bool {
@@ -155,8 +158,8 @@ fn is_failed_as_orphan(pod: &Object) -> bool {
         && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED
 }
 
-/// Whether the pod garbage collector must end this pod. A pod whose node never existed keeps
-/// waiting. A pod that [`collect_pod`] has failed is deleted even if its node is back.
+/// Whether the pod garbage collector must clean up this pod. A pod whose node never existed is left
+/// waiting. A pod that [`collect_pod`] has marked as failed is deleted even if its node is back.
 pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
         return !pod.is_deleted && is_failed_as_orphan(pod);
@@ -164,11 +167,12 @@ pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
     pod.is_deleted || (!pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled"))
 }
 
-/// Ends a pod that no kubelet will end.
+/// Marks a pod that has no node to run it as failed, and then deletes it.
 /// Upstream: `PodGCController.gcOrphaned`.
 pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
     let pod = pass.object;
-    // A pod with a deadline also gets here once its node is back.
+    // Check again: while a deadline is pending, this controller runs even if the node has come
+    // back.
     if !lacks_kubelet(pass.cluster, pod) {
         return;
     }

@@ -1,4 +1,4 @@
-//! The features that a pod needs its node to declare.
+//! Matches the features that a pod needs against a node's `status.declaredFeatures`.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -16,6 +16,7 @@ const NAMES: [&str; 3] = [
 pub(crate) struct NodeFeatures([bool; NAMES.len()]);
 
 impl NodeFeatures {
+    /// Infers the required node features from a pod's spec.
     /// Upstream: `InferForScheduling`.
     pub(crate) fn needed_by(spec: &Value) -> Self {
         let containers = || spec.items("containers").iter().chain(spec.items("initContainers"));

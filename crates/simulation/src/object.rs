@@ -1,4 +1,4 @@
-//! The resources of the simulation, and an object with the facts that are read often.
+//! The resources that the simulation knows, and `Object`, which caches frequently read fields.
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
@@ -52,7 +52,7 @@ resources! {
 }
 
 impl Resource {
-    /// The resource of a kind.
+    /// Looks up a resource by `apiVersion` and `kind`.
     #[must_use]
     pub fn find(api_version: &str, kind: &str) -> Option<Self> {
         NAMES.iter().find(|row| (row.2, row.1) == (kind, api_version)).map(|row| row.0)
@@ -69,7 +69,7 @@ impl Resource {
         self.api_version().split_once('/').unwrap_or_default().0
     }
 
-    /// Its name in URLs.
+    /// The plural name used in URLs, such as `pods`.
     #[must_use]
     pub fn plural(self) -> &'static str {
         NAMES[self as usize].3
@@ -97,18 +97,18 @@ impl Resource {
     }
 }
 
-/// Names an object.
+/// Identifies an object by resource, namespace and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Id {
-    /// Its resource.
+    /// The object's resource type.
     pub resource: Resource,
     /// The namespace, which is empty for a cluster-scoped object.
     pub namespace: Arc<str>,
-    /// Its name.
+    /// The object's `metadata.name`.
     pub name: Arc<str>,
 }
 
-/// Shared by all objects that are not pods.
+/// The empty pod summary that all objects other than pods share.
 static NO_POD: LazyLock<Arc<PodSummary>> = LazyLock::new(Arc::default);
 
 #[derive(Debug)]
@@ -121,11 +121,12 @@ pub(crate) struct Object {
     /// Whether it is a pod that has succeeded or failed.
     pub(crate) has_ended: bool,
     pub(crate) ready_since: Option<Millis>,
-    /// The pods that it selects.
+    /// The parsed `spec.selector`, for objects that select pods.
     pub(crate) selector: Option<Box<PodSelector>>,
-    /// The position of the required label under which the selector is indexed.
+    /// Which of the selector's required labels is used as its key in the cluster's index.
     pub(crate) indexed_label: usize,
-    /// Orders the objects that were created within one second.
+    /// A sequence number from when the object was first seen. It orders objects with the same
+    /// `creationTimestamp`.
     pub(crate) arrival: u64,
     units: OnceLock<usize>,
     requests: OnceLock<Box<[(String, Quantity)]>>,
@@ -164,7 +165,8 @@ impl Object {
         }
     }
 
-    /// Keeps the size and the requests of the former version if the spec is the same and only a deletion has begun.
+    /// Copies the cached size and resource requests from the previous version, if the object was
+    /// just marked for deletion and its spec is unchanged.
     pub(crate) fn reuse_totals_of(&mut self, former: &Self) {
         // The deletion itself raises the generation.
         if self.is_deleted && !former.is_deleted && self.generation() - 1 == former.generation() {
@@ -173,8 +175,8 @@ impl Object {
         }
     }
 
-    /// Drops the parsed JSON if it still has this ticket. First caches the values that passes over
-    /// many objects need.
+    /// Drops the parsed JSON, unless it is newer than the parse that `ticket` identifies. First
+    /// caches the size and the requests, which controllers read from many objects at once.
     pub(crate) fn unload(&mut self, ticket: Ticket) {
         if self.content.ticket() != Some(ticket) {
             return;
@@ -186,7 +188,8 @@ impl Object {
         self.content.unload();
     }
 
-    /// Its JSON. This may parse it, so a pass over many pods should read only their summaries.
+    /// Returns the object's JSON, parsing it if necessary. Loops over many pods should read
+    /// `summary` and `pod` instead.
     pub(crate) fn value(&self) -> &Value {
         self.content.get(&self.id)
     }
@@ -256,7 +259,7 @@ impl Object {
         self.summary.controller.as_deref()
     }
 
-    /// The owner reference that makes it the controller of another object.
+    /// Builds an owner reference that names this object as the controller.
     pub(crate) fn as_owner(&self) -> Value {
         let resource = self.id.resource;
         json!({
@@ -265,7 +268,7 @@ impl Object {
         })
     }
 
-    /// An ObjectReference to it.
+    /// Builds an ObjectReference to this object.
     pub(crate) fn reference(&self) -> Value {
         let Id { resource, namespace, name } = &self.id;
         json!({
@@ -290,7 +293,7 @@ impl Object {
         found.ok().map(|index| requests[index].1)
     }
 
-    /// What a pod needs of its node, sorted by name.
+    /// A pod's total resource requests, sorted by resource name.
     pub(crate) fn requests(&self) -> &[(String, Quantity)] {
         self.requests.get_or_init(|| {
             let usage = Counted { group: "", plural: "pods" }.usage(self.value()).into_iter();
@@ -308,7 +311,7 @@ pub(crate) fn controller_of(object: &Value) -> Option<&Value> {
     object.member("metadata").items("ownerReferences").iter().find(|owner| owner.flag("controller"))
 }
 
-/// An integer field, in which absent means 0.
+/// Reads an integer field, or returns 0 if it is absent.
 pub(crate) fn number(of: &Value, field: &str) -> i64 {
     of.int(field).unwrap_or(0)
 }
@@ -324,7 +327,7 @@ pub(crate) enum Round {
     Down,
 }
 
-/// A number, or a percentage of `total`.
+/// Resolves an `IntOrString` that is either an absolute number or a percentage of `total`.
 pub(crate) fn share(value: &Value, total: i64, round: Round) -> i64 {
     let percent = value.as_str().and_then(|text| text.strip_suffix('%')?.parse::<i32>().ok());
     let rounding = if round == Round::Up { 99 } else { 0 };
@@ -338,7 +341,7 @@ pub(crate) fn hash(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 
-/// Ten characters for a name, from the alphabet of Kubernetes' template hashes.
+/// Hashes `text` to a ten-character name suffix that looks like a Kubernetes template hash.
 pub(crate) fn digest(text: &str) -> String {
     format!("{:010}", hash(text))
         .bytes()
@@ -346,7 +349,7 @@ pub(crate) fn digest(text: &str) -> String {
         .collect()
 }
 
-/// The start of a name, cut so that a suffix still fits.
+/// Truncates a name to at most `length` bytes, to leave room for a suffix.
 pub(crate) fn shortened(name: &str, length: usize) -> &str {
     name.get(..length).map_or(name, |start| start.trim_end_matches('.'))
 }

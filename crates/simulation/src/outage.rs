@@ -1,4 +1,5 @@
-//! Marks the pods of a node that is not ready. The kubelet makes them ready again with the node.
+//! Sets `Ready=False` on the pods of a node that is not ready. The kubelet reverts that when the
+//! node recovers.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -6,11 +7,12 @@ use serde_json::Value;
 use crate::object::{Object, Resource};
 use crate::{Cluster, Pass, conditions};
 
-/// The reason in a marked pod's Ready condition. Kubernetes uses it only in the event. Here it
-/// distinguishes our condition from one that a test has written, which must stay.
+/// The reason in the Ready condition of a pod whose node is down. Kubernetes uses it only in the
+/// event. Here it distinguishes our condition from a condition written by a test, which must stay.
 const REASON: &str = "NodeNotReady";
 
-/// Whether a node is not ready. A node without a Ready condition is only waiting for its kubelet.
+/// Whether a node reports that it is not ready. A node without a Ready condition does not count:
+/// its kubelet has yet to register it.
 pub(crate) fn is_down(node: &Object) -> bool {
     !node.is_ready() && !conditions::find(node.status(), "Ready").is_null()
 }

@@ -1,4 +1,5 @@
-//! What all workload controllers do: adopt and release by selector, and make pods from a template.
+//! Helpers for all workload controllers: adopting and orphaning objects by selector, and building
+//! pods from a template.
 
 use std::sync::Arc;
 
@@ -10,7 +11,8 @@ use crate::object::{Object, Resource, digest, shortened};
 use crate::{Pass, Verb};
 
 impl<'a> Pass<'a> {
-    /// The objects that this one controls. `None` if some must be adopted or released first.
+    /// Returns the objects of `resource` that the reconciled object controls. If any must first be
+    /// adopted or orphaned, plans those updates and returns `None`.
     /// Upstream: `ClaimObject`.
     pub(crate) fn claim(
         &mut self,
@@ -34,7 +36,7 @@ impl<'a> Pass<'a> {
         (self.plan.writes.len() == before).then_some(owned)
     }
 
-    /// Replaces an object's references to `former` owners by one to `owner`.
+    /// Removes the object's owner references to `former`, and adds a reference to `owner` if given.
     pub(crate) fn set_owner(
         &mut self,
         object: &Object,
@@ -57,11 +59,12 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// The metadata of a new object that this one controls.
+    /// Builds the metadata for a new object whose controller is the reconciled object.
     pub(crate) fn child_metadata(&self, labels: &Value) -> Value {
         json!({ "namespace": *self.object.id.namespace, "labels": labels, "ownerReferences": [self.object.as_owner()] })
     }
 
+    /// Builds a pod from a template, owned by the reconciled object.
     /// Upstream: `GetPodFromTemplate`.
     pub(crate) fn new_pod(&self, template: &Value) -> Value {
         let given = template.member("metadata");
@@ -81,8 +84,8 @@ impl<'a> Pass<'a> {
         self.delete(Verb::Delete, pod).event("SuccessfulDelete", "Deleted pod: {name}");
     }
 
-    /// The name and hash for the ReplicaSet or ControllerRevision of the current template.
-    /// A name that another owner's object has is skipped.
+    /// Returns the name and hash for the current template's ReplicaSet or ControllerRevision.
+    /// Hashes again if the name is taken by an object that this owner does not control.
     pub(crate) fn template_name(&self, resource: Resource) -> (String, String) {
         let mut template = self.object.spec().member("template").clone();
         template.sort_all_objects();

@@ -1,4 +1,5 @@
-//! Required pod affinity and topology spread: the rules that placing another pod can satisfy.
+//! Required pod affinity and topology spread constraints. A pod that these rules block can become
+//! schedulable when another pod is scheduled.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ struct Spread {
     /// kube-scheduler.
     pods: Option<Selector>,
     key: String,
-    /// How many pods a domain may have beyond the emptiest, before this pod joins it.
+    /// A domain accepts this pod only if it has at most this many more pods than the emptiest
+    /// domain.
     lead_max: usize,
     domains_min: usize,
     honors_affinity: bool,
@@ -57,7 +59,7 @@ impl Spread {
     }
 }
 
-/// The rules of one pod.
+/// The required pod affinity terms and topology spread constraints of one pod.
 #[derive(Debug)]
 pub(crate) struct PeerRules {
     namespace: String,
@@ -85,7 +87,7 @@ impl PeerRules {
         Some(Box::new(Self { namespace: namespace.to_owned(), affinity, spreads, hash }))
     }
 
-    /// Whether any of the rules counts this pod.
+    /// Whether `pod` matches the affinity terms or any of the spread constraints.
     pub(crate) fn counts(&self, cluster: &Cluster, pod: &Object) -> bool {
         self.attracts(cluster, pod)
             || (*pod.id.namespace == *self.namespace

@@ -1,6 +1,6 @@
-//! Whether a node suits a pod: selectors, taints and host ports.
+//! Checks a pod against a node's labels, taints and used host ports.
 //!
-//! A pod's lists are read once, into sets, so that no check compares each item with each.
+//! A pod's lists are converted to sets once, so that no check takes quadratic time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub(crate) fn evicting_taints(node: &Object) -> impl Iterator<Item = &Value> {
     node.spec().items("taints").iter().filter(|taint| taint["effect"] == "NoExecute")
 }
 
-/// What the spec of a pod asks of a node's labels and taints.
+/// A pod's node selector, required node affinity and tolerations.
 pub(crate) struct Demands<'a> {
     spec: &'a Value,
     affinity: NodeSelector,
@@ -35,7 +35,8 @@ impl<'a> Demands<'a> {
         Self { spec, affinity, tolerations: Tolerations::of(spec, features) }
     }
 
-    /// Whether a pod that is not yet bound may stay on a node, given its taints with these effects.
+    /// Whether the node matches the pod's `nodeName`, selector and affinity, and the pod tolerates
+    /// the node's taints that have one of `effects`.
     pub(crate) fn suit(&self, node: &Object, effects: &[&str]) -> bool {
         ["", node.name()].contains(&self.spec.text("nodeName"))
             && self.select(node)
@@ -57,7 +58,7 @@ impl<'a> Demands<'a> {
         selected.chain(term.flat_map(|[labels, _]| labels.required_values()))
     }
 
-    /// The name that a node must have, as for the pod of a DaemonSet.
+    /// The node name that the affinity requires, if any. DaemonSet pods are pinned in this way.
     pub(crate) fn required_name(&self) -> Option<&str> {
         let [_, fields] = self.affinity.only_term()?;
         fields.required_values().next().map(|(_, name)| name)
@@ -88,7 +89,8 @@ impl<'a> Demands<'a> {
     }
 }
 
-/// The terms of a NodeSelector, each for labels and for fields. `None` matches every node.
+/// A parsed NodeSelector. Each term is a label selector and a field selector. `None` matches every
+/// node.
 pub(crate) struct NodeSelector(Option<Vec<[Selector; 2]>>);
 
 impl NodeSelector {

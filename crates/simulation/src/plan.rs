@@ -14,52 +14,56 @@ use crate::time::{self, Millis};
 /// size.
 const EVENTS_MAX: usize = 25;
 
-/// What a controller wants done.
+/// The result of one reconcile: the writes to send, the events to record, and when to run again.
 #[derive(Debug, Default)]
 pub struct Plan {
     /// The writes, in order. After a failure, only status writes are still sent.
     pub writes: Vec<Write>,
-    /// Warnings that hold until the object changes.
+    /// Warning events. Every plan repeats them for as long as their cause remains.
     pub warnings: Vec<Event>,
     /// When to run again even if nothing changes.
     pub wake: Option<Millis>,
     /// An ObjectReference to the object, for events.
     pub subject: Value,
     pub(crate) reserved: Option<Index>,
-    /// Whether writes may have been left to the next plan.
+    /// Whether the plan has reached its size limit, so that further writes are left to the next
+    /// plan.
     pub(crate) is_full: bool,
-    /// Whether the status reports the other writes, and so is left out if one fails.
+    /// Whether the status write must be skipped if another write fails, because it describes their
+    /// result.
     pub(crate) status_needs_writes: bool,
     /// Normal events that are recorded if all writes succeed.
     pub(crate) notes: Vec<Event>,
-    /// Normal events that, like the warnings, each plan repeats.
+    /// Normal events that describe a lasting state. Like the warnings, every plan repeats them.
     pub(crate) reports: Vec<Event>,
     /// Whether events are left out because there are many pods.
     pub(crate) omits_events: bool,
-    /// The event for a rejected write, if not the usual one. The server's message is appended.
+    /// Overrides the default event for a rejected write. The server's error message is appended to
+    /// it.
     pub(crate) rejection: Option<Event>,
-    /// The source of the events, if not the controller's.
+    /// Overrides the controller's name as the source of the events.
     pub(crate) source: Option<String>,
-    /// Whether its update changes only `replicas`, and goes through the subresource `scale`.
+    /// Whether the plan's update changes only `replicas`, and is sent to the `/scale` subresource.
     pub(crate) scales: bool,
-    /// Whether it has chosen a node for its pod.
+    /// Whether the scheduler has chosen a node for the pod in this plan.
     pub(crate) takes_room: bool,
-    /// Whether the reservation outlasts this plan.
+    /// Whether the pod's node stays reserved after this plan, while the pod waits for its volumes.
     pub(crate) keeps_reservation: bool,
-    /// A deadline that is stored in no object, and is passed on to the next plan.
+    /// A time that is kept only in memory and passed to the next plan, such as when to evict a pod.
     pub(crate) deadline: Option<Millis>,
 }
 
-/// One request.
+/// One write request to the API server.
 #[derive(Debug)]
 pub struct Write {
-    /// What to do.
+    /// The operation to perform.
     pub verb: Verb,
     /// The resource of the object.
     pub resource: Resource,
     /// The object, whose uid and resourceVersion are preconditions.
     pub object: Value,
-    /// The event for its success. `{name}` in the message stands for the written object's name.
+    /// The event to record if the write succeeds. `{name}` in its message is replaced by the
+    /// written object's name.
     pub event: Option<Event>,
 }
 
@@ -68,17 +72,17 @@ pub struct Write {
 pub enum Verb {
     /// Creates the object.
     Create,
-    /// Replaces it.
+    /// Replaces the object.
     Update,
-    /// Replaces its status.
+    /// Replaces the object's status.
     UpdateStatus,
-    /// Creates this Binding.
+    /// Binds a pod to a node. The write's object is the Binding.
     Bind,
-    /// Deletes it with its own grace period.
+    /// Deletes the object with its default grace period.
     Delete,
-    /// Deletes it with no grace period.
+    /// Deletes the object with no grace period.
     DeleteNow,
-    /// Deletes it after its dependents.
+    /// Deletes the object after its dependents.
     DeleteForeground,
 }
 
@@ -92,7 +96,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The event that reports it.
+    /// Builds the Warning event that reports this rejection.
     #[must_use]
     pub fn event(&self) -> Event {
         let (reason, doing) = match self.verb {
@@ -115,7 +119,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) deadline: Option<Millis>,
     pub(crate) plan: Plan,
     pub(crate) budget: Budget,
-    /// Whether the plan had room for the last write.
+    /// Whether the most recent write was added to the plan, and not dropped because of a limit.
     pub(crate) took_last: bool,
 }
 
@@ -129,7 +133,8 @@ impl<'a> Pass<'a> {
         time::format(self.now)
     }
 
-    /// Whether a time has come. If not, the controller runs again then.
+    /// Whether `time` has been reached. If not, also schedules the controller to run again at that
+    /// time.
     pub(crate) fn has_reached(&mut self, time: Millis) -> bool {
         if time > self.now {
             self.plan.wake = Some(self.plan.wake.map_or(time, |wake| wake.min(time)));
@@ -158,7 +163,7 @@ impl<'a> Pass<'a> {
         self.write(Verb::Create, resource, object)
     }
 
-    /// Updates an object if `edit` changes it, and returns whether it does.
+    /// Plans an update if `edit` changes the object. Returns whether an update was planned.
     pub(crate) fn update(&mut self, object: &Object, edit: impl FnOnce(&mut Value)) -> bool {
         if self.plan.is_full {
             return false;
@@ -172,7 +177,8 @@ impl<'a> Pass<'a> {
         has_changed
     }
 
-    /// Replaces the object's own status if it differs, and returns whether it does.
+    /// Plans a status update of the reconciled object if `status` differs. Returns whether it
+    /// differs.
     pub(crate) fn set_status(&mut self, status: Value) -> bool {
         let has_changed = !is_same(&status, self.object.status());
         if has_changed {
@@ -189,7 +195,8 @@ impl<'a> Pass<'a> {
         self.write(verb, object.id.resource, json!({ "metadata": object.reference() }))
     }
 
-    /// Gives the last write a Normal event.
+    /// Attaches a Normal event to the most recently planned write, to be recorded if that write
+    /// succeeds.
     pub(crate) fn event(&mut self, reason: &'static str, message: impl Into<String>) {
         let is_of_pod = self.plan.writes.last().is_some_and(|it| it.resource == Resource::Pod);
         if self.took_last
@@ -226,7 +233,7 @@ impl<'a> Pass<'a> {
         self.plan.warnings.push(Event { is_warning: true, reason, message: message.into() });
     }
 
-    /// Warns of a setting that is ignored although it would change the outcome.
+    /// If `is_set`, warns that the setting `what` has no effect in the simulation.
     pub(crate) fn ignores(&mut self, is_set: bool, what: &str) {
         if is_set {
             self.warn("NotSimulated", format!("{what} is not simulated and has no effect"));

@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, Index};
 use crate::object::Object;
 use crate::references::ReferenceKind::PodGroup;
 
+/// Whether the pod may be scheduled: it needs no PodGroup, or its group exists and has enough pods.
 /// Upstream: `GangScheduling.PreEnqueue`.
 pub(crate) fn admits(cluster: &Cluster, pod: &Object) -> bool {
     let Some(name) = &pod.pod.group else { return true };

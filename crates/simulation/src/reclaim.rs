@@ -19,6 +19,7 @@ pub(crate) enum Fate {
     Failed(String),
 }
 
+/// Decides whether a `Released` volume is kept, deleted or marked as failed.
 /// Upstream: `findDeletablePlugin`.
 pub(crate) fn fate(volume: &Object) -> Fate {
     let (spec, provisioner) =
@@ -45,12 +46,14 @@ pub(crate) fn fate(volume: &Object) -> Fate {
         None => Fate::Failed(format!(
             "error getting deleter volume plugin for volume {:?}: no {}volume plugin matched",
             volume.name(),
-            // The binder loads the NFS plugin because it can recycle.
+            // Kubernetes words this differently for NFS: it has that plugin loaded for recycling,
+            // but the plugin cannot delete.
             if spec.has("nfs") { "deletable " } else { "" }
         )),
     }
 }
 
+/// Deletes a `Released` volume if its reclaim policy and its type allow that.
 /// Upstream: `ProvisionController.deleteVolumeOperation`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let volume = pass.object;

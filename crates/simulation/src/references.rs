@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// The kind of an object that is only looked up.
+/// A kind of object that controllers read, but never reconcile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReferenceKind {
     /// A CSINode.
@@ -24,7 +24,7 @@ pub enum ReferenceKind {
 pub struct References(BTreeMap<ReferenceKind, BTreeMap<(String, String), Value>>);
 
 impl References {
-    /// Notes that a kind is served, and removes all its objects.
+    /// Marks a kind as served by the API server, and clears its cached objects.
     pub fn reset(&mut self, kind: ReferenceKind) {
         self.0.insert(kind, BTreeMap::new());
     }
@@ -39,7 +39,8 @@ impl References {
         };
     }
 
-    /// Nothing may wait for a kind that is not served, because nobody could create the object.
+    /// Whether the API server serves this kind. If not, pods and claims must not wait for such an
+    /// object, because nobody could create it.
     pub(crate) fn is_served(&self, kind: ReferenceKind) -> bool {
         self.0.contains_key(&kind)
     }

@@ -12,8 +12,8 @@ use crate::object::Object;
 use crate::placement::REQUIRED;
 use crate::term::Term;
 
-/// How many nodes are checked by reading their own pods. Beyond that, it is cheaper to find all
-/// conflicting pods at once.
+/// For this many candidate nodes, anti-affinity is checked against the pods on the node. After
+/// that, it is cheaper to find all conflicting pods in the cluster at once.
 const NODES_CHECKED_MAX: Tunable = Tunable::new(16).at_least(0);
 
 /// The terms of a pod's required anti-affinity.
@@ -22,18 +22,20 @@ pub(crate) fn terms_of(namespace: &str, spec: &Value) -> Box<[Term]> {
     terms.filter(|term| term.has("labelSelector")).map(|term| Term::new(namespace, term)).collect()
 }
 
-/// Whose anti-affinity rules out a node. If both do, the pod's own is reported.
+/// Whether a node is ruled out by the pod's own anti-affinity or by another pod's. If both apply,
+/// `Own` is reported.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Whose {
     Own,
     Other,
 }
 
-/// The nodes that anti-affinity rules out for one pod: its own, and that of other pods.
+/// Filters nodes for one pod, by its own anti-affinity and by the anti-affinity of scheduled pods.
 pub(crate) struct Repelled<'a> {
     cluster: &'a Cluster,
     pod: &'a Object,
-    /// Each topology key in use, and its values that are ruled out.
+    /// For each topology key in use, the domains that the pod must avoid. They are computed on
+    /// first use.
     domains: BTreeMap<&'a str, OnceCell<BTreeMap<&'a str, Whose>>>,
     nodes_checked: Cell<usize>,
 }

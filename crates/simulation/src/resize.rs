@@ -1,4 +1,4 @@
-//! Gives running containers the resources of their spec, if the node has room.
+//! In-place pod resize: applies changed resources to running containers if the node has capacity.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,11 @@ use crate::{Millis, Pass, conditions};
 
 pub(crate) const PENDING: &str = "PodResizePending";
 const AMOUNTS: [&str; 2] = ["limits", "requests"];
-/// How often a deferred resize is tried again, which writes nothing.
+/// The interval between retries of a pending resize. A failed retry causes no write.
 const RETRY: Millis = 2000;
 
-/// Puts the resources of a container, or of its earlier status, into its status.
+/// Sets `resources` and `allocatedResources` in a container's status. `source` is the container's
+/// spec or its previous status.
 pub(crate) fn allocate(status: &mut Value, source: &Value) {
     let mut resources = json!({});
     for field in AMOUNTS.into_iter().filter(|field| source["resources"].has(field)) {
@@ -28,6 +29,7 @@ pub(crate) fn allocate(status: &mut Value, source: &Value) {
     status.set("resources", resources);
 }
 
+/// Applies a requested resize to `status`, or sets `PodResizePending` if the node lacks capacity.
 /// Upstream: `handlePodResourcesResize`.
 pub(crate) fn apply(pass: &mut Pass<'_>, node: &Object, status: &mut Value) {
     let (pod, now) = (pass.object, pass.timestamp());
@@ -55,7 +57,8 @@ pub(crate) fn apply(pass: &mut Pass<'_>, node: &Object, status: &mut Value) {
     }
 }
 
-/// Returns whether the container's resources change.
+/// Copies a container's resources to its status, and restarts it if its `resizePolicy` says so.
+/// Returns whether the resources changed.
 fn resize(container: &Value, status: &mut Value, now: &Value) -> bool {
     let old = status["resources"].clone();
     allocate(status, container);
@@ -71,10 +74,12 @@ fn resize(container: &Value, status: &mut Value, now: &Value) -> bool {
     !is_same(&old, &status["resources"])
 }
 
-/// The reason of a pending resize, and the resource that is lacking.
+/// If the resize does not fit the node, returns `Infeasible` or `Deferred`, and the lacking
+/// resource.
 fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static str)> {
     let pod = pass.object;
-    // Without the status, because the usage leaves out a resize that is marked as infeasible.
+    // Pass only the spec: given the status too, `usage` would ignore a resize that is marked
+    // infeasible.
     let usage = Counted { group: "", plural: "pods" }.usage(&json!({ "spec": pod.spec() }));
     let lacking = |others: &[&Object]| {
         ["cpu", "memory"].into_iter().find(|resource| {
@@ -88,8 +93,7 @@ fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static st
     Some("Infeasible").zip(lacking(&[])).or_else(|| Some("Deferred").zip(lacking(&others)))
 }
 
-/// How much of a resource a pod occupies on its node. While a resize is pending, the former amount
-/// counts.
+/// How much of a resource is allocated to a pod. While a resize is pending, this is the old amount.
 fn held(pod: &Object, resource: &str) -> Quantity {
     if !pod.pod.awaits_resize {
         return pod.request(resource).unwrap_or(Quantity::ZERO);

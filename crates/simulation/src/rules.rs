@@ -18,11 +18,13 @@ const NUMBERS_MAX: usize = 4;
 const CONTAINERS_MAX: usize = 8;
 const TEXT_BYTES_MAX: usize = 1024;
 
-/// The outcome that a pod has without rules.
+/// The keyword for a pod's default outcome: `ready` if its `restartPolicy` is `Always`, else
+/// `exit 0`.
 const DEFAULT: &str = "default";
-/// The entry that stands for [`SHELL_RULES`].
+/// The keyword that expands to the built-in [`SHELL_RULES`].
 const SHELL_COMMANDS: &str = "shell-commands";
-/// Outcomes by command line. A glob without a leading star may follow a blank or a directory.
+/// Built-in rules that guess a pod's outcome from its command line. A glob without a leading `*`
+/// also matches after a space or after `bin/`.
 const SHELL_RULES: &[(&str, &[&str])] = &[
     // The outcome of these commands depends on a result that the simulation cannot know.
     (DEFAULT, &["*|| exit #", "*exit 0 *exit #", "*while * break*done", "*while * exit*done"]),
@@ -49,16 +51,17 @@ const SHELL_RULES: &[(&str, &[&str])] = &[
         &["* sleep # echo *", "* sleep # && echo *", "* sleep # & wait*"],
     ),
 ];
-/// Commands that fail. They do not match after a blank, where `false` would be a flag's value.
+/// The spellings of the `false` command. They must be the whole command line, because a later
+/// `false` could be a flag's value.
 const FALSE: [&str; 3] = ["false", "/bin/false", "/usr/bin/false"];
 
-/// Valid rules, of which the first that matches wins.
+/// Parsed rules that choose a pod's simulated outcome. The first matching rule wins.
 #[derive(Debug, Default)]
 pub struct Rules(Vec<Rule>);
 
 #[derive(Debug, Default)]
 struct Rule {
-    /// Each `#` stands for the next number that the globs capture.
+    /// The outcome as text. Each `#` is replaced by the next number that the globs capture.
     outcome: String,
     selectors: Vec<LabelSelector>,
     globs: Vec<(Subject, String)>,
@@ -132,7 +135,8 @@ impl FromStr for Rule {
 }
 
 impl Rule {
-    /// `None` if a glob does not match this container, or captures a number that is out of range.
+    /// Returns this rule's outcome for a container with these `texts` (image and command line).
+    /// Returns `None` if a glob does not match, or captures a number that is out of range.
     fn outcome(&self, pod: &Value, texts: &[String; 2]) -> Option<Outcome> {
         let mut outcome = self.outcome.clone();
         for (subject, glob) in &self.globs {

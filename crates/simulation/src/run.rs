@@ -1,5 +1,6 @@
-//! Carries out a plan without I/O: which request is next, what its response means, and when the
-//! controller runs again. This is what brings a controller to rest when admission undoes its work.
+//! The state machine that executes a plan, without I/O. It yields the requests, interprets their
+//! responses, and decides when the controller runs again. It also stops a controller from looping
+//! forever when admission undoes its writes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -19,16 +20,18 @@ use crate::{
 };
 
 const RETRY_MAX: Millis = 10_000;
-/// The limit on *strays*: created objects that admission changed so that their owner does not
-/// recognize them, even after a good dry run.
+/// After this many *strays*, an owner creates no more objects. A stray is an object that admission
+/// mutated so that its owner does not recognize it, which can happen even after a successful dry
+/// run.
 pub(crate) const STRAYS_MAX: usize = 5;
 /// How many times in a row an update is repeated if something keeps undoing it.
 const REPEATS_MAX: usize = 10;
-/// The most characters that are kept of a rejection. A webhook's message can be huge, and every pod
-/// may get it.
+/// Rejection messages are truncated to this many characters. A webhook's message can be huge, and
+/// may be kept for every pod.
 const MESSAGE_MAX: usize = 4096;
 
-/// What a controller knows about its earlier runs on one object. Losing it is safe.
+/// The retry and rate limit state that a controller keeps for one object between runs. Losing it,
+/// as in a restart, is safe.
 #[derive(Debug, Default, Clone)]
 pub struct Memory {
     /// The uid and generation of the object. A new generation resets the counters.
@@ -39,9 +42,10 @@ pub struct Memory {
     /// How many created objects their owner did not recognize. After the first, a dry run precedes
     /// each create.
     strays: usize,
-    /// The time at which the rate limit has caught up with all creates so far.
+    /// The state of the create rate limiter: the time at which the full burst is available again.
     paid_at: Millis,
-    /// The updates of the last plan, by a hash of the uid and the change.
+    /// How often each update of the last plan has been repeated, keyed by a hash of the uid and the
+    /// change.
     repeats: BTreeMap<u64, Repeat>,
     /// The previous plan's deadline.
     deadline: Option<Millis>,
@@ -54,7 +58,7 @@ impl Memory {
         self.failures > 0
     }
 
-    /// Whether this memory can still affect a run, and so must be kept.
+    /// Whether this state can still affect a future run. If not, the caller can drop it.
     #[must_use]
     pub fn matters(&self, now: Millis) -> bool {
         self.is_retrying()
@@ -74,7 +78,7 @@ struct Repeat {
 /// One request. Pass it to [`Run::record`] with its response.
 #[derive(Debug)]
 pub struct Step {
-    /// What to send. The caller may take its object.
+    /// The write to send. The caller may move its `object` out.
     pub write: Write,
     /// Whether it is sent as a dry run.
     pub is_dry_run: bool,
@@ -93,13 +97,13 @@ pub struct Step {
 /// Why a request has failed.
 #[derive(Debug)]
 pub enum Refusal {
-    /// Another write came first.
+    /// The write conflicted with a concurrent change to the object.
     Outdated,
-    /// The server's message.
+    /// The server rejected the write with this message.
     Rejected(String),
 }
 
-/// An Event object, and what to do if it exists.
+/// An Event that is ready to be written to the server.
 #[derive(Debug)]
 pub struct Recorded {
     /// The Event.
@@ -109,17 +113,17 @@ pub struct Recorded {
     pub is_counted: bool,
 }
 
-/// One plan on its way to the server.
+/// The execution of one plan: the requests still to send, and the results so far.
 #[derive(Debug)]
 pub struct Run {
-    /// The plan, without its writes and warnings.
+    /// The plan being executed. Its `writes` and `warnings` have been moved out, and are empty.
     pub plan: Plan,
     /// The events to record after the writes, besides the plan's reports.
     pub(crate) events: Vec<Event>,
     source: &'static str,
     /// The node's name, if the controller is a kubelet.
     host: Option<String>,
-    /// The `NoExecute` taints of the node in the new pods' `nodeName`.
+    /// If the plan creates pods with `spec.nodeName` set, the `NoExecute` taints of that node.
     taints: Vec<Value>,
     features: Features,
     steps: VecDeque<Step>,
@@ -127,16 +131,16 @@ pub struct Run {
     creator: Option<Creator>,
     has_written: bool,
     has_failed: bool,
-    /// Whether a pod whose binding was rejected now fits nowhere, perhaps only because of other
-    /// pods' reservations. It keeps its back-off, or rejected pods would retry in turn without a
-    /// pause.
+    /// Whether the pod's last binding was rejected and now no node fits, perhaps only because of
+    /// other pods' reservations. This counts as a failure, so that the back-off continues.
+    /// Otherwise such pods would keep retrying one after another without a pause.
     is_blocked: bool,
     /// Whether an update is left out, because it was undone again and again.
     pub is_undone: bool,
 }
 
 impl Run {
-    /// Plans for one object.
+    /// Runs the controller on one object, and prepares the requests of the resulting plan.
     #[must_use]
     pub fn new(
         controller: &Controller,
@@ -177,7 +181,8 @@ impl Run {
                 let trial = Write { object: write.object.clone(), event: None, ..write };
                 steps.push_back(Step { is_dry_run: true, ..Step::new(trial, None) });
             }
-            // Events outlive the pods that they are about.
+            // Drop the event if the owner has created many objects recently. Events outlive their
+            // pods, and would pile up.
             if write.verb == Verb::Create && owed > ENDED_MAX {
                 write.event = None;
             }
@@ -217,8 +222,8 @@ impl Run {
         self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
     }
 
-    /// Whether the run takes room on a node that a [`crate::waiting::Round`] could give to another
-    /// pod. A retry does not count, because rounds skip pods whose last run has failed.
+    /// Whether this run claims node capacity that a [`crate::waiting::Round`] could give to another
+    /// pod. A retry does not count, because scheduling rounds skip pods whose last run has failed.
     #[must_use]
     pub fn competes_for_room(&self) -> bool {
         self.plan.takes_room && !self.memory.is_retrying()
@@ -236,7 +241,8 @@ impl Run {
         self.plan.omits_events
     }
 
-    /// The size of its writes. A large object counts as several.
+    /// The total size of the remaining writes. An ordinary object counts as 1, and a large object
+    /// as more.
     #[must_use]
     pub fn size(&self) -> usize {
         self.steps.iter().map(|step| step.units).sum()
@@ -327,7 +333,7 @@ impl Run {
             missed = creator.misses(&step.marks, resource, &written).map(|missed| {
                 format!("admission changes the {kind}'s {missed} so that it does not match")
             });
-            // Only the response has all of a pod's tolerations.
+            // Check the pod in the response, because admission may have added tolerations.
             if resource == Resource::Pod
                 && !self.taints.is_empty()
                 && Demands::of(&written["spec"], self.features).stay(&self.taints) == Some(0)
@@ -349,8 +355,8 @@ impl Run {
         }
         if let Some(why) = missed {
             self.fail(verb, Refusal::Rejected(why));
-            // Delete a stray ReplicaSet, which would create pods that no Deployment counts. Other
-            // strays are harmless.
+            // Delete a ReplicaSet that its Deployment does not recognize, because it would create
+            // pods that nothing counts. Unrecognized objects of other kinds are harmless.
             if resource == Resource::ReplicaSet && !is_dry_run {
                 let object = json!({ "metadata": written["metadata"] });
                 let write = Write { verb: Verb::Delete, resource, object, event: None };
@@ -359,7 +365,8 @@ impl Run {
         }
     }
 
-    /// A rejection gets an event unless this run is the retry of a rejected one.
+    /// Marks the run as failed. A rejection also gets a Warning event, unless this run is already
+    /// retrying after a rejection.
     fn fail(&mut self, verb: Verb, refusal: Refusal) {
         if let (false, Refusal::Rejected(message)) = (self.has_failed, refusal) {
             let failure = Failure { verb, message: message.chars().take(MESSAGE_MAX).collect() };
@@ -373,7 +380,8 @@ impl Run {
         self.has_failed = true;
     }
 
-    /// Returns the memory to keep, if any, and the time of the next run if nothing changes.
+    /// Ends the run. Returns the state to keep for the next run, if any, and when to run again even
+    /// if nothing changes.
     #[must_use]
     pub fn finish(self, now: Millis) -> (Option<Memory>, Option<Millis>) {
         let Self { plan, mut memory, has_written, has_failed, is_blocked, creator, .. } = self;
@@ -409,8 +417,8 @@ impl Step {
     }
 }
 
-/// The `NoExecute` taints of the node in the new pods' `nodeName`. All these pods have the same
-/// template.
+/// If the writes create pods with `spec.nodeName` set, returns that node's `NoExecute` taints. Only
+/// the first pod is read, because all have the same template.
 fn taints_ahead(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
     let pod = writes.iter().find(|it| (it.verb, it.resource) == (Verb::Create, Resource::Pod));
     let node =
@@ -418,14 +426,15 @@ fn taints_ahead(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
     node.into_iter().flat_map(placement::evicting_taints).cloned().collect()
 }
 
-/// A hash of what an update changes, and in which object.
+/// Hashes an update's object UID and changed fields, to detect when the same update is repeated.
 fn change_of(cluster: &Cluster, write: &Write) -> Option<u64> {
     if !matches!(write.verb, Verb::Update | Verb::UpdateStatus) {
         return None;
     }
     let metadata = write.object.member("metadata");
     let live = cluster.get(write.resource, metadata.text("namespace"), metadata.text("name"))?;
-    // Each signature differs, so count any update of the object as the same change.
+    // A token or certificate differs each time it is signed, so treat all updates as the same
+    // change.
     if matches!(write.resource, Resource::Secret | Resource::CertificateRequest) {
         return Some(hash(live.uid()));
     }

@@ -1,4 +1,5 @@
-//! Binds a pod to a node that suits it: the one with the fewest pods of its controller, and then the emptiest.
+//! Binds each pod to a feasible node. It prefers the node with the fewest pods of the same
+//! controller, and then the node with the fewest pods overall.
 
 use std::collections::BTreeMap;
 
@@ -20,24 +21,25 @@ use crate::{Pass, Verb, ephemeral, event, placement, pod_group, volume, waiting,
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
 
-/// The most insufficient resources that a message names for one node. A pod can request tens of
-/// thousands.
+/// How many `Insufficient …` reasons are reported per node. A pod can request tens of thousands of
+/// different resources.
 const SHORTAGES_MAX: usize = 10;
 
-/// If no more nodes than this have a label that a pod requires, only they are tried.
+/// If a pod requires a label that at most this many nodes have, only those nodes are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
 
 /// Once a node fits, the search for a better one ends after this many nodes. kube-scheduler also
 /// takes a sample.
 const COMPARED_MAX: usize = 100;
 
-/// A pod that waits for a ResourceClaim or its PodGroup is not tried, and so gets no condition.
+/// Whether the scheduler should try this pod now. A pod that waits for a ResourceClaim or its
+/// PodGroup is not tried, and so gets no `PodScheduled` condition.
 pub(crate) fn needs_node(cluster: &Cluster, pod: &Object) -> bool {
     lacks_node(cluster, pod)
         && (pod_group::admits(cluster, pod) || !cluster.node_name(pod).is_empty())
 }
 
-/// [`needs_node`], without regard to the pod's group.
+/// Like [`needs_node`], but does not check the pod's PodGroup.
 pub(crate) fn lacks_node(cluster: &Cluster, pod: &Object) -> bool {
     pod.node().is_empty()
         && pod.is_active()
@@ -45,6 +47,7 @@ pub(crate) fn lacks_node(cluster: &Cluster, pod: &Object) -> bool {
         && (cluster.device_claims.has_all_of(pod) || !cluster.node_name(pod).is_empty())
 }
 
+/// Binds one pod to a node, or reports why it is unschedulable.
 /// Upstream: `Scheduler.ScheduleOne`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let pod = pass.object;
@@ -64,7 +67,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
 }
 
-/// The node for a pod and its claims, or the message that says why there is none.
+/// Chooses a node for the pod, and returns it with the pod's claims. The error is the
+/// `FailedScheduling` message.
 pub(crate) fn place<'a>(
     cluster: &'a Cluster,
     pod: &'a Object,
@@ -75,7 +79,8 @@ pub(crate) fn place<'a>(
         .map_err(|why| format!("0/{nodes} nodes are available: {why}."))
 }
 
-/// Goes on with the node that is reserved for the pod, or gives it up and starts again.
+/// Continues binding the pod to its reserved node. If that node is no longer usable, frees the
+/// reservation and schedules the pod again.
 fn resume(pass: &mut Pass<'_>) {
     let (cluster, pod) = (pass.cluster, pass.object);
     let chosen = cluster.node_of(pod).zip(claims(cluster, pod).ok());
@@ -90,8 +95,9 @@ fn resume(pass: &mut Pass<'_>) {
     }
 }
 
-/// Binds the pod, after annotating its `WaitForFirstConsumer` claims with the node. The pod's room
-/// stays reserved meanwhile, because the volumes may be tied to that node. Upstream: `assume`.
+/// Binds the pod if all its claims are bound. Otherwise annotates the unbound claims with the node,
+/// and keeps the node reserved for the pod, because the volumes may be tied to that node.
+/// Upstream: `assume`.
 fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
     let (pod, node) = (pass.object, node.name());
     pass.plan.reserved = Some(Index::Running(node.to_owned()));
@@ -143,6 +149,7 @@ fn is_taken(cluster: &Cluster, pod: &Object, claim: &Object) -> bool {
             .any(|other| other.id != pod.id && !other.has_ended && cluster.node_of(other).is_some())
 }
 
+/// Returns the best feasible node for the pod, or a summary of why no node fits.
 /// Upstream: `schedulePod`.
 fn choose<'a>(
     cluster: &'a Cluster,
@@ -169,8 +176,8 @@ fn choose<'a>(
         Some(nodes) => Box::new(nodes.into_iter()),
         None => Box::new(suitable(cluster, pod, &demands, verdicts.unsuitable(demanded))),
     };
-    // A node that would evict the pod is the last resort. It becomes the emptiest, and would
-    // otherwise get every replacement.
+    // Use a node whose `NoExecute` taint will evict the pod only as a last resort. Evictions make
+    // it the emptiest node, so it would otherwise get every replacement pod.
     let mut evicting = None;
     let mut best: Option<(&Object, usize)> = None;
     let others = others.map(|node| (node, cluster.siblings_on(node.name(), pod)));
@@ -202,7 +209,8 @@ fn choose<'a>(
     })
 }
 
-/// The only nodes that can suit a pod, emptiest first, if its demands name a few.
+/// A shortcut for a pod that requires a node name or a rare label: returns just those nodes,
+/// emptiest first. `None` means that all nodes must be searched.
 fn few_candidates<'a>(cluster: &'a Cluster, demands: &Demands<'_>) -> Option<Vec<&'a Object>> {
     if let Some(name) = demands.required_name() {
         return Some(Vec::from_iter(cluster.get(Resource::Node, "", name)));
@@ -247,7 +255,8 @@ fn summarize(unschedulable_reasons: impl Iterator<Item = String>) -> String {
     }
 }
 
-/// Why the node does not suit the pod, whichever other pods run there.
+/// Returns why a cordon, a taint or the node's labels rule out the pod. Other pods do not affect
+/// this.
 fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
     if node.spec().flag("unschedulable")
         && !demands.tolerate("node.kubernetes.io/unschedulable", "NoSchedule", "")
@@ -262,7 +271,7 @@ fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
     }
 }
 
-/// Why the pod cannot run on a node, by the first filter that objects.
+/// Returns the reasons from the first filter that rejects this node. Empty if the pod fits.
 fn unschedulable_reasons(
     cluster: &Cluster,
     pod: &Object,

@@ -40,6 +40,7 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
     }
 }
 
+/// Reconciles the Service's EndpointSlices for one IP family.
 /// Upstream: `reconcileByAddressType`.
 fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) {
     let (cluster, service) = (pass.cluster, pass.object);
@@ -82,7 +83,7 @@ fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) 
     }
 }
 
-/// The content of one EndpointSlice.
+/// The desired content of one EndpointSlice.
 #[derive(Default)]
 struct Part<'a> {
     /// The slice that has some of these pods already.
@@ -91,7 +92,8 @@ struct Part<'a> {
     pods: Vec<&'a Object>,
 }
 
-/// Leaves each pod in its slice, so that one pod's change rewrites one slice. New pods fill the gaps.
+/// Assigns pods to EndpointSlices. A pod stays in its current slice, so that a change to one pod
+/// rewrites only one slice. New pods fill existing slices first.
 /// Upstream: `reconcileByPortMapping`.
 fn distribute<'a>(
     groups: &'a BTreeMap<Numbers<'a>, Vec<&'a Object>>,
@@ -188,7 +190,8 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
     }
 }
 
-/// Endpoints have no owner, so the garbage collector leaves them.
+/// Deletes Endpoints whose Service is gone. They have no owner reference, so the garbage collector
+/// does not delete them.
 /// Upstream: `checkLeftoverEndpoints`.
 pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
     let endpoints = pass.object;
@@ -200,6 +203,7 @@ pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
     }
 }
 
+/// Assigns an ingress IP address to a Service of type `LoadBalancer`.
 /// Upstream: `syncLoadBalancerIfNeeded`.
 pub(crate) fn balance(pass: &mut Pass<'_>) {
     let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
@@ -210,7 +214,7 @@ pub(crate) fn balance(pass: &mut Pass<'_>) {
         ("", []) => address::assign(pass),
         ("", _) => None,
         (wanted, []) => requested_address(pass, wanted),
-        // Someone else may have written this status, so it stays.
+        // Keep the existing ingress address, because someone else may have written it.
         (wanted, ingress) => {
             let is_missing = requested_address(pass, wanted)
                 .is_some_and(|address| ingress.iter().all(|it| it.text("ip") != address));
@@ -246,7 +250,7 @@ fn backends<'a>(pass: &Pass<'a>, family: &str) -> Vec<&'a Object> {
     selected.filter(|pod| !pod.has_ended && address::in_family(pod, family).is_some()).collect()
 }
 
-/// The numbers that a pod gives to the named target ports of a Service, by name and protocol.
+/// Maps each named `targetPort` of a Service (name and protocol) to its port number in a pod.
 type Numbers<'a> = BTreeMap<(&'a str, &'a str), i64>;
 
 /// Groups pods by their ports, because a named `targetPort` may differ between them.
@@ -274,7 +278,7 @@ fn named_target(port: &Value) -> Option<(&str, &str)> {
     Some((port.member("targetPort").as_str()?, port.text("protocol")))
 }
 
-/// The ports of the endpoints in one group.
+/// Builds the endpoint ports for a Service, resolving named target ports through `numbers`.
 fn ports<'a>(service: &'a Object, numbers: &Numbers<'a>) -> Vec<Value> {
     let described = |port: &'a Value| {
         let number =
@@ -287,7 +291,7 @@ fn ports<'a>(service: &'a Object, numbers: &Numbers<'a>) -> Vec<Value> {
     service.spec().items("ports").iter().filter_map(described).collect()
 }
 
-/// The fields that both kinds of endpoint have.
+/// Builds the fields that an EndpointSlice endpoint and an Endpoints address have in common.
 fn endpoint(service: &Object, pod: &Object) -> Value {
     let target = [
         ("kind", "Pod"),

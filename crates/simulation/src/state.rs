@@ -1,4 +1,5 @@
-//! The states with which tests steer pods.
+//! The simulated pod states, such as `ready` or `exit 1`, that users choose by annotation or by
+//! rule.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +10,7 @@ pub(crate) const ANNOTATION: &str = "simulation.apiserver.test/state";
 /// The annotation whose value is a pod's log.
 pub const LOG_ANNOTATION: &str = "simulation.apiserver.test/log";
 
-/// What all containers of a pod do.
+/// The simulated state of a pod's containers, which all behave alike.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
     Ready,
@@ -18,7 +19,8 @@ pub(crate) enum State {
     Exit(u8),
 }
 
-/// `STATE [for DURATION then STATE] [stops in DURATION]`
+/// A pod's simulated behaviour over time, parsed from
+/// `STATE [for DURATION then STATE] [stops in DURATION]`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Outcome {
     pub(crate) first: State,

@@ -17,7 +17,7 @@ struct Members<'a> {
     set: &'a Object,
     pods: BTreeMap<i64, &'a Object>,
     ordinals: Range<i64>,
-    /// The revision before a rollout, and the one after it.
+    /// The ControllerRevisions that a rollout goes from (`current`) and to (`update`).
     current: &'a Object,
     update: &'a Object,
     is_ordered: bool,
@@ -75,7 +75,7 @@ impl Members<'_> {
         self.set.spec()["updateStrategy"]["rollingUpdate"].int("partition")
     }
 
-    /// Creates missing pods and replaces ended ones. Returns whether the next phase may begin.
+    /// Creates missing pods and replaces ended pods. Returns whether scaling down may proceed.
     /// Upstream: `processReplica`.
     fn grow(&self, pass: &mut Pass<'_>) -> bool {
         for ordinal in self.ordinals.clone() {
@@ -89,7 +89,8 @@ impl Members<'_> {
             if self.is_ordered || pass.plan.is_full {
                 return false;
             }
-            // Go on to the next phase, in which removing pods frees some of the budget.
+            // No more pods may be created. Go on to scaling down, which can bring the set below its
+            // limit.
             if pass.budget.is_spent {
                 break;
             }
@@ -97,7 +98,8 @@ impl Members<'_> {
         true
     }
 
-    /// Removes the pods outside the range. Returns whether the next phase may begin.
+    /// Deletes the pods whose ordinals are out of range. Returns whether a rolling update may
+    /// proceed.
     /// Upstream: `processCondemned`.
     fn shrink(&self, pass: &mut Pass<'_>) -> bool {
         let first_unavailable =
@@ -118,6 +120,7 @@ impl Members<'_> {
         true
     }
 
+    /// Deletes as many outdated pods as `maxUnavailable` allows, highest ordinal first.
     /// Upstream: `updateStatefulSetAfterInvariantEstablished`.
     fn roll_within_limit(&self, pass: &mut Pass<'_>) {
         let replicas = self.set.replicas();
@@ -131,7 +134,8 @@ impl Members<'_> {
             .filter(|(ordinal, _)| **ordinal >= first)
             .map(|(_, pod)| *pod)
             .filter(|pod| pod.is_active() && revisions::of_pod(pod) != self.update.name());
-        // Before 1.37, the limit also holds back pods that are already unavailable.
+        // Before Kubernetes 1.37, `maxUnavailable` also delays replacing pods that are already
+        // unavailable.
         let replaced = if pass.cluster.features.release().includes("1.37") {
             revisions::next_to_replace(pass, outdated.collect(), spare)
         } else {
@@ -212,8 +216,8 @@ impl Members<'_> {
         })
     }
 
-    /// Returns false while a claim of an earlier pod is about to be deleted, or if the plan has no
-    /// room for all claims.
+    /// Creates the missing claims for one pod. Returns false if the pod must wait, because an
+    /// earlier pod's claim is about to be deleted or the plan has no room for all claims.
     fn create_claims(&self, pass: &mut Pass<'_>, ordinal: i64) -> bool {
         self.claims(ordinal).all(|(template, name)| {
             if let Some(claim) = pass.sibling(Resource::Claim, &name) {
@@ -245,8 +249,9 @@ impl Members<'_> {
         self.set.spec()["persistentVolumeClaimRetentionPolicy"][when] == "Delete"
     }
 
-    /// Expresses the retention policy as owner references, for the garbage collector. It also
-    /// counts the claims of the pods. Upstream: `UpdatePodClaimForRetentionPolicy`.
+    /// Sets the claims' owner references so that the garbage collector applies the retention
+    /// policy. Also counts the claims against the limit on what one object may own.
+    /// Upstream: `UpdatePodClaimForRetentionPolicy`.
     fn own_claims(&self, pass: &mut Pass<'_>) {
         for (ordinal, &pod) in &self.pods {
             let goes_with_pod =

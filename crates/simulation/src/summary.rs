@@ -20,7 +20,7 @@ use crate::{
     Millis, address, conditions, daemon_set, ephemeral, eviction, repulsion, resize, time,
 };
 
-/// The annotation in which kubectl repeats the whole object.
+/// The annotation in which `kubectl apply` stores a copy of the whole object.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The owner reference to an object's controller.
@@ -32,7 +32,7 @@ pub(crate) struct Owner {
     pub(crate) uid: String,
 }
 
-/// The summary of any object.
+/// The frequently read fields of an object of any kind, available without parsing its JSON.
 #[derive(Debug)]
 pub(crate) struct Summary {
     pub(crate) uid: Box<str>,
@@ -86,11 +86,11 @@ pub(crate) struct NamedPort {
     pub(crate) number: i64,
 }
 
-/// The rest of a pod's summary. Other objects have the default.
+/// The frequently read fields that only pods have. For other objects they have default values.
 #[derive(Debug, Default)]
 pub(crate) struct PodSummary {
     pub(crate) node: Box<str>,
-    /// See [`daemon_set::target`].
+    /// The node that a DaemonSet's pod is meant for. See [`daemon_set::target`].
     pub(crate) target_node: Box<str>,
     pub(crate) hostname: Option<Box<str>>,
     pub(crate) subdomain: Box<str>,
@@ -113,7 +113,7 @@ pub(crate) struct PodSummary {
     pub(crate) is_unschedulable: bool,
     /// A hash of the message of the condition `PodScheduled`.
     pub(crate) scheduling_message: u64,
-    /// What the pod asks of a node, computed when the scheduler first tries it.
+    /// Hashes of the pod's scheduling requirements, computed when the scheduler first tries it.
     pub(crate) needs: OnceLock<Needs>,
     /// Whether the condition `DisruptionTarget` holds.
     pub(crate) is_disrupted: bool,

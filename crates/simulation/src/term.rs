@@ -1,4 +1,4 @@
-//! The pods that a term of pod affinity or anti-affinity selects.
+//! A parsed pod affinity or anti-affinity term, and matching pods against it.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::run::hash;
 
 #[derive(Debug)]
 pub(crate) struct Term {
-    /// `None` selects no pod.
+    /// The term's `labelSelector`. `None` selects no pod.
     pods: Option<Selector>,
     namespaces: BTreeSet<String>,
     namespace_selector: Option<Selector>,
@@ -53,7 +53,8 @@ impl Term {
                 || cluster.get(Resource::Namespace, "", name).is_some_and(|it| self.selects(it)))
     }
 
-    /// The matching pods that take room on a node. A pod can be listed twice.
+    /// The matching pods that are assigned to a node and have not ended. The list may have
+    /// duplicates.
     pub(crate) fn placed<'a>(&'a self, cluster: &'a Cluster) -> Vec<&'a Object> {
         let Some(pods) = &self.pods else { return Vec::new() };
         let all =

@@ -1,4 +1,4 @@
-//! Times as numbers.
+//! Converts between Kubernetes timestamps and milliseconds, and computes back-offs.
 
 use api::time::Timestamp;
 use serde_json::Value;

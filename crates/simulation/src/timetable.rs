@@ -1,7 +1,7 @@
-//! When a CronJob is due.
+//! Computes the scheduled times of a CronJob.
 //!
-//! `croner` searches the calendar. Its syntax is not that of Kubernetes, so it gets only lists of
-//! numbers, from the parser that validates schedules.
+//! The `croner` crate finds the times, but its cron syntax differs from Kubernetes'. So schedules
+//! are parsed by the parser that validates them, and passed to `croner` as plain lists of numbers.
 
 use api::json::Fields;
 use croner::Cron;
@@ -20,7 +20,8 @@ pub(crate) enum Timetable {
 }
 
 impl Timetable {
-    /// `None` if the CronJob with this spec is never due.
+    /// Parses a CronJob's schedule and time zone. Returns `None` if they are invalid or never
+    /// match.
     pub(crate) fn of(spec: &Value) -> Option<Self> {
         let zone = zone_of(spec)?;
         Some(match Schedule::parse(spec.text("schedule")).ok()? {
@@ -54,7 +55,7 @@ fn zone_of(spec: &Value) -> Option<TimeZone> {
     spec["timeZone"].as_str().map_or(Ok(TimeZone::UTC), TimeZone::get).ok()
 }
 
-/// A time as RFC 3339 writes it in the zone of the CronJob with this spec.
+/// Formats a time as RFC 3339 in the CronJob's `spec.timeZone`.
 pub(crate) fn local_time(spec: &Value, time: Millis) -> Option<String> {
     let time = Timestamp::from_second(time / 1000).ok()?;
     let offset = zone_of(spec)?.to_offset(time);

@@ -9,8 +9,9 @@ use serde_json::Value;
 /// A taint's key and effect. An empty string matches any.
 type Scope<'a> = (&'a str, &'a str);
 
-/// Numeric bounds with their tolerations' positions. A bound is kept only if it tolerates more
-/// values than all earlier ones.
+/// The thresholds of `Gt` or `Lt` tolerations, each with its position in `spec.tolerations`. A
+/// threshold is kept only if it tolerates more values than all before it, which allows binary
+/// search.
 type Widening = Vec<(i64, usize)>;
 
 #[derive(Default)]
@@ -44,6 +45,7 @@ impl<'a> Tolerations<'a> {
         found
     }
 
+    /// Returns the pod's first toleration that matches a taint with this key, effect and value.
     /// Upstream: `ToleratesTaint`.
     pub(crate) fn first(&self, key: &str, effect: &str, value: &str) -> Option<&'a Value> {
         let scopes = [(key, effect), (key, ""), ("", effect), ("", "")];
@@ -69,7 +71,7 @@ fn holds(value: i64, operator: &str, bound: i64) -> bool {
     if operator == "Gt" { value > bound } else { value < bound }
 }
 
-/// A number without a plus sign or leading zeros.
+/// Parses an integer, rejecting a plus sign and leading zeros.
 fn decimal(text: &str) -> Option<i64> {
     text.parse::<i64>().ok().filter(|number| number.to_string() == text)
 }

@@ -1,4 +1,5 @@
-//! Which updates the real programs send as patches. Authorizers tell the two apart.
+//! Decides which updates the real Kubernetes components send as PATCH. It matters because `patch`
+//! and `update` are authorized separately.
 
 use api::json::Fields;
 

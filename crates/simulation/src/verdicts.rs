@@ -14,17 +14,18 @@ use crate::object::Object;
 use crate::repulsion::Repelled;
 use crate::run::hash;
 
-/// How many different demands are remembered.
+/// The limit on how many distinct sets of pod requirements are cached.
 const DEMANDS_MAX: Tunable = Tunable::new(256);
 
-/// Hashes of what a pod asks for. They outlast its JSON, so a waiting pod need not be parsed again.
+/// Hashes of a pod's scheduling requirements, used as cache keys. They are kept when the pod's JSON
+/// is dropped, so a waiting pod need not be parsed again.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Needs {
-    /// What the pod asks of a node's labels, taints and size.
+    /// A hash of the pod's node selector, node affinity, tolerations and resource requests.
     pub(crate) of_node: u64,
-    /// Its host ports, disks, pod affinity and topology spread.
+    /// A hash of the pod's host ports, disks, pod affinity and topology spread constraints.
     of_pods: u64,
-    /// The pod's namespace, labels and terms, which decide anti-affinity.
+    /// A hash of the pod's namespace, labels and affinity, on which anti-affinity checks depend.
     identity: u64,
     pub(crate) features: NodeFeatures,
 }
@@ -52,7 +53,8 @@ impl Needs {
         })
     }
 
-    /// Everything that the scheduler reads from a pod without claims.
+    /// Combines the hashes into one key. Pods without claims that have the same key fit the same
+    /// nodes.
     pub(crate) fn all(self, repelled: &Repelled<'_>) -> u64 {
         hash((
             self.of_node,
@@ -67,7 +69,7 @@ impl Needs {
 #[derive(Debug, Default)]
 pub(crate) struct Verdicts {
     unsuitable: BTreeMap<u64, Slots>,
-    /// Why no node was available.
+    /// For each set of requirements that no node satisfies, the message that explains why.
     failures: BTreeMap<u64, String>,
     pub(crate) census: Census,
 }
@@ -103,7 +105,7 @@ impl Verdicts {
     }
 }
 
-/// A set of objects, by their slots in the cluster.
+/// A set of positions in `Cluster::slots`, each of which identifies an object.
 #[derive(Debug, Default)]
 pub(crate) struct Slots(Vec<bool>);
 

@@ -24,7 +24,7 @@ const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const ATTRIBUTES_CLASS: &str = "volumeAttributesClassName";
 pub(crate) const DRIVER: &str = "simulation.apiserver.test";
 
-/// The default StorageClass, unless one of `classes` is the default.
+/// Builds a default StorageClass to create. Returns `None` if `classes` already has a default.
 #[must_use]
 pub fn new_storage_class(classes: &[Value]) -> Option<Value> {
     let metadata = json!({ "name": "standard", "annotations": { IS_DEFAULT: "true" } });
@@ -32,7 +32,7 @@ pub fn new_storage_class(classes: &[Value]) -> Option<Value> {
         .then(|| json!({ "metadata": metadata, "provisioner": DRIVER }))
 }
 
-/// [`new_storage_class`] as kind has it.
+/// Like [`new_storage_class`], but with the local-path provisioner that kind clusters use.
 #[must_use]
 pub fn new_local_path_class(classes: &[Value]) -> Option<Value> {
     let mut class = new_storage_class(classes)?;
@@ -94,7 +94,7 @@ pub(crate) fn can_provision(cluster: &Cluster, claim: &Object, node: &Object) ->
     provisioner(cluster, claim).is_some() && NodeSelector::new(&allowed).matches(node)
 }
 
-/// The `allowedTopologies` of a class as a NodeSelector.
+/// Converts a StorageClass's `allowedTopologies` to a NodeSelector.
 fn allowed_nodes(class: &Object) -> Option<Value> {
     let topologies = class.value().items("allowedTopologies");
     let terms = topologies.iter().map(|term| {
@@ -106,6 +106,7 @@ fn allowed_nodes(class: &Object) -> Option<Value> {
     (!topologies.is_empty()).then(|| json!({ "nodeSelectorTerms": Vec::from_iter(terms) }))
 }
 
+/// Binds a claim to a matching volume, or requests that a volume be provisioned.
 /// Upstream: `PersistentVolumeController.syncClaim`.
 pub(crate) fn bind(pass: &mut Pass<'_>) {
     let (cluster, claim) = (pass.cluster, pass.object);
@@ -176,6 +177,7 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
     }
 }
 
+/// Records an event that says what a `WaitForFirstConsumer` claim is waiting for.
 /// Upstream: `emitEventForUnboundDelayBindingClaim`.
 fn report_waiting(pass: &mut Pass<'_>) {
     let (cluster, claim) = (pass.cluster, pass.object);
@@ -193,7 +195,8 @@ fn report_waiting(pass: &mut Pass<'_>) {
     }
 }
 
-/// The volume is written first: of two claims that choose it, one gets a conflict.
+/// Performs the next step of binding the claim to `volume`. The volume is updated first, so that if
+/// two claims choose the same volume, the second update conflicts.
 fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
     let claim = pass.object;
     if volume.spec()["claimRef"].is_blank("uid") {
@@ -227,6 +230,7 @@ fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
     }
 }
 
+/// Updates a volume's phase to match the state of its claim.
 /// Upstream: `PersistentVolumeController.syncVolume`.
 pub(crate) fn set_phase(pass: &mut Pass<'_>) {
     let volume = pass.object;
@@ -252,14 +256,16 @@ pub(crate) fn set_phase(pass: &mut Pass<'_>) {
     }
 }
 
-/// Acts on the annotation that kube-controller-manager also sets, as an external provisioner does.
+/// Creates a volume for a claim that has the `storage-provisioner` annotation, as an external
+/// provisioner does. The simulated binder or a real kube-controller-manager sets that annotation.
 /// Upstream: `ProvisionController.provisionClaimOperation`.
 pub(crate) fn provision(pass: &mut Pass<'_>) {
     let (cluster, claim, spec) = (pass.cluster, pass.object, pass.object.spec());
     let Some((named, class)) = claim.annotation(PROVISIONER).zip(class(cluster, claim)) else {
         return;
     };
-    // The annotation may have come with a copied claim. For a built-in plugin it names the CSI driver.
+    // Check the annotation against the StorageClass, because it may have been copied from another
+    // claim. For an in-tree plugin they may differ: the annotation then names the CSI driver.
     let is_asked = provisioner(cluster, claim)
         .is_some_and(|own| own == named || own.starts_with("kubernetes.io/"))
         && (claim.annotation(SELECTED_NODE).is_some() || !waits_for_consumer(cluster, claim));
@@ -270,7 +276,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     {
         return;
     }
-    // A real provisioner appends the name of its pod.
+    // In its event source, a real provisioner has its pod's name where this has `simulated`.
     pass.plan.source = Some(format!("{named}_simulated"));
     let selected = claim.annotation(SELECTED_NODE).filter(|_| named == local_path::PROVISIONER);
     if selected.is_some() && spec["volumeMode"] == "Block" {
@@ -318,7 +324,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         }
         Some(selected) => match cluster.get(Resource::Node, "", selected) {
             Some(node) => local_path::place(&mut volume, claim, node),
-            // The scheduler selects another node, or this one comes back.
+            // The node is gone. Wait until it comes back or the scheduler selects another.
             None => return,
         },
     }
@@ -327,14 +333,16 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
 }
 
-/// Why a driver creates no volume of this attributes class. Upstream: `prepareProvision`.
+/// Returns an error message if the VolumeAttributesClass is missing or belongs to another driver.
+/// Upstream: `prepareProvision`.
 fn attributes_refusal(cluster: &Cluster, name: &str, driver: &str) -> Option<String> {
     let Some(class) = cluster.references.get(AttributesClass, "", name) else {
         let why = format!("volumeattributesclasses.storage.k8s.io {name:?} not found");
         return cluster.references.is_served(AttributesClass).then_some(why);
     };
     let wanted = class.text("driverName");
-    // The default class and the built-in plugins stand for drivers with other names.
+    // Accept any `driverName` for the simulated driver and for in-tree plugins, because they
+    // substitute for CSI drivers with other names.
     let is_stand_in = driver == DRIVER || driver.starts_with("kubernetes.io/");
     (wanted != driver && !is_stand_in).then(|| {
         format!(
@@ -361,6 +369,7 @@ pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a
     }
 }
 
+/// Finds the smallest unbound volume that satisfies the claim and is not in `taken`.
 /// Upstream: `findBestMatchForClaim`.
 pub(crate) fn smallest_fit<'a>(
     cluster: &'a Cluster,
@@ -381,6 +390,7 @@ pub(crate) fn smallest_fit<'a>(
         })
 }
 
+/// Whether the volume has the size, modes and attributes class that the claim requests.
 /// Upstream: `checkVolumeSatisfyClaim`.
 fn fits(volume: &Object, claim: &Object) -> bool {
     let (offered, asked) = (volume.spec(), claim.spec());

@@ -1,4 +1,5 @@
-//! The scheduler's queue: which waiting pod gets free room, and how often the others say why they wait.
+//! The scheduler's queue: the order in which pending pods are retried, and how often their
+//! `Unschedulable` message is updated.
 //!
 //! If a node lacks resources and also fails a volume, spread or pod affinity rule, the message
 //! names that rule. kube-scheduler names the resources.
@@ -18,34 +19,36 @@ use crate::{Id, Millis, Pass, conditions, scheduler, time};
 /// kube-scheduler's shortest and longest back-off.
 const BACKOFF_MIN: Millis = 1000;
 const BACKOFF_MAX: Millis = 10_000;
-/// The back-off also grows with the waiting pods, so that all together cause few writes.
+/// The minimum back-off per unscheduled pod in the cluster. It bounds the total rate of status
+/// writes.
 const BACKOFF_PER_POD: Millis = 50;
 /// After this long, kube-scheduler tries any pod again.
 const WAIT_MAX: Millis = 300_000;
 
-/// Offers the free room to the unscheduled pods, by priority and then by age.
+/// One scheduling attempt for each unscheduled pod, in order of priority and then of age.
 #[derive(Debug, Default)]
 pub struct Round {
     /// The remaining pods, in reverse order.
     pods: Vec<Id>,
-    /// Maps the hash of each unmet set of needs to the hash of its message. If placing another pod
-    /// could meet those needs, its binding causes another round.
+    /// Caches this round's failures: maps the hash of a pod's requirements to the hash of its
+    /// failure message. If scheduling another pod makes an entry stale, that pod's binding triggers
+    /// a new round.
     unmet: BTreeMap<u64, u64>,
 }
 
-/// The result of an offer.
+/// The result of trying to find a node for one pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Offer {
     /// A node is reserved for the pod, and the scheduler's next plan binds it.
     Taken,
-    /// The pod does not fit, and its condition gives another reason or none.
+    /// No node fits, and the pod's `PodScheduled` condition does not show the current reason yet.
     Unreported,
-    /// There is nothing to write.
+    /// The pod needs no write: its condition is up to date, or it no longer needs a node.
     Unchanged,
 }
 
 impl Round {
-    /// A round among the pods that have no node now.
+    /// Starts a scheduling round over the pods that currently need a node.
     #[must_use]
     pub fn new(cluster: &Cluster) -> Self {
         let mut pods: Vec<_> =
@@ -54,13 +57,13 @@ impl Round {
         Self { pods: pods.into_iter().map(|pod| pod.id.clone()).collect(), unmet: BTreeMap::new() }
     }
 
-    /// Whether every pod has had its turn.
+    /// Whether every pod of this round has been tried.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.pods.is_empty()
     }
 
-    /// The pod whose turn it is.
+    /// Removes and returns the next pod to try.
     pub fn next_pod(&mut self) -> Option<Id> {
         self.pods.pop()
     }
@@ -68,7 +71,8 @@ impl Round {
     /// Reserves a node for the pod, if one suits it.
     pub fn offer(&mut self, cluster: &mut Cluster, id: &Id) -> Offer {
         cluster.drop_oldest_parsed_json();
-        // A gang was complete when the round began. Its first pods may have ended since.
+        // Do not check the PodGroup again. It had enough pods when the round began, but its first
+        // pods may have ended since.
         let Some(pod) = cluster.object(id).filter(|pod| scheduler::lacks_node(cluster, pod)) else {
             return Offer::Unchanged;
         };
@@ -93,8 +97,8 @@ impl Round {
     }
 }
 
-/// Says why a pod fits nowhere: at once the first time, and then after a back-off. Each plan hands
-/// the time of the last report to the next.
+/// Writes the pod's `Unschedulable` condition and event: at once the first time, and later only
+/// after a back-off. `plan.deadline` carries the time of the last report to the next plan.
 pub(crate) fn report(pass: &mut Pass<'_>, message: String) {
     let pod = pass.object;
     let shown = conditions::find(pod.status(), "PodScheduled");

@@ -13,7 +13,8 @@ const LABELS: [[&str; 2]; 2] = [
     ["topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region"],
 ];
 
-/// Upstream: `VolumeZone.Filter`, which also skips ephemeral volumes and those yet to be chosen.
+/// Whether the node is in the zones and regions of the pod's volumes. Like upstream's
+/// `VolumeZone.Filter`, this skips ephemeral volumes and claims that have no volume yet.
 pub(crate) fn suits(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
     let has_label = |key: &&str| node.labels().value_of(key).is_some();
     if pod.pod.claims.is_empty() || !LABELS.as_flattened().iter().any(has_label) {
@@ -34,7 +35,8 @@ fn agree(volume: &TextMap, node: &TextMap) -> bool {
     })
 }
 
-/// A list that is absent or has an empty item restricts nothing.
+/// Whether a `__`-separated list of zones or regions contains `place`. A list that is empty or has
+/// an empty item allows any place.
 fn allows(list: &str, place: &str) -> bool {
     list.split("__").any(|item| item.is_empty() || item == place)
 }

@@ -198,7 +198,8 @@ async fn a_certificate_that_expires_is_distrusted_without_a_request() {
     let listed = params.self_signed(&key).unwrap();
     let tls = trusting(&pki, &listed.pem(), &pki.authority);
     let mut chain = ClientChain::verify(tls.clone(), &[listed.der().clone()]).await.unwrap();
-    // A slow machine may have verified it too late.
+    // Force the certificate to start as valid: on a slow machine it may have expired before it was
+    // verified.
     chain.certificate = ClientCertificate::new(chain.certificate.holder, [Some(end), None]);
     assert_eq!([end, end + 1].map(|now| chain.certificate.at(now).is_client), [true, false]);
     chain.until_distrusted(&mut tokio::sync::watch::channel(tls).1).await;
@@ -240,7 +241,8 @@ async fn a_chain_of_unusual_length_is_verified_too() {
 #[tokio::test]
 async fn a_listed_certificate_that_is_no_ca_signs_neither_users_nor_front_proxies() {
     let pki = new_pki();
-    // The client's own certificate is listed, and its holder signs another identity with it.
+    // The client's own certificate is in the CA file, and the client uses its key to sign another
+    // identity.
     let key = rcgen::KeyPair::from_pem(&pki.client.key).unwrap();
     let mut name = rcgen::CertificateParams::default();
     name.distinguished_name.push(rcgen::DnType::CommonName, "alice");
@@ -336,7 +338,7 @@ async fn a_silent_connection_is_closed_at_the_limit_of_the_handshake() {
     let server = RunningListener::start(new_pki().tls());
     let mut silent = server.socket().await;
     let mut other = server.socket().await;
-    // Connections are accepted in their order, so the silent one has its deadline after this.
+    // Connections are accepted in order, so after this response the timer of `silent` is running.
     send_get(&mut other, "/").await;
     read_to_end(&mut other).await;
     tokio::time::pause();

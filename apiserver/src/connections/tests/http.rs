@@ -49,7 +49,8 @@ async fn a_request_may_end_its_connection() {
     let mut client = client.ready().await.unwrap();
     let (answered, _) = client.send_request(h2_get("/close"), true).unwrap();
     assert_eq!(read_body(answered).await, "HTTP/2 anonymous");
-    // GOAWAY without an error: the connection ends although the client would go on.
+    // The server sends GOAWAY without an error, so the connection ends although the client keeps it
+    // open.
     driver.await.unwrap().unwrap();
 }
 
@@ -89,7 +90,7 @@ async fn oversized_headers_are_rejected() {
     let server = RunningListener::start(pki.tls());
     let (mut reader, mut writer) = tokio::io::split(pki.connect(&server, "http/1.1").await);
     let head = format!("GET / HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(300 * 1024));
-    // The server may close before it has read all of it.
+    // Ignore write errors: the server may close the connection before it has read all the headers.
     let sent = tokio::spawn(async move { drop(writer.write_all(head.as_bytes()).await) });
     let answer = read_to_end(&mut reader).await;
     assert!(answer.starts_with("HTTP/1.1 431 "), "{answer}");

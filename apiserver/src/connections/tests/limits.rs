@@ -12,7 +12,8 @@ use crate::connections::limits::{
 };
 use crate::connections::serve::serve;
 
-/// Serves one end of a pipe.
+/// Serves a connection over an in-memory pipe. Returns the client's end, the shutdown tokens and
+/// the server's task.
 pub(super) fn serve_pipe(pki: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<()>) {
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
     let tls = pki.tls();
@@ -176,7 +177,7 @@ async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
     let (stream, shutdown, served) = serve_pipe(&pki);
     let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/patient").await;
-    // Paused time passes only when the server can write no more.
+    // tokio's paused clock advances only once the server is blocked on writing.
     tokio::time::sleep(WRITE_STALL_MAX * 2).await;
     assert!(!served.is_finished());
     let start = Instant::now();
@@ -203,7 +204,8 @@ async fn a_slow_reader_gets_the_whole_response() {
     }
 }
 
-/// An HTTP/2 client that reads only `bytes` of one response and all of another.
+/// Requests `path` over HTTP/2, and accepts only `bytes` of the response. Returns how long the
+/// server takes to close the connection, and the body of a small response that was read before.
 async fn stall_one_response(path: &str, bytes: u32) -> (Duration, String) {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);

@@ -62,7 +62,8 @@ async fn open(requests: &str, initial: &str) -> TestWatch {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_client_gets_every_chunk_and_keeps_its_connection() {
-    // More than rustls buffers, so hyper still holds a part when the watch becomes idle.
+    // The event exceeds rustls' buffer, so hyper still holds part of it when the watch becomes
+    // idle.
     let large = "x".repeat(0x1A000);
     let TestWatch { mut client, events, .. } = open(GET, &large).await;
     for event in ["", "second", &large] {
@@ -134,7 +135,7 @@ async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
     assert_eq!(start.elapsed().as_secs(), WRITE_STALL_MAX.as_secs());
 }
 
-/// hyper would take all three events into its write buffer.
+/// If hyper still served the watch, it would take all three events into its write buffer.
 #[tokio::test(start_paused = true)]
 async fn a_watch_that_was_idle_buffers_one_event_at_a_time() {
     let TestWatch { mut client, events, .. } = open(GET, "").await;

@@ -37,7 +37,7 @@ impl<'a> Sets<'a> {
         old.sort_by_key(|set| (set.created(), revision(set)));
         let ((name, hash), template) =
             (pass.template_name(Resource::ReplicaSet), template_of(pass.object));
-        // The name also finds a ReplicaSet whose template a webhook has changed.
+        // Match by name first, which works even if a webhook has mutated the ReplicaSet's template.
         let found = old
             .iter()
             .position(|set| set.name() == name)
@@ -96,7 +96,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
 }
 
-/// Counts the pods themselves, because a ReplicaSet's status lags behind them.
+/// Returns a ReplicaSet's replica counts. They are taken from its pods, because its status lags.
 fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
     let cluster = pass.cluster;
     let pods = || cluster.owned(Resource::Pod, set);
@@ -109,8 +109,9 @@ fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
     }
 }
 
-/// Applies the replica count if it has changed or the Deployment is paused. Returns whether that
-/// takes the place of a step of the rollout. Upstream: `scale`.
+/// Resizes the ReplicaSets if `spec.replicas` has changed or the Deployment is paused. Returns true
+/// if it did, in which case the rollout must not advance in this pass.
+/// Upstream: `scale`.
 fn scale(deployment: &Object, bounds: &Bounds, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
     let desired = deployment.replicas();
     let mut active: Vec<_> =
@@ -140,6 +141,7 @@ fn scale(deployment: &Object, bounds: &Bounds, sets: &Sets<'_>, sizes: &mut [Siz
     true
 }
 
+/// Whether this ReplicaSet alone has all of the Deployment's desired replicas available.
 /// Upstream: `IsSaturated`.
 fn is_saturated(set: &Object, desired: i64) -> bool {
     set.replicas() == desired
@@ -147,6 +149,7 @@ fn is_saturated(set: &Object, desired: i64) -> bool {
         && set.annotation(DESIRED).is_some_and(|noted| noted.parse() == Ok(desired))
 }
 
+/// Creates the ReplicaSet for the Deployment's current template.
 /// Upstream: `getNewReplicaSet`.
 fn create_set(pass: &mut Pass<'_>, sets: &Sets<'_>, replicas: i64) {
     let spec = pass.object.spec();
@@ -219,6 +222,7 @@ fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
     annotations.set(REVISION, revision.to_string());
 }
 
+/// Deletes the empty old ReplicaSets beyond `revisionHistoryLimit`.
 /// Upstream: `cleanupDeployment`.
 fn trim_history(pass: &mut Pass<'_>, sets: &Sets<'_>) {
     let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit")).unwrap_or(0);

@@ -6,7 +6,8 @@ use super::MAX;
 use super::rollout::Size;
 use crate::object::{Object, number};
 
-/// Brings the sum of the replicas to `most`. Upstream: `scale` and `GetReplicaSetProportion`.
+/// Scales the active ReplicaSets proportionally, so that their replicas add up to `most`.
+/// Upstream: `scale` and `GetReplicaSetProportion`.
 pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mut Size)]) {
     let mut left = most - active.iter().map(|(_, size)| size.replicas).sum::<i64>();
     let grows = left > 0;
@@ -30,7 +31,7 @@ pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mu
     }
 }
 
-/// A ReplicaSet's new size: the same fraction of `most` that it had of the former limit, rounded.
+/// Scales a ReplicaSet's replicas by the ratio of the new total (`most`) to the previous total.
 fn scaled(deployment: &Object, set: &Object, most: i64) -> i64 {
     let noted = set.annotation(MAX).and_then(|noted| noted.parse::<i64>().ok());
     match noted.filter(|noted| *noted > 0).unwrap_or(number(deployment.status(), "replicas")) {

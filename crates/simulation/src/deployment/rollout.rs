@@ -4,7 +4,7 @@ use api::json::Fields;
 
 use crate::object::{Object, Round, share};
 
-/// The counts of one ReplicaSet.
+/// The desired and actual pod counts of one ReplicaSet.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Size {
     pub(super) replicas: i64,
@@ -12,11 +12,11 @@ pub(super) struct Size {
     pub(super) available: i64,
     /// Whether the ReplicaSet has any pods, including terminating ones.
     pub(super) has_pods: bool,
-    /// Whether the ReplicaSet's controller may still be working towards an earlier count.
+    /// Whether the ReplicaSet controller has not yet observed the latest spec.
     pub(super) is_busy: bool,
 }
 
-/// The limits that a strategy sets.
+/// The maximum total and the minimum available replicas that a Deployment's strategy allows.
 pub(super) struct Bounds {
     desired: i64,
     pub(super) most: i64,
@@ -64,7 +64,8 @@ impl Bounds {
         if grown != new.replicas {
             new.replicas = grown;
         } else if !new.is_busy {
-            // Unavailable old pods may still become available, so they stay while they are needed.
+            // Unavailable old pods may still become available, so keep as many of them as the
+            // minimum availability needs.
             let unavailable = |old: &Size| old.replicas - old.available;
             let removable = spare + old.iter().map(unavailable).sum::<i64>();
             shrink(old, removable, unavailable);

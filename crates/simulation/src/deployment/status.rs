@@ -14,7 +14,8 @@ const UPDATED: &str = "ReplicaSetUpdated";
 const PAUSED: &str = "DeploymentPaused";
 const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 
-/// `asked` is the sum of the ReplicaSets' replicas, and `creates` whether this plan makes the new one.
+/// Computes a Deployment's status. `asked` is the sum of its ReplicaSets' desired replicas.
+/// `creates` says whether this plan creates the new ReplicaSet.
 /// Upstream: `calculateStatus`.
 pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool) -> Value {
     let (deployment, now) = (pass.object, pass.timestamp());
@@ -64,6 +65,7 @@ pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool
     status
 }
 
+/// Whether all replicas are updated and available, and no old replicas remain.
 /// Upstream: `DeploymentComplete`.
 pub(super) fn is_complete(deployment: &Object, status: &Value) -> bool {
     ["replicas", "updatedReplicas", "availableReplicas"]
@@ -117,7 +119,7 @@ fn progress(pass: &mut Pass<'_>, name: &str, status: &Value) -> Option<Value> {
     } else if has_advanced {
         (UPDATED, "is progressing")
     }
-    // The timestamp is rounded down by up to a second.
+    // Wait an extra second, because `lastUpdateTime` is rounded down to whole seconds.
     else if !was_complete && pass.has_reached(deadline? + 1000) {
         (TIMED_OUT, "has timed out progressing")
     } else {
@@ -131,7 +133,8 @@ fn progress(pass: &mut Pass<'_>, name: &str, status: &Value) -> Option<Value> {
     ))
 }
 
-/// A Deployment's condition moves to the end when its reason changes, and with each advance.
+/// Sets a condition and moves it to the end of the list. Does nothing if the reason is unchanged,
+/// except for `ReplicaSetUpdated`, whose `lastUpdateTime` records the latest progress.
 fn set(status: &mut Value, mut condition: Value, now: &Value) {
     let (kind, reason) = (condition.text("type").to_owned(), condition.text("reason"));
     if reason != UPDATED && conditions::find(status, &kind).text("reason") == reason {

@@ -38,7 +38,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         pass.set_status(status);
         return;
     }
-    // The deadline counts from the latest start.
+    // Reset `startTime` on resume, because `activeDeadlineSeconds` counts from the latest start.
     if !spec.flag("suspend")
         && (!status.has("startTime") || (conditions::holds(&status, "Suspended")))
     {
@@ -82,7 +82,8 @@ fn recorded_verdict(status: &Value) -> Option<&Value> {
     Some(conditions::find(status, kind))
 }
 
-/// The condition `SuccessCriteriaMet` or `FailureTarget`, once one of them holds.
+/// Decides whether the Job succeeds or fails. Returns the condition `SuccessCriteriaMet` or
+/// `FailureTarget`, or `None` while that is undecided.
 fn verdict(
     pass: &mut Pass<'_>,
     status: &Value,
@@ -129,7 +130,8 @@ fn verdict(
 /// The reason and message of a Normal event.
 type Note = Option<(&'static str, &'static str)>;
 
-/// Records the verdict, and ends the Job once all its pods have ended and are counted.
+/// Sets the `verdict` condition. Once all pods have ended and are counted (`is_settled`), also
+/// marks the Job `Complete` or `Failed`.
 fn finish(pass: &mut Pass<'_>, status: &mut Value, verdict: &Value, is_settled: bool) -> Note {
     let now = pass.timestamp();
     status.set_absent("startTime", now.clone());
@@ -180,7 +182,8 @@ fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
     conditions::set(status, condition, now);
 }
 
-/// Creates and deletes pods until as many are active as should be. Upstream: `manageJob`.
+/// Creates and deletes pods until the Job has the desired number of active pods.
+/// Upstream: `manageJob`.
 fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active: Vec<&Object>) {
     let (job, spec) = (pass.object, pass.object.spec());
     let remaining = match spec.int("completions") {
@@ -238,7 +241,8 @@ fn create_pods(
     // Kubernetes keeps a Job's ended pods, and tests read them. Delete them only if the Job's pods
     // would exceed the limit.
     let successes = spec.int("completions").unwrap_or(number(spec, "parallelism"));
-    // The tally lacks the failures that a policy ignores.
+    // Also count the pods directly: `tally.failed` omits the failures that `podFailurePolicy`
+    // ignores.
     let failures = tally.failed.max(count(pods, |pod| pod.phase() == "Failed"));
     if !pass.has_room_for(successes + failures, pods) {
         pass.trim_ended(pods);
@@ -273,7 +277,8 @@ pub(crate) fn marks(pod: &Value) -> Marks {
     ]
 }
 
-/// The end of the back-off for the pods that have failed since the last success.
+/// When the Job may create its next pod. The back-off grows with the failures since the last
+/// success.
 fn retry_time(job: &Object, pods: &[&Object]) -> Option<time::Millis> {
     let ends = |phase: &'static str| {
         pods.iter()
@@ -285,19 +290,21 @@ fn retry_time(job: &Object, pods: &[&Object]) -> Option<time::Millis> {
     Some(last_failure + time::backoff(count(ends("Failed"), |end| Some(end) > last_success)))
 }
 
-/// Whether a pod has the finalizer, but no Job will count it.
+/// Whether a pod still has the job-tracking finalizer, although its Job is gone, deleted or
+/// finished.
 pub(crate) fn is_orphan(cluster: &Cluster, pod: &Object) -> bool {
     let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && ending(job).is_none());
     is_tracked(pod) && !cluster.controller_of(pod).is_some_and(is_awaited)
 }
 
+/// Removes the job-tracking finalizer from a pod that no Job will count.
 /// Upstream: `syncOrphanPod`.
 pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
     untrack(pass, pass.object);
 }
 
-/// The shortest time from a Job's creation to its expiry. A real pod takes seconds, and Helm relies
-/// on that: it waits in vain for a hook that is gone before its watch begins.
+/// A Job's TTL never deletes it sooner than this after its creation. A real pod takes seconds, and
+/// Helm relies on that: it hangs if a hook Job is gone before its watch begins.
 const LIFETIME_SECONDS_MIN: i64 = 5;
 
 /// Deletes a Job `ttlSecondsAfterFinished` after its end.
@@ -318,7 +325,7 @@ fn is_managed(job: &Object) -> bool {
     matches!(job.spec().text("managedBy"), "" | "kubernetes.io/job-controller")
 }
 
-/// The condition with which the Job has ended.
+/// Returns the Job's `Complete` or `Failed` condition, if it has finished.
 pub(crate) fn ending(job: &Object) -> Option<&Value> {
     ["Complete", "Failed"]
         .into_iter()

@@ -60,7 +60,8 @@ fn full_name(pod: &Object) -> String {
     format!("{}/{}", pod.id.namespace, pod.name())
 }
 
-/// The position of the first rule that these indexes meet. Upstream: `matchSuccessPolicy`.
+/// The position of the first `successPolicy` rule that the completed indexes satisfy.
+/// Upstream: `matchSuccessPolicy`.
 pub(super) fn met_success_rule(job: &Object, completed: &Indexes) -> Option<usize> {
     job.spec()["successPolicy"].items("rules").iter().position(|rule| {
         let (reached, all) = match rule["succeededIndexes"].as_str() {

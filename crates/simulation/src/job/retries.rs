@@ -21,12 +21,13 @@ fn read(pod: &Object, key: &str) -> i64 {
     pod.annotation(key).and_then(|count| count.parse::<i32>().ok()).unwrap_or(0).max(0).into()
 }
 
-/// How many pods of its index have failed before this one.
+/// How many earlier pods with the same completion index have failed.
 pub(super) fn earlier_failures(pod: &Object) -> i64 {
     read(pod, COUNTED) + read(pod, IGNORED)
 }
 
-/// Whether the index of a failed pod is given up. Upstream: `isIndexFailed`.
+/// Whether this pod's failure makes its completion index fail for good, without another retry.
+/// Upstream: `isIndexFailed`.
 pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
     match policies::on_failure(job, pod) {
         Action::Ignore => false,
@@ -37,7 +38,7 @@ pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
     }
 }
 
-/// The end of the back-off for the index of a failed pod.
+/// When the back-off ends and this failed pod may be replaced.
 pub(super) fn next_attempt(pod: &Object) -> Millis {
     pod.pod.finished.unwrap_or(0) + time::backoff(earlier_failures(pod) + 1)
 }

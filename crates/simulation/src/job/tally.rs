@@ -25,14 +25,15 @@ pub(super) struct Tally<'a> {
     pub(super) failed_indexes: Indexes,
     /// The message of a `FailJob` rule that a pod has matched.
     pub(super) fatal: Option<String>,
-    /// The pods that the status accounts for, and that still have their finalizer.
+    /// The pods whose outcome is recorded in the Job's status, so their finalizer can be removed.
     pub(super) counted: Vec<&'a Object>,
-    /// By index, the failed pods that [keep their finalizer](super::retries) and are not in the
-    /// status yet.
+    /// The latest failed pod of each completion index that awaits a retry. These pods [keep their
+    /// finalizer](super::retries), and are not counted in the status yet.
     pub(super) predecessors: BTreeMap<i64, &'a Object>,
 }
 
 impl<'a> Tally<'a> {
+    /// Counts the newly ended pods, and records them in the Job's `status`.
     /// Upstream: `trackJobStatusAndRemoveFinalizers`.
     pub(super) fn update(job: &Object, pods: &[&'a Object], status: &mut Value) -> Self {
         let fails_when_deleted = job.spec()["podReplacementPolicy"] != "Failed";
@@ -56,7 +57,7 @@ impl<'a> Tally<'a> {
         tally
     }
 
-    /// The indexes that need no further pod.
+    /// The completion indexes that have succeeded or have failed for good.
     pub(super) fn ended_indexes(&self) -> Indexes {
         self.completed.union(&self.failed_indexes)
     }
@@ -90,7 +91,7 @@ impl<'a> Tally<'a> {
         let active = all.iter().filter(|pod| pod.is_active());
         let running: BTreeSet<_> = active.filter_map(|pod| indexes::of(job, pod)).collect();
         let ended = self.ended_indexes();
-        // The latest pod of an index replaces the others.
+        // Sort by attempt, so that the map ends up with the latest pod of each index.
         failures.sort_by_key(|pod| retries::earlier_failures(pod));
         let indexed = failures.into_iter().filter_map(|pod| Some((indexes::of(job, pod)?, pod)));
         self.predecessors.extend(
@@ -104,7 +105,8 @@ impl<'a> Tally<'a> {
         let mut listed = Vec::new();
         for pod in pods {
             let action = policies::on_failure(job, pod);
-            // A pod that the failing Job has stopped counts, whatever its exit code is.
+            // A pod that was deleted because its Job is failing counts as failed, even if a rule
+            // ignores its exit code.
             let is_stopped = is_failing && pod.is_deleted && !pod.pod.is_disrupted;
             let counts = (action != Action::Ignore || is_stopped) && !indexes::is_invalid(job, pod);
             if let Action::FailJob(message) = action {
@@ -121,7 +123,8 @@ impl<'a> Tally<'a> {
     }
 }
 
-/// Lists `pods` as uncounted, counts those that were listed before, and returns the total.
+/// Puts `pods` in `uncountedTerminatedPods`, and adds the pods that drop out of that list to the
+/// counter `outcome`. Returns the sum of counted and uncounted pods.
 fn advance(status: &mut Value, outcome: &str, pods: &[&Object]) -> i64 {
     let uids: BTreeSet<_> = pods.iter().map(|pod| pod.uid()).collect();
     let counted = number(status, outcome)

@@ -1,4 +1,4 @@
-//! `NoExecute` taints.
+//! Tests of evictions caused by `NoExecute` taints.
 
 use api::json::Fields;
 use features::{Features, Gate, Release};
@@ -23,7 +23,8 @@ impl Model {
     }
 }
 
-/// A pod that tolerates the key `a` once for each of `seconds`.
+/// Builds a pod spec with one toleration of the taint `a` for each `tolerationSeconds` in
+/// `seconds`.
 fn spec(node: &str, seconds: &[Option<i64>]) -> Value {
     let tolerations = seconds.iter().map(|seconds| {
         json!({ "key": "a", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds })

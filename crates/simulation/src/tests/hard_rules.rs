@@ -1,4 +1,4 @@
-//! The rules that keep a pod from being scheduled, and what ends the wait.
+//! Tests that required scheduling rules keep a pod pending until they are satisfied.
 
 use api::json::Fields;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use crate::{Id, Resource, conditions, time};
 
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 
-/// A Job and its pods.
+/// Creates a Job and lets it create its pods. Returns the model, the Job and the pods.
 fn start(restart_policy: &str, mut spec: Value) -> (Model, Id, Vec<Id>) {
     let mut model = Model::new(0);
     model.has_conflicts = false;
@@ -20,7 +20,8 @@ fn start(restart_policy: &str, mut spec: Value) -> (Model, Id, Vec<Id>) {
     (model, job, pods)
 }
 
-/// Runs to the end without the scheduler and the kubelet.
+/// Runs only the controllers of Jobs until no work is left. The scheduler and the kubelet do not
+/// run.
 fn settle_job(model: &mut Model) {
     let has_ended = (0..1000).any(|_| {
         model.due.retain(|(id, _)| id.resource == Resource::Job);

@@ -1,4 +1,4 @@
-//! Objects with long lists. Comparing each item with each would take billions of steps.
+//! Tests with very long lists, on which a quadratic algorithm would take billions of steps.
 
 use api::json::Fields;
 use serde_json::{Value, json};

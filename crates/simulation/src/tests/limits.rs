@@ -1,4 +1,5 @@
-//! No object exhausts the simulation, whatever its spec and whatever admission does.
+//! Tests that the simulation's memory and writes stay bounded for any spec and any admission
+//! behaviour.
 
 use std::process::Command;
 
@@ -115,7 +116,8 @@ impl Model {
         self.create(Resource::StorageClass, class);
     }
 
-    /// A workload with a seeded choice of odd settings, and objects for all other controllers.
+    /// Creates a workload with random, extreme settings. Also creates a claim, a Service and a
+    /// PodDisruptionBudget, so that the other controllers have work.
     fn odd_workload(&mut self, resource: Resource) {
         let rng = &mut self.rng;
         let [replicas, parallelism] = [(); 2].map(|()| rng.choice([1, 5, i32::MAX]));
@@ -184,7 +186,8 @@ impl Model {
         resources.iter().flat_map(|it| self.cluster.list(*it, "")).map(Object::units).sum()
     }
 
-    /// Whether a Job with a huge `completions` is running. Nothing else may keep working.
+    /// Whether a Job with a huge `completions` is running. Only then may the controllers keep
+    /// writing.
     fn has_work(&self) -> bool {
         self.cluster.list(Resource::Job, "").any(|job| number(job.spec(), "completions") > 1000)
             && self.pods(|pod| pod.has_ended) > 0
@@ -222,7 +225,8 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
         model.admission = *admission;
         model.odd_workload(resource);
         let (room, start) = (held_max(&model.cluster), model.now);
-        // The largest pod here has 16 units. Each of the two starts may leave strays.
+        // Allow for overshoot: the largest pod here has 16 size units, and admission may orphan up
+        // to `STRAYS_MAX` objects both before and after the restart.
         let slack = 16 * (1 + 2 * STRAYS_MAX);
         let check = |model: &Model| {
             assert!(model.size(&[Resource::Pod, Resource::Claim]) <= room + slack);

@@ -51,7 +51,7 @@ struct Request<'a> {
     pods: usize,
 }
 
-/// Changes a request, and returns whether it is allowed.
+/// A mock admission plugin. It may mutate the request, and returns whether the request is allowed.
 type Admission = fn(&mut Request<'_>) -> bool;
 
 struct Model {
@@ -65,15 +65,15 @@ struct Model {
     memories: BTreeMap<Key, Memory>,
     may_fit: bool,
     admission: Admission,
-    /// Whether every twentieth write fails as if another had come first.
+    /// Whether one in twenty writes, chosen at random, fails with a conflict.
     has_conflicts: bool,
-    /// Whether bindings get these conflicts too.
+    /// Whether the random conflicts also apply to pod bindings.
     fails_bindings: bool,
-    /// The size of all that controllers have created.
+    /// The total size of the objects that controllers have created. An ordinary object counts as 1.
     created: usize,
     /// The recorded events by name.
     events: BTreeMap<String, Value>,
-    /// Every write to the store, if a test asks for them. A removal has no object.
+    /// A log of all writes, kept if a test sets this to `Some`. A deletion is logged with `None`.
     journal: Option<Vec<(Id, Option<Value>)>>,
 }
 
@@ -158,7 +158,8 @@ impl Model {
         let stays = metadata.int("deletionGracePeriodSeconds") != Some(0)
             || !metadata.is_blank("finalizers");
         if let Some(journal) = &mut self.journal {
-            // The server marks a pod before it removes it.
+            // The real server writes a pod's `deletionTimestamp` before it removes the pod, so log
+            // both steps.
             if stays || id.resource == Resource::Pod {
                 journal.push((id.clone(), Some(object.clone())));
             }
@@ -192,7 +193,8 @@ impl Model {
         }
     }
 
-    /// Forgets all but the objects.
+    /// Simulates a server restart: keeps the objects, drops the controllers' state, and requeues
+    /// everything.
     fn restart(&mut self) {
         for (key, run) in std::mem::take(&mut self.running) {
             self.cluster.release(&key.0, &run.plan);
@@ -292,7 +294,7 @@ impl Model {
             return true;
         };
         let may_conflict = match step.write.verb {
-            // A deletion has only the uid as its precondition.
+            // A delete never conflicts with an update, because its only precondition is the uid.
             Verb::Delete => false,
             Verb::Bind => self.fails_bindings,
             _ => true,
@@ -344,7 +346,8 @@ impl Model {
         })
     }
 
-    /// Runs to the end, and checks that no controller was left out of a change.
+    /// Runs until no work is left. Then reconciles everything again and asserts that nothing is
+    /// written, which shows that no controller missed a change.
     fn settle(&mut self, check: &impl Fn(&Self)) {
         assert!(!self.run(50_000, check), "no end: {:?}", self.running.keys());
         let revision = self.revision;

@@ -1,4 +1,4 @@
-//! Nodes that are not ready.
+//! Tests of pods on nodes that are not ready.
 
 use api::json::Fields;
 use serde_json::json;
@@ -12,7 +12,8 @@ impl Model {
         self.edit(id, |it| conditions::set(&mut it["status"], ready, &now));
     }
 
-    /// Adds a plain and a steered pod to `node-0`.
+    /// Adds two pods to `node-0`. Only the second has the state annotation, which is set to
+    /// `ready`.
     fn add_plain_and_steered(&mut self) -> [Id; 2] {
         let spec = json!({ "nodeName": "node-0", "containers": [{ "name": "c" }] });
         let pods = ["plain", "steered"].map(|name| self.add(Resource::Pod, name, &spec));

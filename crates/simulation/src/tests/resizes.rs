@@ -12,7 +12,8 @@ fn containers(cpu: &str) -> Value {
 /// Requests `cpu`. Returns why the resize is pending, and the CPUs that the pod has.
 fn resize_to(model: &mut Model, pod: &Id, cpu: &str) -> Value {
     model.edit(pod, |it| it["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu.into());
-    // The model does not settle, because a pending resize is retried for ever.
+    // Run a fixed number of steps: `settle` would fail, because a pending resize is retried
+    // forever.
     model.run(300, &|_| ());
     let status = model.status(pod);
     let allocated = &status["containerStatuses"][0]["allocatedResources"];

@@ -1,4 +1,4 @@
-//! What is left if the server stops between two writes.
+//! Tests that controllers recover if the server stops between any two writes.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use crate::object::number;
 use crate::{Resource, conditions, new_node, time};
 
 impl Model {
-    /// Makes a change with one request. Then starts a server on the store after each write that
-    /// follows, and expects it to come to the same state.
+    /// Applies `change` and logs the resulting writes. Then, for each write, restarts from the
+    /// objects as they were after that write, and asserts that the final state is the same.
     fn survives_each_stop(&mut self, what: &str, change: impl FnOnce(&mut Self)) {
         let objects = Resource::all().flat_map(|resource| self.cluster.list(resource, ""));
         let mut store: BTreeMap<_, _> =

@@ -1,4 +1,4 @@
-//! What keeps the cost of a pod constant in a large cluster.
+//! Tests of the optimisations that keep the cost per pod constant in a large cluster.
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -44,7 +44,7 @@ fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
         model.service();
         model.settle(&|_| ());
         assert!(model.ready() >= 4);
-        // Reading these first leaves only pods to be parsed.
+        // Parse all other objects now, so that any parse counted below must be of a pod.
         for resource in Resource::all().filter(|it| *it != Resource::Pod) {
             assert!(model.cluster.list(resource, "").all(|it| it.value().is_object()));
         }
@@ -137,7 +137,8 @@ fn the_scheduler_forgets_its_verdicts_when_nodes_or_their_pods_change() {
     model.delete(&other, false);
     assert_eq!(model.choice(&spec).unwrap(), "node-2");
 
-    // The new node gets the slot of one that did not suit.
+    // The new node reuses the slot of a node that was cached as unsuitable, and must not inherit
+    // that.
     model.delete(&Resource::Node.id("", "node-1"), false);
     let mut node = new_node(10, "v1", model.now);
     node["metadata"]["labels"].set("pool", "b");
@@ -177,7 +178,8 @@ fn only_the_terms_that_select_a_pod_rule_out_the_zones_of_their_pods() {
         let affinity = json!({ "podAntiAffinity": { REQUIRED: terms } });
         model.pod(&node, json!({ "nodeName": node, "affinity": affinity }));
     }
-    // With a second node in each zone, a node's own pods do not decide.
+    // Add an empty node to each zone, so that checking only a node's own pods would give a wrong
+    // result.
     for index in 4..8 {
         model.create(Resource::Node, new_node(index, "v1", model.now));
         model.label_node(&format!("node-{index}"), "zone", &(index % 4).to_string());

@@ -1,4 +1,4 @@
-//! What depends on the time: CronJobs, autoscalers, token Secrets and states that last.
+//! Tests of time-dependent behaviour: CronJobs, autoscalers, token Secrets and timed pod states.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ impl Model {
         self.pass_time(duration, &|_| ());
     }
 
-    /// The minutes of the Jobs, counted from the model's start.
+    /// The scheduled time of each Job, in minutes since the model's start.
     fn minutes(&self) -> Vec<i64> {
         let jobs = self.cluster.list(Resource::Job, "");
         jobs.map(|job| job.name()[2..].parse::<i64>().unwrap() - 30_000_000).collect()
@@ -171,7 +171,8 @@ fn scale_with_two_autoscalers(mut model: Model) {
     });
     model.settle(&|_| ());
     assert_eq!(model.ready(), 1);
-    // A conflict on the status loses `lastScaleTime`, and the next correction then does not wait.
+    // Disable conflicts: a failed status write would lose `lastScaleTime`, and the autoscaler would
+    // then scale again without waiting.
     model.has_conflicts = false;
     model.admission = |request| request.verb != Verb::Update;
     model.delete(&second, false);

@@ -1,4 +1,5 @@
-//! Claims of kind's StorageClass.
+//! Tests of volume binding and provisioning, mostly with the local-path StorageClass of kind
+//! clusters.
 
 use serde_json::{Value, json};
 
@@ -22,7 +23,7 @@ fn claim(mode: &str) -> Value {
 }
 
 impl Model {
-    /// A pod with the claim `data`, which needs port 80 of the node with this host name.
+    /// Adds a pod that mounts the claim `data`, and needs host port 80 on the node `host`.
     fn add_user(&mut self, name: &str, host: &str) -> Id {
         let spec = json!({
             "nodeSelector": { "kubernetes.io/hostname": host },
@@ -66,7 +67,8 @@ fn a_claim_waits_for_a_pod_and_its_volume_stays_on_that_node() {
 #[test]
 fn pods_that_repel_each_other_get_their_volumes_on_different_nodes() {
     for mut model in (0..30).map(with_class) {
-        // A failed binding frees the node of the pod's volume for another pod, as in Kubernetes.
+        // Disable binding conflicts. As in Kubernetes, a failed binding would let another pod take
+        // the node that has this pod's volume.
         model.fails_bindings = false;
         let selector = json!({ "matchLabels": { "app": "a" } });
         let term = json!({ "labelSelector": selector, "topologyKey": "kubernetes.io/hostname" });

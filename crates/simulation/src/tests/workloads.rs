@@ -1,4 +1,4 @@
-//! What the workload controllers promise in any order of steps.
+//! Tests that the workload controllers keep their invariants however their steps interleave.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,8 @@ impl Model {
         self.edit(id, |it| it["spec"]["template"]["spec"]["containers"][0].set("image", image));
     }
 
-    /// Changes the image three times, mostly in the middle of a rollout and sometimes back.
+    /// Sets a random image three times, often during a rollout and sometimes as a rollback. Then
+    /// asserts that all pods are ready with the last image.
     fn roll(&mut self, id: &Id, check: &impl Fn(&Self)) {
         self.settle(&|_| {});
         let (before, mut image) = (self.pods(|_| true), String::new());
