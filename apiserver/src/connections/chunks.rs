@@ -17,14 +17,14 @@ pub(crate) const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(256 * 1024);
 
 /// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.
 pub(crate) fn in_chunks(body: Body, on_chunk: impl FnMut() + Send + Unpin + 'static) -> Body {
-    Body::new(ChunkedBody { body, left: Bytes::new(), bytes_in_a_row: 0, on_chunk })
+    Body::new(ChunkedBody { body, left: Bytes::new(), bytes_since_yield: 0, on_chunk })
 }
 
 struct ChunkedBody<F> {
     body: Body,
     /// The remainder of a frame that was larger than a chunk.
     left: Bytes,
-    bytes_in_a_row: usize,
+    bytes_since_yield: usize,
     on_chunk: F,
 }
 
@@ -36,8 +36,8 @@ impl<F: FnMut() + Unpin> hyper::body::Body for ChunkedBody<F> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.bytes_in_a_row >= BYTES_IN_A_ROW_MAX.get() {
-            self.bytes_in_a_row = 0;
+        if self.bytes_since_yield >= BYTES_IN_A_ROW_MAX.get() {
+            self.bytes_since_yield = 0;
             // Unlike a plain wake-up, this lets the thread poll its sockets first.
             std::task::ready!(pin!(tokio::task::yield_now()).poll(context));
         }
@@ -52,7 +52,7 @@ impl<F: FnMut() + Unpin> hyper::body::Body for ChunkedBody<F> {
         }
         let chunk_bytes = self.left.len().min(CHUNK_BYTES.get());
         let chunk = self.left.split_to(chunk_bytes);
-        self.bytes_in_a_row += chunk_bytes;
+        self.bytes_since_yield += chunk_bytes;
         (self.on_chunk)();
         Poll::Ready(Some(Ok(Frame::data(chunk))))
     }

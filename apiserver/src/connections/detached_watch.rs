@@ -31,7 +31,7 @@ struct OfferedWatch {
 impl WatchHandover {
     /// Wraps a watch's body for hyper. The first time that no event is ready, the wrapper offers
     /// the remaining events to [`Self::take`], and stays pending forever.
-    pub(super) fn when_idle(&self, watch: Body) -> Body {
+    pub(super) fn hand_over_when_idle(&self, watch: Body) -> Body {
         let handover = self.clone();
         let mut events = Some(watch.into_data_stream());
         Body::from_stream(stream::poll_fn(move |context| {

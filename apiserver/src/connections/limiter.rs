@@ -26,7 +26,7 @@ impl ConnectionLimiter {
     /// A permit for a connection from `address`; `None` if a limit is reached.
     pub(super) fn take(&self, address: IpAddr) -> Option<CountedPermit<IpAddr>> {
         self.taken
-            .take(host(address), |all, own| all < self.total_max && own < self.per_address_max)
+            .take(address_limit_key(address), |all, own| all < self.total_max && own < self.per_address_max)
     }
 
     /// The number of permits held.
@@ -38,7 +38,7 @@ impl ConnectionLimiter {
 
 /// The key of the per-address limit. For IPv6 it is the /64 network, because one host controls all
 /// of its addresses.
-fn host(address: IpAddr) -> IpAddr {
+fn address_limit_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
             IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)))

@@ -195,17 +195,17 @@ impl ConnectionInfo {
     }
 
     /// If the client certificate is valid, returns a guard that counts a request as relying on it.
-    fn certified_request(&self) -> Option<Arc<()>> {
+    fn certificate_use_guard(&self) -> Option<Arc<()>> {
         self.certificate.as_ref()?.earliest_expiry().map(|_| Arc::clone(&self.certified_requests))
     }
 
-    fn has_certified_requests(&self) -> bool {
+    fn is_certificate_in_use(&self) -> bool {
         Arc::strong_count(&self.certified_requests) > 1 || self.next.lock().is_some()
     }
 
     /// Runs the task set by [`Self::continue_with`], if any.
     async fn run_upgraded(&self) {
-        let _certified = self.certified_request();
+        let _certified = self.certificate_use_guard();
         let next = self.next.lock().take();
         if let Some(UpgradeTask(next)) = next {
             next.await;

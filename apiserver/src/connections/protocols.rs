@@ -26,7 +26,7 @@ const WINDOW_MAX: u32 = (1 << 31) - 1;
 const STREAM_ERRORS_MAX: usize = 1024;
 
 /// Serves requests until the connection ends or is upgraded.
-pub(super) async fn http_1<IO>(
+pub(super) async fn serve_http_1<IO>(
     stream: IO,
     responder: &Arc<ConnectionResponder<impl RequestHandler>>,
     stop: &CancellationToken,
@@ -35,7 +35,7 @@ pub(super) async fn http_1<IO>(
 {
     let mut stream = DetachableStream::new(stream, responder.handover.clone());
     loop {
-        let Some((detached, events)) = Box::pin(until_idle_watch(stream, responder, stop)).await
+        let Some((detached, events)) = Box::pin(serve_until_idle_watch(stream, responder, stop)).await
         else {
             return;
         };
@@ -48,7 +48,7 @@ pub(super) async fn http_1<IO>(
 
 /// Lets hyper serve HTTP/1 requests until a watch goes idle, and then returns the stream and the
 /// watch's remaining events. Returns `None` if the connection ends or is upgraded first.
-async fn until_idle_watch<IO>(
+async fn serve_until_idle_watch<IO>(
     stream: DetachableStream<IO>,
     responder: &Arc<ConnectionResponder<impl RequestHandler>>,
     stop: &CancellationToken,
@@ -64,7 +64,7 @@ where
         .max_headers(limits::HEADERS_MAX)
         .serve_connection(stream, hyper_service(Arc::clone(responder)))
         .with_upgrades();
-    let mut closing = pin!(closing(&responder.connection, stop).fuse());
+    let mut closing = pin!(until_closing(&responder.connection, stop).fuse());
     let events = poll_fn(|context| {
         // Polled before the connection, so that a response that is ready gets `Connection: close`.
         if closing.poll_unpin(context).is_ready() {
@@ -88,7 +88,7 @@ where
 }
 
 /// Serves requests until the connection ends.
-pub(super) async fn http_2<IO>(
+pub(super) async fn serve_http_2<IO>(
     stream: Box<TlsStream<IO>>,
     responder: &Arc<ConnectionResponder<impl RequestHandler>>,
     stop: &CancellationToken,
@@ -102,7 +102,7 @@ pub(super) async fn http_2<IO>(
         pin!(http_2_builder(streams_max).serve_connection(TokioIo::new(stream), service));
     tokio::select! {
         biased;
-        () = closing(&responder.connection, stop) => serving.as_mut().graceful_shutdown(),
+        () = until_closing(&responder.connection, stop) => serving.as_mut().graceful_shutdown(),
         () = cork.drive(serving.as_mut()) => return,
     }
     cork.drive(serving).await;
@@ -127,6 +127,6 @@ fn http_2_builder(streams_max: u32) -> http2::Builder<TokioExecutor> {
 }
 
 /// Completes when the connection should stop accepting requests.
-async fn closing(connection: &ConnectionInfo, stop: &CancellationToken) {
+async fn until_closing(connection: &ConnectionInfo, stop: &CancellationToken) {
     when_woken(stop.run_until_cancelled(connection.closing.cancelled())).await;
 }

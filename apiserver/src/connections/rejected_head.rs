@@ -50,7 +50,7 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
 
     /// If `written` is hyper's own error response, queues a replacement for the next flush and
     /// returns true.
-    fn replaces(&mut self, written: &[u8]) -> bool {
+    fn intercept_rejection(&mut self, written: &[u8]) -> bool {
         let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;
         let unescaped = self.unescaped.take();
         // If nothing was wrong with the request, bytes that look like hyper's rejection could be
@@ -58,7 +58,7 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
         if !is_long && unescaped.is_none() {
             return false;
         }
-        self.replacement = replacement(written, unescaped).unwrap_or_default().into();
+        self.replacement = replacement_response(written, unescaped).unwrap_or_default().into();
         !self.replacement.is_empty()
     }
 
@@ -86,7 +86,7 @@ fn unescaped_in_url(bytes: &[u8]) -> Option<u8> {
     })
 }
 
-fn replacement(written: &[u8], unescaped: Option<u8>) -> Option<String> {
+fn replacement_response(written: &[u8], unescaped: Option<u8>) -> Option<String> {
     let is_hypers = |line: &str| {
         written.strip_prefix(line.as_bytes()).is_some_and(|rest| rest.starts_with(HYPERS_HEADERS))
     };
@@ -142,7 +142,7 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ExplainRejectedHead<IO> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         ready!(self.poll_replacement(context))?;
-        if self.replaces(bytes) {
+        if self.intercept_rejection(bytes) {
             return Poll::Ready(Ok(bytes.len()));
         }
         Pin::new(&mut self.stream).poll_write(context, bytes)
@@ -155,7 +155,7 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ExplainRejectedHead<IO> {
     ) -> Poll<io::Result<usize>> {
         ready!(self.poll_replacement(context))?;
         if let [only] = slices
-            && self.replaces(only)
+            && self.intercept_rejection(only)
         {
             return Poll::Ready(Ok(only.len()));
         }

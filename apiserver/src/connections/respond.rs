@@ -88,7 +88,7 @@ async fn respond(
     let can_detach = request.version() == Version::HTTP_11 && request.body().is_end_stream();
     let is_last = asks_to_close(request.headers());
     let (request, rest) = wrap_body(request);
-    let certified = connection.certified_request();
+    let certified = connection.certificate_use_guard();
     let mut response = service.serve(request, Arc::clone(connection)).await;
     if is_http_2 && connection.closing.is_cancelled() {
         // An unauthenticated client could otherwise keep its connection by not ending the body.
@@ -128,7 +128,7 @@ async fn respond(
         if is_last {
             connection.close();
         }
-        response = response.map(|body| handover.when_idle(body));
+        response = response.map(|body| handover.hand_over_when_idle(body));
     }
     Ok(response)
 }

@@ -80,7 +80,7 @@ impl ReloadedFiles for CertificateFiles {
         if let Some((new, tls, left_out)) = new {
             tracing::info!("reloaded the certificates");
             new.warn_of_broken_blocks();
-            self.reloader.replace(tls.withholding(Arc::clone(&left_out)));
+            self.reloader.replace(tls.with_withheld_proxy_cas(Arc::clone(&left_out)));
             self.published.send_replace(trusted_cas(&new));
             self.pki = new;
             self.withheld = left_out;
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_broken_serving_certificate_does_not_keep_a_removed_ca() {
+    fn a_removed_ca_is_distrusted_even_if_the_serving_certificate_is_broken() {
         let data = tempfile::tempdir().unwrap();
         let [old, new] =
             [(); 2].map(|()| rcgen::generate_simple_self_signed([]).unwrap().cert.pem());
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn cas_that_only_this_server_rejects_do_not_keep_a_removed_ca() {
+    fn a_removed_ca_is_distrusted_even_if_the_new_file_has_unsupported_cas() {
         let data = tempfile::tempdir().unwrap();
         let [old, new, proxy] =
             [(); 3].map(|()| rcgen::generate_simple_self_signed([]).unwrap().cert.pem());

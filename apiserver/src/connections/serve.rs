@@ -87,9 +87,9 @@ pub(super) async fn serve<IO>(
             return;
         }
         if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
-            Box::pin(protocols::http_2(stream, &responder, &shutdown.graceful, streams_max)).await;
+            Box::pin(protocols::serve_http_2(stream, &responder, &shutdown.graceful, streams_max)).await;
         } else {
-            protocols::http_1(stream, &responder, &shutdown.graceful).await;
+            protocols::serve_http_1(stream, &responder, &shutdown.graceful).await;
         }
         connection.run_upgraded().await;
     };
@@ -103,7 +103,7 @@ pub(super) async fn serve<IO>(
     tokio::select! {
         biased;
         // Polled first, so that no request is authenticated against replaced CAs.
-        () = when_woken(revoked(chain, tls, &connection)) => {
+        () = when_woken(until_certificate_revoked(chain, tls, &connection)) => {
             tracing::info!(%peer, "closing a connection whose client certificate is no longer valid");
         }
         () = serving => {}
@@ -113,7 +113,7 @@ pub(super) async fn serve<IO>(
 
 /// Completes when the certificate becomes invalid during a request, so that a watch does not outlive
 /// its identity. An idle connection stays open, and its next request gets 401.
-async fn revoked(
+async fn until_certificate_revoked(
     chain: Option<Box<ClientChain>>,
     mut tls: watch::Receiver<ServerTls>,
     connection: &ConnectionInfo,
@@ -121,7 +121,7 @@ async fn revoked(
     let Some(mut chain) = chain else { return std::future::pending().await };
     loop {
         Box::pin(chain.until_distrusted(&mut tls)).await;
-        if connection.has_certified_requests() {
+        if connection.is_certificate_in_use() {
             return;
         }
     }

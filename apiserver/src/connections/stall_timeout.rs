@@ -35,7 +35,7 @@ impl StallTimeout {
     pub(super) async fn expired(&self) {
         loop {
             self.begun.notified().await;
-            while let Some(since) = self.slowest() {
+            while let Some(since) = self.oldest_progress_time() {
                 let due = since + limits::ANSWER_STALL_MAX;
                 if due <= Instant::now() {
                     return;
@@ -45,7 +45,7 @@ impl StallTimeout {
         }
     }
 
-    fn slowest(&self) -> Option<Instant> {
+    fn oldest_progress_time(&self) -> Option<Instant> {
         self.responses.lock().progress_at.values().min().copied()
     }
 

@@ -170,11 +170,11 @@ impl TestPki {
 
     /// A client that trusts this CA, offers `protocol` and may present a certificate.
     fn connector(&self, protocol: &str, certificate: Option<&Pair>) -> TlsConnector {
-        self.connector_of(rustls::DEFAULT_VERSIONS, protocol, certificate)
+        self.connector_with_versions(rustls::DEFAULT_VERSIONS, protocol, certificate)
     }
 
     /// Like `connector`, but limited to these TLS versions.
-    fn connector_of(
+    fn connector_with_versions(
         &self,
         versions: &[&'static rustls::SupportedProtocolVersion],
         protocol: &str,
@@ -207,11 +207,11 @@ impl TestPki {
     }
 
     async fn connect(&self, server: &RunningListener, protocol: &str) -> TlsStream<TcpStream> {
-        shake_hands(&self.connector(protocol, None), server.socket().await).await
+        tls_handshake(&self.connector(protocol, None), server.socket().await).await
     }
 }
 
-async fn shake_hands<IO>(connector: &TlsConnector, stream: IO) -> TlsStream<IO>
+async fn tls_handshake<IO>(connector: &TlsConnector, stream: IO) -> TlsStream<IO>
 where
     IO: AsyncRead + AsyncWrite + Unpin,
 {

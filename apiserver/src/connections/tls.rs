@@ -118,7 +118,7 @@ impl ServerTls {
         self
     }
 
-    pub(super) fn withholding(self, withheld_proxies: Arc<CaBundle>) -> Self {
+    pub(super) fn with_withheld_proxy_cas(self, withheld_proxies: Arc<CaBundle>) -> Self {
         Self { withheld_proxies, ..self }
     }
 
@@ -220,15 +220,15 @@ struct ClientVerifier {
 
 impl ClientVerifier {
     fn try_new(authorities: ClientAuthorities<'_>) -> Result<Self, TlsError> {
-        let trusted = bundle(authorities.clients)?;
-        let proxies = bundle(authorities.front_proxies)?;
+        let trusted = parse_ca_bundle(authorities.clients)?;
+        let proxies = parse_ca_bundle(authorities.front_proxies)?;
         let hints = trusted.subjects().chain(proxies.subjects()).collect();
         Ok(Self { trusted, proxies, hints })
     }
 }
 
 /// Parses the CA certificates in `file`. Returns an empty bundle if there is no file.
-fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
+fn parse_ca_bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
     let Some(file) = file else { return Ok(CaBundle::default()) };
     file.certificates().map(CaBundle::of_parsable).map_err(|error| content_error(file, error))
 }
@@ -238,7 +238,7 @@ fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
 /// If the key is too short, the check is skipped and the handshake continues. That is safe, because
 /// such a certificate never passes verification. It lets the log name the cause, and lets the
 /// client still authenticate with a token.
-fn check_possession(
+fn check_key_possession(
     certificate: &CertificateDer<'_>,
     check: impl FnOnce(&Certificate<'_>) -> Result<HandshakeSignatureValid, rustls::Error>,
 ) -> Result<HandshakeSignatureValid, rustls::Error> {
@@ -284,7 +284,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        check_possession(certificate, |parsed| signature::verify_tls12(message, parsed, signed))
+        check_key_possession(certificate, |parsed| signature::verify_tls12(message, parsed, signed))
     }
 
     fn verify_tls13_signature(
@@ -293,7 +293,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        check_possession(certificate, |parsed| signature::verify_tls13(message, parsed, signed))
+        check_key_possession(certificate, |parsed| signature::verify_tls13(message, parsed, signed))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

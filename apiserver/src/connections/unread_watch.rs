@@ -46,11 +46,11 @@ pub(super) fn drop_when_unread(body: Body) -> Body {
     let body = in_chunks(body, || ());
     let shared =
         Arc::new(Mutex::new(WatchBodyState { body: Some(body), waits_for: WatchWaitsFor::Client }));
-    let checks = tokio::spawn(keep_checking(Arc::downgrade(&shared)));
+    let checks = tokio::spawn(drop_body_once_stalled(Arc::downgrade(&shared)));
     Body::new(DroppableWatchBody { shared, _checks: AbortOnDropHandle::new(checks) })
 }
 
-async fn keep_checking(shared: Weak<Mutex<WatchBodyState>>) {
+async fn drop_body_once_stalled(shared: Weak<Mutex<WatchBodyState>>) {
     loop {
         tokio::time::sleep(ANSWER_STALL_MAX).await;
         let Some(shared) = shared.upgrade() else { return };

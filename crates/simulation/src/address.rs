@@ -8,16 +8,16 @@ use serde_json::{Value, json};
 
 use crate::cluster::Index;
 use crate::object::{Object, Resource, hash};
-use crate::{Pass, bounds};
+use crate::{ReconcilePass, bounds};
 
 /// How many addresses at the start of the first range are reserved for the server's initial nodes.
-const KEPT: u32 = 1 << 13;
+const RESERVED_FOR_NODES: u32 = 1 << 13;
 
 /// With more pods than this, addresses come from the second range. This many pods fill half of the
 /// first range, and finding a free address in a fuller range is slow.
 const PODS_IN_FIRST_RANGE: usize = 60_000 / bounds::SCALE;
 
-pub(crate) fn nth(offset: u32) -> String {
+pub(crate) fn nth_address(offset: u32) -> String {
     Ipv4Addr::from_bits(FIRST_RANGE.start + offset).to_string()
 }
 
@@ -56,13 +56,13 @@ pub(crate) fn in_status(resource: Resource, status: &Value) -> Option<&str> {
 }
 
 /// Returns the object's current IP address, or else reserves a free address for it.
-pub(crate) fn assign(pass: &mut Pass<'_>) -> Option<String> {
+pub(crate) fn assign(pass: &mut ReconcilePass<'_>) -> Option<String> {
     if let Some(address) = of(pass.object) {
         return Some(address.to_owned());
     }
     let is_crowded = pass.cluster.pod_count() > PODS_IN_FIRST_RANGE;
     let range =
-        if is_crowded { SECOND_RANGE } else { FIRST_RANGE.start + KEPT..FIRST_RANGE.end - 1 };
+        if is_crowded { SECOND_RANGE } else { FIRST_RANGE.start + RESERVED_FOR_NODES..FIRST_RANGE.end - 1 };
     let start = range.start + hash(pass.object.uid()) % (range.end - range.start);
     let candidates = (start..range.end).chain(range.start..start);
     let mut candidates = candidates.map(|bits| Ipv4Addr::from_bits(bits).to_string());

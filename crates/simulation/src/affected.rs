@@ -21,12 +21,12 @@ pub struct Affected {
     pub workload: Option<Id>,
 }
 
-pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) -> Affected {
+pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) -> Affected {
     let Some(object) = new.or(old) else { return Affected::default() };
     let mut may_fit = false;
     let mut found = vec![object];
     for state in old.into_iter().chain(new) {
-        may_fit |= related(cluster, state, &mut found);
+        may_fit |= add_dependents(cluster, state, &mut found);
     }
     let has_changed = |differ: &dyn Fn(&Object, &Object) -> bool| {
         old.zip(new).is_none_or(|(old, new)| old.uid() != new.uid() || differ(old, new))
@@ -41,8 +41,8 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
     may_fit |= !object.node().is_empty()
         && has_changed(&|old, new| old.node() != new.node() || old.is_deleted != new.is_deleted)
         && cluster
-            .awaited_peers()
-            .any(|rules| old.into_iter().chain(new).any(|pod| rules.counts(cluster, pod)));
+            .rules_of_unschedulable_pods()
+            .any(|rules| old.into_iter().chain(new).any(|pod| rules.selects_pod(cluster, pod)));
     match resource {
         Resource::Pod
             if old.is_some_and(|old| !old.has_ended && !old.node().is_empty())
@@ -84,7 +84,7 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         {
             found.extend(cluster.list(Resource::Pod, name));
         }
-        Resource::Job if has_changed(&|_, new| new.is_deleted || job::ending(new).is_some()) => {
+        Resource::Job if has_changed(&|_, new| new.is_deleted || job::finished_condition(new).is_some()) => {
             found.extend(cluster.owned(Resource::Pod, old.unwrap_or(object)));
         }
         Resource::ServiceAccount if has_changed(&|_, _| false) => {
@@ -129,7 +129,7 @@ pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
 
 /// Adds the objects whose controllers read `object`, whatever has changed in it. Returns whether
 /// all unscheduled pods depend on it too.
-fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Object>) -> bool {
+fn add_dependents<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Object>) -> bool {
     let Id { resource, namespace, name } = &object.id;
     let owner = cluster.controller_of(object);
     found.extend(owner);

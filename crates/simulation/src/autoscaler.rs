@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::cluster::Index;
 use crate::object::{Id, Object, Resource, number};
-use crate::{Pass, Verb, conditions, time};
+use crate::{ReconcilePass, Verb, conditions, time};
 
 /// If somebody undoes the autoscaler's scaling, it waits this long before it scales again. This is
 /// the sync period in Kubernetes.
@@ -29,9 +29,9 @@ pub(crate) fn target_of(autoscaler: &Object) -> Option<Id> {
 
 /// Reconciles one HorizontalPodAutoscaler.
 /// Upstream: `reconcileAutoscaler`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let Some(id) = target_of(pass.object) else {
-        return pass.ignores(true, "the kind in spec.scaleTargetRef");
+        return pass.warn_not_simulated_if(true, "the kind in spec.scaleTargetRef");
     };
     let (mut status, now) = (pass.object.status().clone(), pass.timestamp());
     let found = if let Some(target) = pass.cluster.object(&id) {
@@ -55,7 +55,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 }
 
 /// Applies the autoscaler's limits to `target`, and returns the autoscaler's new conditions.
-fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Vec<Value> {
+fn scale(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> Vec<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     status.set("currentReplicas", current);
     let (reason, message) = if current == 0 && number(spec, "minReplicas") > 0 {
@@ -65,11 +65,11 @@ fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Vec<Value>
         || pass.cluster.controller_of(target).is_some()
     {
         ("AmbiguousSelector", "another autoscaler or a Deployment scales the target")
-    } else if let Some(condition) = correct(pass, target, status) {
+    } else if let Some(condition) = clamp_replicas(pass, target, status) {
         return vec![condition];
     } else {
         (
-            miss_metrics(pass),
+            warn_of_missing_metrics(pass),
             "the HPA was unable to compute the replica count: metrics are not simulated",
         )
     };
@@ -82,7 +82,7 @@ fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Vec<Value>
 
 /// Scales a target that is outside `minReplicas..=maxReplicas`, and returns the `AbleToScale`
 /// condition. Returns `None` if the target is within the limits, or it is too early to scale again.
-fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<Value> {
+fn clamp_replicas(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> Option<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     let desired = current.max(number(spec, "minReplicas")).min(number(spec, "maxReplicas"));
     let repeats_at = time::after(&status["lastScaleTime"], Some(REPEAT_SECONDS))
@@ -103,7 +103,7 @@ fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<V
     let limit = if current < desired { "below Spec.Min" } else { "above Spec.Max" };
     let change = format!("New size: {desired}; reason: Current number of replicas {limit}Replicas");
     pass.plan.scales = true;
-    pass.if_rejected("FailedRescale", format!("{change}; error: "));
+    pass.set_rejection_event("FailedRescale", format!("{change}; error: "));
     pass.update(target, |target| target["spec"].set("replicas", desired));
     pass.event("SuccessfulRescale", change);
     status.set("desiredReplicas", desired);
@@ -113,7 +113,7 @@ fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<V
 }
 
 /// Warns that each type of metric is unavailable, and returns the first warning's reason.
-fn miss_metrics(pass: &mut Pass<'_>) -> &'static str {
+fn warn_of_missing_metrics(pass: &mut ReconcilePass<'_>) -> &'static str {
     let metrics = pass.object.spec().items("metrics").iter();
     let reasons: Vec<_> = metrics
         .map(|metric| match metric.text("type") {

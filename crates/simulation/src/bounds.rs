@@ -23,7 +23,7 @@ pub(crate) const PLAN_MAX: usize = 250 / SCALE;
 /// How many succeeded or failed pods (in size units) an owner keeps when old pods are trimmed.
 pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 /// The rate limit on creates for one owner, in size units. It applies after an initial burst of
-/// [`held_max`] units.
+/// [`max_units_per_owner`] units.
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
@@ -38,29 +38,29 @@ const PODS_WITH_SMALL_BATCHES_MAX: usize = 250;
 /// How many objects one plan may create for an owner that already has `held` objects. Batches grow
 /// as 1, 2, 4, or as 1, 11, 121 in a large cluster. The size depends only on existing objects, so a
 /// restart of the server does not reset it.
-pub(crate) fn batch(pods_in_cluster: usize, held: usize) -> usize {
+pub(crate) fn create_batch_size(pods_in_cluster: usize, held: usize) -> usize {
     let factor = if pods_in_cluster > PODS_WITH_SMALL_BATCHES_MAX { 10 } else { 1 };
     held * factor + 1
 }
 
 /// The most units of pods, claims and EndpointSlices that one object may own. The limit grows with
 /// the number of nodes.
-pub(crate) fn held_max(cluster: &Cluster) -> usize {
+pub(crate) fn max_units_per_owner(cluster: &Cluster) -> usize {
     let nodes = cluster.find(&Index::Orphans(Resource::Node, "".into())).len();
     (node::PODS_MAX * nodes).clamp(5000, 40_000) / SCALE
 }
 
 /// The size of a value in units, at least 1.
 pub(crate) fn units(value: &Value) -> usize {
-    bytes(value).div_ceil(UNIT_BYTES)
+    estimated_bytes(value).div_ceil(UNIT_BYTES)
 }
 
-fn bytes(value: &Value) -> usize {
+fn estimated_bytes(value: &Value) -> usize {
     let content = match value {
         Value::String(text) => TEXT_COPIES * text.len(),
-        Value::Array(items) => items.iter().map(bytes).sum(),
+        Value::Array(items) => items.iter().map(estimated_bytes).sum(),
         Value::Object(fields) => {
-            fields.iter().map(|(name, field)| TEXT_COPIES * name.len() + bytes(field)).sum()
+            fields.iter().map(|(name, field)| TEXT_COPIES * name.len() + estimated_bytes(field)).sum()
         }
         _ => 0,
     };

@@ -8,12 +8,12 @@ use serde_json::Value;
 
 use crate::bounds::{self, ENDED_MAX, PLAN_MAX};
 use crate::object::{Object, Resource};
-use crate::{Pass, Verb};
+use crate::{ReconcilePass, Verb};
 
 /// Tracks how much of the write limits one controller pass has used. Sizes are in the units of
 /// `bounds`, in which an ordinary pod is 1.
 #[derive(Default)]
-pub(crate) struct Budget {
+pub(crate) struct WriteBudget {
     /// The units that the rate limit still allows this pass to create.
     allowance: usize,
     /// Extra size units charged for each pod if the owner's selector is large, because every pass
@@ -30,7 +30,7 @@ pub(crate) struct Budget {
     pub(crate) is_spent: bool,
 }
 
-impl Budget {
+impl WriteBudget {
     pub(crate) fn new(owner: &Object, allowance: usize) -> Self {
         let selector = owner.selector.as_ref().map(|_| owner.spec().member("selector"));
         let surcharge = selector.map_or(0, |selector| bounds::units(selector) - 1);
@@ -38,9 +38,9 @@ impl Budget {
     }
 }
 
-impl Pass<'_> {
+impl ReconcilePass<'_> {
     /// Counts an existing pod, claim or EndpointSlice against the limit on what one object may own.
-    pub(crate) fn hold(&mut self, object: &Object) {
+    pub(crate) fn count_as_owned(&mut self, object: &Object) {
         self.budget.held_count += 1;
         self.budget.held += object.units() + self.budget.surcharge;
     }
@@ -48,11 +48,11 @@ impl Pass<'_> {
     /// Whether the limits allow creating one more object. Call this first, to avoid building an
     /// object that would be dropped.
     pub(crate) fn may_create(&mut self, resource: Resource) -> bool {
-        let Budget { allowance, held, created, is_spent, .. } = self.budget;
+        let WriteBudget { allowance, held, created, is_spent, .. } = self.budget;
         if self.plan.is_full || is_spent {
             return false;
         }
-        let most = bounds::held_max(self.cluster);
+        let most = bounds::max_units_per_owner(self.cluster);
         if matches!(resource, Resource::Pod | Resource::Claim | Resource::EndpointSlice)
             && held + created >= most
         {
@@ -78,7 +78,7 @@ impl Pass<'_> {
 
     /// Charges a write to the budget. Returns false if the write exceeds a limit and must be
     /// dropped.
-    pub(crate) fn admits(&mut self, verb: Verb, resource: Resource, object: &Value) -> bool {
+    pub(crate) fn try_charge_write(&mut self, verb: Verb, resource: Resource, object: &Value) -> bool {
         if verb == Verb::UpdateStatus {
             return true;
         }
@@ -93,7 +93,7 @@ impl Pass<'_> {
         }
         let batch = match self.failure {
             Some(_) => 1,
-            None => bounds::batch(self.cluster.pod_count(), budget.held_count),
+            None => bounds::create_batch_size(self.cluster.pod_count(), budget.held_count),
         };
         self.plan.is_full = budget.written >= PLAN_MAX || budget.created_count >= batch;
         true
@@ -103,12 +103,12 @@ impl Pass<'_> {
     /// `pods`.
     pub(crate) fn has_room_for(&self, total: i64, pods: &[&Object]) -> bool {
         let each = pods.iter().map(|pod| pod.units()).max().unwrap_or(1) + self.budget.surcharge;
-        usize::try_from(total).is_ok_and(|total| total <= bounds::held_max(self.cluster) / each)
+        usize::try_from(total).is_ok_and(|total| total <= bounds::max_units_per_owner(self.cluster) / each)
     }
 
     /// Deletes the oldest ended pods beyond the limit. A pod that its Job has not counted yet is
     /// kept by its finalizer.
-    pub(crate) fn trim_ended(&mut self, pods: &[&Object]) {
+    pub(crate) fn delete_excess_ended_pods(&mut self, pods: &[&Object]) {
         let mut ended: Vec<_> = pods
             .iter()
             .filter(|pod| pod.has_ended && !pod.is_deleted && pod.summary.finalizers.is_empty())

@@ -21,7 +21,7 @@ const CHANGES_MAX: Tunable = Tunable::new(16_384);
 
 /// How many pods one scheduling rule selects, by topology domain.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Count {
+pub(crate) struct PodsPerDomain {
     /// The number of domains, including those without a pod.
     pub(crate) domains: usize,
     /// The number of selected pods in each domain that has any.
@@ -30,7 +30,7 @@ pub(crate) struct Count {
     changes_seen: usize,
 }
 
-impl Count {
+impl PodsPerDomain {
     fn set(&mut self, id: &Id, domain: Option<&str>) {
         if let Some(old) = self.domain_of.remove(id)
             && let Some(pods @ 2..) = self.pods.remove(&old)
@@ -45,15 +45,15 @@ impl Count {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Census {
+pub(crate) struct DomainCountCache {
     /// The cached counts, by the hash of their rule.
-    counts: BTreeMap<u64, Arc<Count>>,
+    counts: BTreeMap<u64, Arc<PodsPerDomain>>,
     changes: Vec<Id>,
 }
 
-impl Census {
+impl DomainCountCache {
     /// Records the change of a pod that has or had a node.
-    pub(crate) fn note_change(&mut self, pod: &Id) {
+    pub(crate) fn record_pod_change(&mut self, pod: &Id) {
         if self.changes.len() >= CHANGES_MAX.get() {
             self.clear();
         } else if !self.counts.is_empty() {
@@ -79,7 +79,7 @@ impl Census {
         rule: u64,
         survey: impl FnOnce() -> (usize, Vec<&'a Object>),
         domain: impl Fn(&'a Object, &'a Object) -> Option<&'a str>,
-    ) -> Arc<Count> {
+    ) -> Arc<PodsPerDomain> {
         if !self.counts.contains_key(&rule) && self.is_full() {
             self.clear();
         }
@@ -88,7 +88,7 @@ impl Census {
         let changes_seen = self.changes.len();
         let shared = self.counts.entry(rule).or_insert_with(|| {
             let (domains, pods) = survey();
-            let mut count = Count { domains, changes_seen, ..Count::default() };
+            let mut count = PodsPerDomain { domains, changes_seen, ..PodsPerDomain::default() };
             for pod in pods {
                 count.set(&pod.id, locate(pod));
             }
@@ -109,14 +109,14 @@ mod tests {
     use crate::object::Resource;
 
     #[test]
-    fn rules_that_select_the_same_pods_do_not_pile_up() {
-        let mut count = Count::default();
+    fn a_new_rule_clears_the_cache_when_it_holds_too_many_pods() {
+        let mut count = PodsPerDomain::default();
         for index in 0..=PODS_MAX / 100 {
             count.set(&Resource::Pod.id("n", &index.to_string()), Some("a"));
         }
         let count = Arc::new(count);
         let counts = (0..100).map(|rule| (rule, Arc::clone(&count))).collect();
-        let mut census = Census { counts, changes: Vec::new() };
+        let mut census = DomainCountCache { counts, changes: Vec::new() };
         for (rule, remembered) in [(0, 100), (100, 1)] {
             census.count(&Cluster::default(), rule, || (0, Vec::new()), |_, _| None);
             assert_eq!(census.counts.len(), remembered);

@@ -13,16 +13,16 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::affected::{self, Affected};
-use crate::content::{Content, Parsed};
+use crate::content::{LazyJson, ParsedQueue};
 use crate::credentials::{self, Signer};
 use crate::devices::DeviceClaims;
-use crate::members::Members;
+use crate::members::IndexMembers;
 use crate::object::{Id, Object, Resource};
-use crate::peers::PeerRules;
+use crate::peers::AffinityAndSpreadRules;
 use crate::references::References;
 use crate::rules::Rules;
 use crate::run::hash;
-use crate::verdicts::Verdicts;
+use crate::verdicts::SchedulerCache;
 use crate::{Plan, address, autoscaler, volume};
 
 /// A key for looking up objects in the cluster's index. Every `Arc<str>` field is a namespace.
@@ -50,7 +50,7 @@ pub(crate) enum Index {
     Repelling(String, u64),
     /// Placed pods that are not being deleted, by the hash of their controller's UID and their node.
     Siblings(u64),
-    /// Unschedulable pods by the hash of their [`PeerRules`].
+    /// Unschedulable pods by the hash of their [`AffinityAndSpreadRules`].
     AwaitingPeers(u64),
     /// Pods that have not ended, by PodGroup.
     Grouped(Arc<str>, String),
@@ -68,7 +68,7 @@ pub(crate) enum Index {
     Tokens(Id),
 }
 
-type Found<'a> = Box<dyn ExactSizeIterator<Item = &'a Object> + 'a>;
+type ObjectIter<'a> = Box<dyn ExactSizeIterator<Item = &'a Object> + 'a>;
 
 /// The objects that controllers read.
 #[derive(Debug, Default)]
@@ -96,9 +96,9 @@ pub struct Cluster {
     by_load: BTreeMap<(usize, String), usize>,
     pub(crate) device_claims: DeviceClaims,
     pub(crate) references: References,
-    pub(crate) parsed: Parsed,
-    pub(crate) verdicts: AssertUnwindSafe<Mutex<Verdicts>>,
-    index: BTreeMap<Index, Members>,
+    pub(crate) parsed: ParsedQueue,
+    pub(crate) verdicts: AssertUnwindSafe<Mutex<SchedulerCache>>,
+    index: BTreeMap<Index, IndexMembers>,
     /// The node or IP address that is reserved for each object while the write that assigns it is
     /// pending.
     reserved: BTreeMap<Id, BTreeSet<Index>>,
@@ -113,14 +113,14 @@ impl Cluster {
 
     /// Adds, replaces or removes an object. Returns the objects whose controllers must run.
     pub fn set(&mut self, id: &Id, value: Option<Value>) -> Vec<Id> {
-        let Affected { mut ids, may_fit, .. } = self.replace(id, value.map(Content::kept));
+        let Affected { mut ids, may_fit, .. } = self.replace(id, value.map(LazyJson::always_parsed));
         if may_fit {
             ids.extend(self.unscheduled().map(|pod| pod.id.clone()));
         }
         ids
     }
 
-    pub(crate) fn replace(&mut self, id: &Id, content: Option<Content>) -> Affected {
+    pub(crate) fn replace(&mut self, id: &Id, content: Option<LazyJson>) -> Affected {
         // Reuse the stored id, so that all versions and index entries share its strings.
         let id = &self.object(id).map_or(id, |known| &known.id).clone();
         let mut new = content.map(|content| Box::new(Object::new(id.clone(), content)));
@@ -130,18 +130,18 @@ impl Cluster {
             let known = self.object(id).filter(|old| old.uid() == new.uid());
             new.arrival = known.map_or(self.versions, |old| old.arrival);
             if let Some(old) = known {
-                new.reuse_totals_of(old);
+                new.reuse_size_and_requests_of(old);
             }
         }
         let awaits_node = self.object(id).zip(new.as_ref()).is_some_and(|(old, new)| {
             old.uid() == new.uid() && new.is_active() && new.node().is_empty()
         });
-        let (had_room, old) = self.change(id, |this| {
+        let (had_room, old) = self.change_and_reindex(id, |this| {
             let is_room = |key: &Index| matches!(key, Index::Running(_));
             (!awaits_node && this.unreserve(id, is_room), this.store(id, new))
         });
         let new = self.object(id);
-        let mut affected = affected::by(self, old.as_deref(), new);
+        let mut affected = affected::by_change(self, old.as_deref(), new);
         let is_only_bound = old.zip(new).is_some_and(|(old, new)| {
             !new.node().is_empty() && !new.has_ended && old.labels() == new.labels()
         });
@@ -163,10 +163,10 @@ impl Cluster {
 
     /// Drops the JSON of the objects that were parsed longest ago.
     pub(crate) fn drop_oldest_parsed_json(&mut self) {
-        while let Some((id, ticket)) = self.parsed.take_surplus() {
+        while let Some((id, ticket)) = self.parsed.pop_oldest_over_limit() {
             if let Some(object) = self.objects.get(&id).and_then(|slot| self.slots[*slot].as_mut())
             {
-                object.unload(ticket);
+                object.drop_parsed_json(ticket);
             }
         }
     }
@@ -180,7 +180,7 @@ impl Cluster {
     }
 
     pub(crate) fn reserve_key(&mut self, id: &Id, key: &Index) {
-        self.change(id, |this| this.reserved.entry(id.clone()).or_default().insert(key.clone()));
+        self.change_and_reindex(id, |this| this.reserved.entry(id.clone()).or_default().insert(key.clone()));
     }
 
     /// Frees what [`Self::reserve`] reserved. If the plan's binding has failed, returns the waiting
@@ -200,13 +200,13 @@ impl Cluster {
             return false;
         };
         if self.reserved.contains_key(id) {
-            self.change(id, |this| this.unreserve(id, |other| other == key));
+            self.change_and_reindex(id, |this| this.unreserve(id, |other| other == key));
         }
         matches!(key, Index::Running(_)) && self.object(id).is_none_or(|pod| pod.node().is_empty())
     }
 
     /// Removes the object's matching reservations, and returns whether it had any. Must run within
-    /// [`Self::change`].
+    /// [`Self::change_and_reindex`].
     fn unreserve(&mut self, id: &Id, is_it: impl Fn(&Index) -> bool) -> bool {
         let Some(mut keys) = self.reserved.remove(id) else { return false };
         let before = keys.len();
@@ -246,28 +246,28 @@ impl Cluster {
         self.by_load.values().copied()
     }
 
-    pub(crate) fn load_of(&self, node: &str) -> usize {
+    pub(crate) fn pod_count_on(&self, node: &str) -> usize {
         self.find(&Index::Running(node.to_owned())).len()
     }
 
     /// Counts the pods on `node` that have the same controller as `pod`.
     pub(crate) fn siblings_on(&self, node: &str, pod: &Object) -> usize {
-        siblings(pod, node).and_then(|key| self.index.get(&key)).map_or(0, Members::len)
+        siblings_key(pod, node).and_then(|key| self.index.get(&key)).map_or(0, IndexMembers::len)
     }
 
-    pub(crate) fn nodes_labeled(&self, key: &str, value: &str) -> Found<'_> {
+    pub(crate) fn nodes_labeled(&self, key: &str, value: &str) -> ObjectIter<'_> {
         self.find(&Index::NodeLabeled(key.to_owned(), value.to_owned()))
     }
 
     /// The topology keys in the anti-affinity of placed pods.
     pub(crate) fn topology_keys(&self) -> impl Iterator<Item = &str> {
-        let first_from = |key: String| self.terms_from(key).next().map(|(key, _)| key);
+        let first_from = |key: String| self.anti_affinity_terms_from(key).next().map(|(key, _)| key);
         std::iter::successors(first_from(String::new()), move |key| first_from(format!("{key}\0")))
     }
 
     /// Lists the anti-affinity terms of scheduled pods as (topology key, term hash). The list is
     /// sorted by topology key, and starts at `key`.
-    pub(crate) fn terms_from(&self, key: String) -> impl Iterator<Item = (&str, u64)> {
+    pub(crate) fn anti_affinity_terms_from(&self, key: String) -> impl Iterator<Item = (&str, u64)> {
         self.index.range(Index::Repelling(key, 0)..).map_while(|(key, _)| match key {
             Index::Repelling(key, hash) => Some((key.as_str(), *hash)),
             _ => None,
@@ -275,7 +275,7 @@ impl Cluster {
     }
 
     /// The distinct affinity and topology spread rules of the pods that are unschedulable.
-    pub(crate) fn awaited_peers(&self) -> impl Iterator<Item = &PeerRules> {
+    pub(crate) fn rules_of_unschedulable_pods(&self) -> impl Iterator<Item = &AffinityAndSpreadRules> {
         let keys = self.index.range(Index::AwaitingPeers(0)..=Index::AwaitingPeers(u64::MAX));
         keys.filter_map(|(key, _)| self.find(key).next()?.pod.peer_rules.as_deref())
     }
@@ -297,11 +297,11 @@ impl Cluster {
         })
     }
 
-    pub(crate) fn find(&self, key: &Index) -> Found<'_> {
+    pub(crate) fn find(&self, key: &Index) -> ObjectIter<'_> {
         match self.index.get(key) {
             None => Box::new(std::iter::empty()),
-            Some(Members::One(_, slot)) => Box::new(std::iter::once(self.in_slot(*slot))),
-            Some(Members::Many(all)) => Box::new(all.values().map(|slot| self.in_slot(*slot))),
+            Some(IndexMembers::One(_, slot)) => Box::new(std::iter::once(self.in_slot(*slot))),
+            Some(IndexMembers::Many(all)) => Box::new(all.values().map(|slot| self.in_slot(*slot))),
         }
     }
 
@@ -360,11 +360,11 @@ impl Cluster {
 
     /// Narrows down the pods that a selector may match, using the required label that the fewest
     /// pods have. Returns `None` if no label is required.
-    fn labeled<'l>(
+    fn pods_with_rarest_label<'l>(
         &self,
         namespace: &str,
         required: impl Iterator<Item = (&'l str, &'l str)>,
-    ) -> Option<Found<'_>> {
+    ) -> Option<ObjectIter<'_>> {
         let by_label = required.map(|(key, value)| {
             self.find(&Index::Labeled(namespace.into(), key.to_owned(), value.to_owned()))
         });
@@ -372,7 +372,7 @@ impl Cluster {
     }
 
     /// The pods of a namespace that match `selector`, are assigned to a node, and have not ended.
-    pub(crate) fn placed_matching<'a>(
+    pub(crate) fn scheduled_pods_matching<'a>(
         &'a self,
         namespace: &str,
         selector: &'a Selector,
@@ -380,7 +380,7 @@ impl Cluster {
         let mut pods = self.find(&Index::Placed(namespace.into()));
         if pods.len() > 1
             && let Some(fewer) = self
-                .labeled(namespace, selector.required_values())
+                .pods_with_rarest_label(namespace, selector.required_values())
                 .filter(|it| it.len() < pods.len())
         {
             pods = fewer;
@@ -391,7 +391,7 @@ impl Cluster {
     pub(crate) fn selected_by<'a>(&'a self, object: &'a Object) -> Vec<&'a Object> {
         let Some(selector) = &object.selector else { return Vec::new() };
         let (namespace, matches) = (&object.id.namespace, |pod: &&Object| object.selects(pod));
-        match self.labeled(namespace, selector.required_values()) {
+        match self.pods_with_rarest_label(namespace, selector.required_values()) {
             Some(pods) => pods.filter(matches).collect(),
             None => self.list(Resource::Pod, namespace).filter(matches).collect(),
         }
@@ -408,7 +408,7 @@ impl Cluster {
     }
 
     /// Stores or removes an object, and returns its former version. Must run within
-    /// [`Self::change`].
+    /// [`Self::change_and_reindex`].
     fn store(&mut self, id: &Id, new: Option<Box<Object>>) -> Option<Box<Object>> {
         let pods = usize::from(id.resource == Resource::Pod);
         let Some(new) = new else {
@@ -429,7 +429,7 @@ impl Cluster {
 
     /// Runs `change`, which modifies one object or its reservations. Then updates the indexes and
     /// invalidates the scheduler's cache.
-    fn change<T>(&mut self, id: &Id, change: impl FnOnce(&mut Self) -> T) -> T {
+    fn change_and_reindex<T>(&mut self, id: &Id, change: impl FnOnce(&mut Self) -> T) -> T {
         let indexed = |this: &Self| {
             let slot = this.objects.get(id).copied();
             (slot, slot.map(|slot| this.keys(this.in_slot(slot))).unwrap_or_default())
@@ -445,7 +445,7 @@ impl Cluster {
         }
         let takes_room = old_keys.iter().chain(&keys).any(|key| matches!(key, Index::Placed(_)));
         if takes_room {
-            self.verdicts.get_mut().census.note_change(id);
+            self.verdicts.get_mut().census.record_pod_change(id);
         } else if matches!(id.resource, Resource::Node | Resource::Namespace) {
             self.verdicts.get_mut().census.clear();
         }
@@ -456,7 +456,7 @@ impl Cluster {
             && let Some(changed) = slot.or(old_slot)
         {
             self.verdicts.get_mut().forget_node(changed);
-            let rank = (self.load_of(&id.name), id.name.to_string());
+            let rank = (self.pod_count_on(&id.name), id.name.to_string());
             self.by_load.remove(&rank);
             self.by_load.extend(slot.map(|slot| (rank, slot)));
         }
@@ -467,7 +467,7 @@ impl Cluster {
     fn set_in_index(&mut self, key: &Index, id: &Id, slot: Option<usize>) {
         let mut entry = match self.index.entry(key.clone()) {
             Entry::Occupied(entry) => entry,
-            Entry::Vacant(entry) => entry.insert_entry(Members::default()),
+            Entry::Vacant(entry) => entry.insert_entry(IndexMembers::default()),
         };
         let before = entry.get().len();
         match slot {
@@ -514,7 +514,7 @@ impl Cluster {
                 if self.is_placed(object) {
                     keys.push(Index::Placed(namespace()));
                     keys.extend(
-                        siblings(object, self.node_name(object)).filter(|_| !object.is_deleted),
+                        siblings_key(object, self.node_name(object)).filter(|_| !object.is_deleted),
                     );
                     let terms = object.pod.repulsions.iter();
                     keys.extend(
@@ -548,7 +548,7 @@ impl Cluster {
     }
 }
 
-fn siblings(pod: &Object, node: &str) -> Option<Index> {
+fn siblings_key(pod: &Object, node: &str) -> Option<Index> {
     Some(Index::Siblings(hash((&pod.controller()?.uid, node))))
 }
 

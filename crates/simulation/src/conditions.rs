@@ -12,7 +12,7 @@ pub(crate) fn find<'a>(status: &'a Value, kind: &str) -> &'a Value {
         .unwrap_or_default()
 }
 
-pub(crate) fn holds(status: &Value, kind: &str) -> bool {
+pub(crate) fn is_true(status: &Value, kind: &str) -> bool {
     find(status, kind).text("status") == "True"
 }
 

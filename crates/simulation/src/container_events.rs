@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::cluster::Index;
 use crate::object::Resource;
-use crate::{Pass, failed_pull};
+use crate::{ReconcilePass, failed_pull};
 
 /// If a pod's owner has more pods than this, its containers get no start and stop events. Those
 /// events would double the writes of a rollout.
@@ -17,7 +17,7 @@ const CONTAINERS_MAX: usize = 8;
 
 /// Adds the events for containers that start or stop with this status. Restarts get no event, since
 /// a crash loop has no end.
-pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
+pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
     let pod = pass.object;
     let siblings = match pod.controller() {
         Some(owner) => Index::Owned(Resource::Pod, owner.uid.clone()),
@@ -31,13 +31,13 @@ pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
             let (old, name) = (&pod.status()[list][index], new.text("name"));
             if pod.is_deleted && old["state"].has("running") {
-                pass.report("Killing", format!("Stopping container {name}"));
+                pass.event_once("Killing", format!("Stopping container {name}"));
             } else if !pod.is_deleted && has_run(new) && !has_run(old) {
                 let image = new.text("image");
                 let pulled = format!("Container image \"{image:.500}\" already present on machine");
-                pass.note("Pulled", pulled);
-                pass.note("Created", format!("Created container: {name}"));
-                pass.note("Started", format!("Started container {name}"));
+                pass.event_on_success("Pulled", pulled);
+                pass.event_on_success("Created", format!("Created container: {name}"));
+                pass.event_on_success("Started", format!("Started container {name}"));
             }
         }
     }

@@ -22,41 +22,41 @@ pub type Source = Box<dyn Fn() -> Value + Send + Sync>;
 
 /// Identifies one parse of an object, so that an old queue entry cannot drop a newer value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Ticket(u64);
+pub(crate) struct ParseId(u64);
 
 /// A queue of the object versions that were parsed from a [`Source`], oldest first.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Parsed(Arc<AssertUnwindSafe<Mutex<Versions>>>);
+pub(crate) struct ParsedQueue(Arc<AssertUnwindSafe<Mutex<Versions>>>);
 
-type Versions = VecDeque<(Id, Ticket)>;
+type Versions = VecDeque<(Id, ParseId)>;
 
-impl Parsed {
+impl ParsedQueue {
     /// If too many versions are parsed, removes and returns the oldest, so that its JSON can be
     /// dropped.
-    pub(crate) fn take_surplus(&self) -> Option<(Id, Ticket)> {
+    pub(crate) fn pop_oldest_over_limit(&self) -> Option<(Id, ParseId)> {
         let mut versions = self.0.lock();
         (versions.len() > PARSED_MAX.get()).then(|| versions.pop_front())?
     }
 
-    fn add(&self, id: &Id) -> Ticket {
+    fn add(&self, id: &Id) -> ParseId {
         let mut versions = self.0.lock();
-        let ticket = Ticket(versions.back().map_or(0, |(_, last)| last.0) + 1);
+        let ticket = ParseId(versions.back().map_or(0, |(_, last)| last.0) + 1);
         versions.push_back((id.clone(), ticket));
         ticket
     }
 }
 
-pub(crate) struct Content {
-    value: OnceLock<Box<(Value, Ticket)>>,
-    source: Option<(AssertUnwindSafe<Source>, Parsed)>,
+pub(crate) struct LazyJson {
+    value: OnceLock<Box<(Value, ParseId)>>,
+    source: Option<(AssertUnwindSafe<Source>, ParsedQueue)>,
 }
 
-impl Content {
-    pub(crate) fn kept(value: Value) -> Self {
-        Self { value: Box::new((value, Ticket::default())).into(), source: None }
+impl LazyJson {
+    pub(crate) fn always_parsed(value: Value) -> Self {
+        Self { value: Box::new((value, ParseId::default())).into(), source: None }
     }
 
-    pub(crate) fn on_demand(source: Source, parsed: Parsed) -> Self {
+    pub(crate) fn on_demand(source: Source, parsed: ParsedQueue) -> Self {
         Self { value: OnceLock::new(), source: Some((AssertUnwindSafe(source), parsed)) }
     }
 
@@ -68,19 +68,19 @@ impl Content {
         &loaded.0
     }
 
-    pub(crate) fn ticket(&self) -> Option<Ticket> {
+    pub(crate) fn ticket(&self) -> Option<ParseId> {
         self.value.get().map(|loaded| loaded.1)
     }
 
     /// Drops the JSON, if it can be parsed again.
-    pub(crate) fn unload(&mut self) {
+    pub(crate) fn drop_parsed_json(&mut self) {
         if self.source.is_some() {
             self.value.take();
         }
     }
 }
 
-impl fmt::Debug for Content {
+impl fmt::Debug for LazyJson {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.value.fmt(f)
     }

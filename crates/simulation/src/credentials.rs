@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::object::Resource;
-use crate::{Pass, Verb, conditions, time};
+use crate::{ReconcilePass, Verb, conditions, time};
 
 /// The type of the only Secrets that the simulation reads.
 pub const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
@@ -48,7 +48,7 @@ pub trait Signer: Debug + Send + Sync {
 
 /// Fills in a service account token Secret, or deletes it if its ServiceAccount is missing.
 /// Upstream: `TokensController.syncSecret`.
-pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
+pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
     let secret = pass.object;
     let Some(signer) = &pass.cluster.signer.0 else { return };
     if secret.is_deleted || secret.value()["type"] != TOKEN_TYPE {
@@ -57,11 +57,11 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
     let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
     // Test suites written for envtest fill in the token themselves, often without a ServiceAccount.
     let is_handmade = uid.is_empty() && !secret.value()["data"].is_blank("token");
-    let account = pass.sibling(Resource::ServiceAccount, name);
+    let account = pass.get_in_namespace(Resource::ServiceAccount, name);
     let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
         if is_handmade {
             pass.warn("NotSimulated", "Kubernetes deletes a token Secret that has no account");
-        } else if !uid.is_empty() || is_older(pass, GRACE_SECONDS) {
+        } else if !uid.is_empty() || is_older_than(pass, GRACE_SECONDS) {
             pass.delete(Verb::Delete, secret);
         }
         return;
@@ -89,19 +89,19 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
     }
 }
 
-fn is_older(pass: &mut Pass<'_>, seconds: i64) -> bool {
+fn is_older_than(pass: &mut ReconcilePass<'_>, seconds: i64) -> bool {
     let end = time::after(&pass.object.metadata()["creationTimestamp"], Some(seconds));
     end.is_none_or(|end| pass.has_reached(end))
 }
 
 /// Signs an approved CertificateSigningRequest for a client certificate.
 /// Upstream: `signer.handle`.
-pub(crate) fn sign_request(pass: &mut Pass<'_>) {
+pub(crate) fn sign_request(pass: &mut ReconcilePass<'_>) {
     let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
     let Some(signer) = &pass.cluster.signer.0 else { return };
     if spec["signerName"] != CLIENT_SIGNER
         || !status.is_blank("certificate")
-        || !conditions::holds(&status, "Approved")
+        || !conditions::is_true(&status, "Approved")
         || ["Denied", "Failed"].iter().any(|kind| !conditions::find(&status, kind).is_null())
     {
         return;
@@ -111,7 +111,7 @@ pub(crate) fn sign_request(pass: &mut Pass<'_>) {
         Err(format!("invalid usage for client certificate: {usage}"))
     } else if !usages.iter().any(|usage| usage == CLIENT_USAGE) {
         Err(format!("missing required usage for client certificate: {CLIENT_USAGE}"))
-    } else if is_older(pass, REQUEST_SECONDS_MAX) {
+    } else if is_older_than(pass, REQUEST_SECONDS_MAX) {
         Err("a request that is older than 24 hours is never signed".to_owned())
     } else {
         let seconds = spec.int("expirationSeconds").unwrap_or(i64::MAX).min(VALID_SECONDS_MAX);

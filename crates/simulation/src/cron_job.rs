@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use crate::bounds::{self, CREATED_PER_SECOND, ENDED_MAX, MILLIS_PER_UNIT};
 use crate::cluster::Index;
 use crate::object::{Object, Resource, number};
-use crate::timetable::{self, Timetable};
-use crate::{Millis, Pass, Verb, conditions, job, time};
+use crate::timetable::{self, CronSchedule};
+use crate::{Millis, ReconcilePass, Verb, conditions, job, time};
 
 /// The annotation of a scheduled Job. A Job from `kubectl create job --from` lacks it, and does not
 /// count as active.
@@ -18,10 +18,10 @@ const MINUTE: Millis = 60_000;
 pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
 
 /// Upstream: `ControllerV2.syncCronJob`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let cron_job = pass.object;
     let jobs = pass.cluster.owned(Resource::Job, cron_job).filter(|job| !job.is_deleted);
-    let (ended, mut active): (Vec<_>, Vec<_>) = jobs.partition(|job| job::ending(job).is_some());
+    let (ended, mut active): (Vec<_>, Vec<_>) = jobs.partition(|job| job::finished_condition(job).is_some());
     active.retain(|job| job.annotation(SCHEDULED).is_some());
     let mut status = json!({
         "active": Value::from_iter(active.iter().map(|job| job.reference())),
@@ -30,7 +30,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let successes = ended.iter().map(|job| &job.status()["completionTime"]);
     let successes = successes.chain([&cron_job.status()["lastSuccessfulTime"]]);
     status.set("lastSuccessfulTime", successes.filter_map(Value::as_str).max());
-    if let Some(time) = due(pass).filter(|time| start(pass, *time, &active)) {
+    if let Some(time) = due_schedule_time(pass).filter(|time| start_job(pass, *time, &active)) {
         status.set("lastScheduleTime", time::format(time));
     }
     pass.plan.status_needs_writes = true;
@@ -42,14 +42,14 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 
 /// Returns the scheduled time for which a Job should start now, if any. Of several missed times,
 /// only the latest is used.
-fn due(pass: &mut Pass<'_>) -> Option<Millis> {
+fn due_schedule_time(pass: &mut ReconcilePass<'_>) -> Option<Millis> {
     let (cron_job, spec) = (pass.object, pass.object.spec());
     if cron_job.is_deleted || spec.flag("suspend") {
         return None;
     }
     let scheduled = time::parse(&cron_job.status()["lastScheduleTime"]);
     let since = scheduled.or(time::parse(&cron_job.metadata()["creationTimestamp"]))?;
-    let Some((last, next)) = Timetable::of(spec).and_then(|it| it.around(since, pass.now)) else {
+    let Some((last, next)) = CronSchedule::of(spec).and_then(|it| it.previous_and_next(since, pass.now)) else {
         pass.warn("InvalidSchedule", "spec.schedule names no time that exists");
         return None;
     };
@@ -63,16 +63,16 @@ fn due(pass: &mut Pass<'_>) -> Option<Millis> {
 
 /// Creates the Job for a scheduled time, if `concurrencyPolicy` and the limits allow it. Returns
 /// whether that Job exists or is about to be created.
-fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
+fn start_job(pass: &mut ReconcilePass<'_>, time: Millis, active: &[&Object]) -> bool {
     let (spec, name) = (pass.object.spec(), format!("{}-{}", pass.object.name(), time / MINUTE));
-    if pass.sibling(Resource::Job, &name).is_some() {
+    if pass.get_in_namespace(Resource::Job, &name).is_some() {
         return true;
     }
     let (policy, template) = (spec.text("concurrencyPolicy"), spec.member("jobTemplate"));
     if policy == "Forbid" && !active.is_empty() {
         return false;
     }
-    let pods = planned_pods(pass, template.member("spec"));
+    let pods = planned_pod_units(pass, template.member("spec"));
     let pause = Millis::try_from(pods).unwrap_or(0) * MILLIS_PER_UNIT;
     if time::parse(&pass.object.status()["lastScheduleTime"]).is_some_and(|it| time < it + pause) {
         let limit =
@@ -83,7 +83,7 @@ fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
     if policy == "Replace" {
         active.iter().for_each(|job| delete(pass, job));
     }
-    if !has_room(pass) {
+    if !may_start_job(pass) {
         return false;
     }
     let mut metadata = pass.child_metadata(&template["metadata"]["labels"]);
@@ -92,17 +92,17 @@ fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
     metadata["annotations"][SCHEDULED] = timetable::local_time(spec, time).into();
     pass.create(Resource::Job, json!({ "metadata": metadata, "spec": template["spec"] }))
         .event("SuccessfulCreate", "Created job {name}");
-    pass.took_last
+    pass.was_last_write_planned
 }
 
 /// Whether the limits allow another Job. Jobs that are being deleted still count, because
 /// finalizers can keep them and their pods alive.
-fn has_room(pass: &mut Pass<'_>) -> bool {
+fn may_start_job(pass: &mut ReconcilePass<'_>) -> bool {
     let jobs = pass.cluster.owned(Resource::Job, pass.object);
-    let jobs: Vec<_> = jobs.filter(|job| job.is_deleted || job::ending(job).is_none()).collect();
-    let most = bounds::held_max(pass.cluster);
+    let jobs: Vec<_> = jobs.filter(|job| job.is_deleted || job::finished_condition(job).is_none()).collect();
+    let most = bounds::max_units_per_owner(pass.cluster);
     let has_room = jobs.iter().map(|job| job.units()).sum::<usize>() < ACTIVE_MAX
-        && jobs.iter().map(|job| pods_of(pass, job)).sum::<usize>() < most;
+        && jobs.iter().map(|job| job_pod_units(pass, job)).sum::<usize>() < most;
     if !has_room {
         let limit = format!(
             "No more is created: a CronJob may have {ACTIVE_MAX} active Jobs with {most} pods"
@@ -113,37 +113,37 @@ fn has_room(pass: &mut Pass<'_>) -> bool {
 }
 
 /// Estimates the total size of a Job's current or future pods. An ordinary pod counts as 1.
-fn pods_of(pass: &Pass<'_>, job: &Object) -> usize {
+fn job_pod_units(pass: &ReconcilePass<'_>, job: &Object) -> usize {
     let mut pods = pass.cluster.find(&Index::Owned(Resource::Pod, job.uid().to_owned()));
     let present = pods.len() * pods.next().map_or(0, Object::units);
-    present.max(planned_pods(pass, job.spec()))
+    present.max(planned_pod_units(pass, job.spec()))
 }
 
 /// Estimates the total size of the pods that a Job with this spec creates if none fails.
-fn planned_pods(pass: &Pass<'_>, spec: &Value) -> usize {
+fn planned_pod_units(pass: &ReconcilePass<'_>, spec: &Value) -> usize {
     let count = spec.int("completions").or(spec.int("parallelism")).unwrap_or(1);
     let each = bounds::units(spec.member("template"));
-    usize::try_from(count).unwrap_or(0).saturating_mul(each).min(bounds::held_max(pass.cluster))
+    usize::try_from(count).unwrap_or(0).saturating_mul(each).min(bounds::max_units_per_owner(pass.cluster))
 }
 
-fn trim_history(pass: &mut Pass<'_>, mut ended: Vec<&Object>) {
+fn trim_history(pass: &mut ReconcilePass<'_>, mut ended: Vec<&Object>) {
     ended.sort_by_key(|job| std::cmp::Reverse((job.created(), job.name())));
     for (kind, limit) in
         [("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")]
     {
         let (limit, mut units, mut pods) = (number(pass.object.spec(), limit), 0, 0);
-        let jobs = ended.iter().filter(|job| conditions::holds(job.status(), kind));
+        let jobs = ended.iter().filter(|job| conditions::is_true(job.status(), kind));
         for (newer, job) in (0..).zip(jobs) {
-            if newer >= limit || units >= ENDED_MAX || pods >= bounds::held_max(pass.cluster) {
+            if newer >= limit || units >= ENDED_MAX || pods >= bounds::max_units_per_owner(pass.cluster) {
                 delete(pass, job);
             }
             units += job.units();
-            pods += pods_of(pass, job);
+            pods += job_pod_units(pass, job);
         }
     }
 }
 
 /// Deletes a Job in the foreground, because the default propagation policy would orphan its pods.
-fn delete(pass: &mut Pass<'_>, job: &Object) {
+fn delete(pass: &mut ReconcilePass<'_>, job: &Object) {
     pass.delete(Verb::DeleteForeground, job).event("SuccessfulDelete", "Deleted job {name}");
 }

@@ -18,7 +18,7 @@ use crate::references::ReferenceKind::{Capacity, CsiDriver, CsiNode};
 use crate::volume;
 
 /// The volumes that a pod needs from one driver.
-pub(crate) struct Attachments<'a> {
+pub(crate) struct CsiAttachments<'a> {
     driver: &'a str,
     handles: BTreeSet<&'a str>,
     /// Whether the pod must avoid nodes without the driver.
@@ -28,20 +28,20 @@ pub(crate) struct Attachments<'a> {
     needs_csi_node: bool,
 }
 
-impl<'a> Attachments<'a> {
+impl<'a> CsiAttachments<'a> {
     pub(crate) fn of(cluster: &'a Cluster, claims: &[&'a Object]) -> Vec<Self> {
         if claims.is_empty() || cluster.references.list(CsiNode).next().is_none() {
             return Vec::new();
         }
         let mut by_driver = BTreeMap::<&str, BTreeSet<&str>>::new();
-        for (driver, handle) in claims.iter().filter_map(|&claim| identity(cluster, claim)) {
+        for (driver, handle) in claims.iter().filter_map(|&claim| driver_and_handle(cluster, claim)) {
             by_driver.entry(driver).or_default().insert(handle);
         }
         let all = by_driver.into_iter().map(|(driver, handles)| {
             let needs_driver = cluster.features.on(Gate::VolumeLimitScaling)
                 && driver_spec(cluster, driver).flag("preventPodSchedulingIfMissing");
             let needs_csi_node = needs_driver
-                && cluster.references.list(CsiNode).any(|it| installed(it, driver).is_some());
+                && cluster.references.list(CsiNode).any(|it| find_driver_entry(it, driver).is_some());
             Self { driver, handles, needs_driver, needs_csi_node }
         });
         all.collect()
@@ -52,7 +52,7 @@ impl<'a> Attachments<'a> {
     /// Upstream: `CSILimits.Filter`.
     pub(crate) fn unschedulable_reason(&self, cluster: &Cluster, node: &Object) -> Option<String> {
         let csi_node = cluster.references.get(CsiNode, "", node.name());
-        let Some(entry) = csi_node.and_then(|it| installed(it, self.driver)) else {
+        let Some(entry) = csi_node.and_then(|it| find_driver_entry(it, self.driver)) else {
             return (self.needs_csi_node || (self.needs_driver && csi_node.is_some()))
                 .then(|| format!("{} CSI driver is not installed on the node", self.driver));
         };
@@ -61,7 +61,7 @@ impl<'a> Attachments<'a> {
         for pod in cluster.find(&Index::Running(node.name().to_owned())) {
             attached.extend(pod.claims().filter_map(|name| {
                 let claim = cluster.get(Resource::Claim, &pod.id.namespace, name)?;
-                let (driver, handle) = identity(cluster, claim)?;
+                let (driver, handle) = driver_and_handle(cluster, claim)?;
                 (driver == self.driver).then_some(handle)
             }));
         }
@@ -85,7 +85,7 @@ pub(crate) fn nodes_with_room(cluster: &Cluster, claim: &Object) -> Option<Vec<S
     {
         return None;
     }
-    let (class, size) = (volume::class_name(claim), volume::requested(claim));
+    let (class, size) = (volume::class_name(claim), volume::requested_storage(claim));
     let pools = cluster.references.list(Capacity).filter(|pool| {
         let largest = pool.get("maximumVolumeSize").or(pool.get("capacity"));
         pool.text("storageClassName") == class && largest.is_some_and(|it| Quantity::of(it) >= size)
@@ -95,7 +95,7 @@ pub(crate) fn nodes_with_room(cluster: &Cluster, claim: &Object) -> Option<Vec<S
 
 /// Returns the CSI driver name and volume handle for a claim. If the claim has no volume yet, its
 /// UID is used as the handle.
-fn identity<'a>(cluster: &'a Cluster, claim: &'a Object) -> Option<(&'a str, &'a str)> {
+fn driver_and_handle<'a>(cluster: &'a Cluster, claim: &'a Object) -> Option<(&'a str, &'a str)> {
     let Some(own) = volume::own_volume(cluster, claim) else {
         return Some((volume::provisioner(cluster, claim)?, claim.uid()));
     };
@@ -110,6 +110,6 @@ fn driver_spec<'a>(cluster: &'a Cluster, name: &str) -> &'a Value {
     cluster.references.get(CsiDriver, "", name).unwrap_or_default().member("spec")
 }
 
-fn installed<'a>(csi_node: &'a Value, driver: &str) -> Option<&'a Value> {
+fn find_driver_entry<'a>(csi_node: &'a Value, driver: &str) -> Option<&'a Value> {
     csi_node.member("spec").items("drivers").iter().find(|it| it.text("name") == driver)
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::node::lacks_kubelet;
-use crate::object::{Object, Resource, Round, count, share};
-use crate::placement::{BLOCKING, Demands, REQUIRED};
-use crate::revisions::{self, History, POD_LABEL, next_to_replace};
-use crate::{Millis, Pass};
+use crate::node::needs_garbage_collection;
+use crate::object::{Object, Resource, Round, count, resolve_int_or_percent};
+use crate::placement::{BLOCKING, NodeConstraints, REQUIRED};
+use crate::revisions::{self, RevisionHistory, POD_LABEL, next_to_replace};
+use crate::{Millis, ReconcilePass};
 
 /// The taints `node.kubernetes.io/…` that every daemon tolerates.
 const TOLERATED: [(&str, &str); 6] = [
@@ -23,7 +23,7 @@ const TOLERATED: [(&str, &str); 6] = [
 
 /// The pods of one DaemonSet that are kept on one node.
 #[derive(Clone, Copy)]
-struct Residents<'a> {
+struct PodsOnNode<'a> {
     /// The node's oldest pod, which is the only one that the DaemonSet's status counts.
     oldest: &'a Object,
     /// During a surge, a node has one updated pod and one outdated pod.
@@ -31,18 +31,18 @@ struct Residents<'a> {
 }
 
 /// Upstream: `DaemonSetsController.syncDaemonSet`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let (set, cluster) = (pass.object, pass.cluster);
-    let Some(mut pods) = pass.claim(Resource::Pod, |_| true).filter(|_| !set.is_deleted) else {
+    let Some(mut pods) = pass.claim_children(Resource::Pod, |_| true).filter(|_| !set.is_deleted) else {
         return;
     };
-    let Some(history) = History::of(pass, POD_LABEL) else { return };
+    let Some(history) = RevisionHistory::of(pass, POD_LABEL) else { return };
     let hash = history.latest.labels().text(POD_LABEL);
-    let daemon = new_daemon(pass, hash);
-    let demands = Demands::of(daemon.member("spec"), pass.cluster.features);
+    let daemon = new_daemon_pod(pass, hash);
+    let demands = NodeConstraints::of(daemon.member("spec"), pass.cluster.features);
     let is_updated = |pod: &Object| revisions::of_pod(pod) == hash;
     let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
-    let surges = rolls && limit(set, "maxSurge", 1) > 0;
+    let surges = rolls && rolling_update_limit(set, "maxSurge", 1) > 0;
     // Times are in whole seconds, so pods of several revisions often have the same age.
     pods.sort_by_key(|pod| {
         let ready_since = pod.ready_since.unwrap_or(Millis::MAX);
@@ -53,12 +53,12 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
         let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
         // The pod garbage collector deletes this pod, unless its node comes back.
-        if node.is_none() && lacks_kubelet(cluster, pod) {
+        if node.is_none() && needs_garbage_collection(cluster, pod) {
             continue;
         }
         let residents =
-            by_node.entry(&*pod.pod.target_node).or_insert(Residents { oldest: pod, second: None });
-        let may_run = !pod.has_ended && node.is_some_and(|node| demands.suit(node, &["NoExecute"]));
+            by_node.entry(&*pod.pod.target_node).or_insert(PodsOnNode { oldest: pod, second: None });
+        let may_run = !pod.has_ended && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]));
         let is_second =
             surges && residents.second.is_none() && is_updated(pod) != is_updated(residents.oldest);
         if may_run && is_second {
@@ -67,32 +67,32 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
             pass.delete_pod(pod);
         }
     }
-    let surging = count(by_node.values(), |residents| hand_over(pass, *residents, hash));
+    let surging = count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
     let (mut desired, mut placed, mut outdated) = (0, Vec::new(), Vec::new());
-    for node in cluster.list(Resource::Node, "").filter(|node| demands.suit(node, &BLOCKING)) {
+    for node in cluster.list(Resource::Node, "").filter(|node| demands.allows_node(node, &BLOCKING)) {
         desired += 1;
         match by_node.remove(node.name()) {
-            Some(Residents { oldest, second }) if oldest.is_active() => {
+            Some(PodsOnNode { oldest, second }) if oldest.is_active() => {
                 placed.push(oldest);
                 if second.is_none() && !is_updated(oldest) {
                     outdated.push(oldest);
                 }
             }
             None if pass.may_create(Resource::Pod) => {
-                pass.create_pod(pinned(daemon.clone(), node.name()));
+                pass.create_pod(pin_to_node(daemon.clone(), node.name()));
             }
             _ => {}
         }
     }
     let available = count(&placed, |pod| pass.is_available(pod, set));
     if surges {
-        for pod in next_to_replace(pass, outdated, limit(set, "maxSurge", desired) - surging) {
+        for pod in next_to_replace(pass, outdated, rolling_update_limit(set, "maxSurge", desired) - surging) {
             if pass.may_create(Resource::Pod) {
-                pass.create_pod(pinned(daemon.clone(), &pod.pod.target_node));
+                pass.create_pod(pin_to_node(daemon.clone(), &pod.pod.target_node));
             }
         }
     } else if rolls {
-        let spare = limit(set, "maxUnavailable", desired).max(1) - (desired - available);
+        let spare = rolling_update_limit(set, "maxUnavailable", desired).max(1) - (desired - available);
         for pod in next_to_replace(pass, outdated, spare) {
             pass.delete_pod(pod);
         }
@@ -115,15 +115,15 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 }
 
 /// Resolves `maxSurge` or `maxUnavailable`, which may be a percentage, to a number of nodes.
-fn limit(set: &Object, field: &str, nodes: i64) -> i64 {
-    share(&set.spec()["updateStrategy"]["rollingUpdate"][field], nodes, Round::Up)
+fn rolling_update_limit(set: &Object, field: &str, nodes: i64) -> i64 {
+    resolve_int_or_percent(&set.spec()["updateStrategy"]["rollingUpdate"][field], nodes, Round::Up)
 }
 
 /// On a node with both an updated and an outdated pod, deletes the outdated pod if it is not ready
 /// or the updated pod is available. Returns whether the node keeps both pods.
 /// Upstream: `podsShouldBeOnNode`.
-fn hand_over(pass: &mut Pass<'_>, residents: Residents<'_>, hash: &str) -> bool {
-    let Residents { oldest, second: Some(second) } = residents else { return false };
+fn delete_outdated_if_replaced(pass: &mut ReconcilePass<'_>, residents: PodsOnNode<'_>, hash: &str) -> bool {
+    let PodsOnNode { oldest, second: Some(second) } = residents else { return false };
     // After a rollback, the updated pod is the older one.
     let (updated, outdated) =
         if revisions::of_pod(oldest) == hash { (oldest, second) } else { (second, oldest) };
@@ -135,7 +135,7 @@ fn hand_over(pass: &mut Pass<'_>, residents: Residents<'_>, hash: &str) -> bool 
 }
 
 /// A new pod of the DaemonSet, not yet pinned to a node.
-fn new_daemon(pass: &Pass<'_>, hash: &str) -> Value {
+fn new_daemon_pod(pass: &ReconcilePass<'_>, hash: &str) -> Value {
     let mut pod = pass.new_pod(pass.object.spec().member("template"));
     let labels = pod["metadata"].ensure("labels");
     labels.set(POD_LABEL, hash);
@@ -162,7 +162,7 @@ fn new_daemon(pass: &Pass<'_>, hash: &str) -> Value {
 
 /// Sets the pod's node affinity so that the scheduler can bind it only to `node`.
 /// Upstream: `ReplaceDaemonSetPodNodeNameNodeAffinity`.
-fn pinned(mut pod: Value, node: &str) -> Value {
+fn pin_to_node(mut pod: Value, node: &str) -> Value {
     let field = json!({ "key": "metadata.name", "operator": "In", "values": [node] });
     let selector = json!({ "nodeSelectorTerms": [{ "matchFields": [field] }] });
     pod["spec"].ensure("affinity").ensure("nodeAffinity").set(REQUIRED, selector);
@@ -171,7 +171,7 @@ fn pinned(mut pod: Value, node: &str) -> Value {
 
 /// The node that a DaemonSet's pod is meant for. A pod that the simulation created counts for that
 /// node even if admission moves it, because a replacement would be moved too.
-pub(crate) fn target(pod: &Value) -> &str {
+pub(crate) fn target_node(pod: &Value) -> &str {
     let (spec, labels) = (pod.member("spec"), pod.member("metadata").member("labels"));
     let term = &spec.member("affinity")["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];
     match (term["matchFields"][0]["values"][0].as_str(), spec.text("nodeName")) {

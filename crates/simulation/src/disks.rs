@@ -9,9 +9,9 @@ use crate::run::hash;
 
 /// Maps the hash of each disk's identity to whether the pod needs exclusive access.
 #[derive(Debug, Default, Hash)]
-pub(crate) struct Disks(BTreeMap<u64, bool>);
+pub(crate) struct InlineDisks(BTreeMap<u64, bool>);
 
-impl Disks {
+impl InlineDisks {
     pub(crate) fn of(spec: &Value) -> Self {
         let mut disks = BTreeMap::<u64, bool>::new();
         let mut add = |disk: u64, is_exclusive: bool| {
@@ -42,7 +42,7 @@ impl Disks {
 
     /// Whether both pods use the same disk, and at least one needs exclusive access.
     /// Upstream: `isVolumeConflict`.
-    pub(crate) fn clash(&self, other: &Self) -> bool {
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
         let (fewer, more) =
             if self.0.len() < other.0.len() { (self, other) } else { (other, self) };
         fewer.0.iter().any(|(disk, own)| more.0.get(disk).is_some_and(|others| *own || *others))

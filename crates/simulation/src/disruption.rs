@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use serde_json::{Map, json};
 
-use crate::object::{Object, Resource, Round, count, share};
-use crate::{Cluster, Pass, conditions, time};
+use crate::object::{Object, Resource, Round, count, resolve_int_or_percent};
+use crate::{Cluster, ReconcilePass, conditions, time};
 
 /// How long a pod in `status.disruptedPods` counts as unhealthy while it is not yet deleted. This
 /// can be short, because the eviction request itself deletes the pod.
 const EVICTION_SECONDS: i64 = 3;
 
 /// Upstream: `DisruptionController.trySync`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let (budget, spec) = (pass.object, pass.object.spec());
     let pods = pass.cluster.selected_by(budget);
     let mut disrupted = Map::new();
@@ -34,17 +34,17 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let scale = match (spec.get("minAvailable"), spec.get("maxUnavailable")) {
         (None, None) => Some(0),
         (Some(least), _) if least.is_number() => Some(count(&pods, |_| true)),
-        _ => scale(pass.cluster, &pods),
+        _ => expected_pod_count(pass.cluster, &pods),
     };
     let mut owners = pods.iter().filter_map(|pod| pod.controller());
-    pass.ignores(
+    pass.warn_not_simulated_if(
         scale.is_none() && owners.any(|owner| owner.resource.is_none()),
         "the scale of an owner other than a Deployment, ReplicaSet or StatefulSet",
     );
     let expected = scale.unwrap_or(0);
     let desired = match spec.get("maxUnavailable") {
-        Some(most) => (expected - share(most, expected, Round::Up)).max(0),
-        None => share(&spec["minAvailable"], expected, Round::Up),
+        Some(most) => (expected - resolve_int_or_percent(most, expected, Round::Up)).max(0),
+        None => resolve_int_or_percent(&spec["minAvailable"], expected, Round::Up),
     };
     let allowed = if expected > 0 { (healthy - desired).max(0) } else { 0 };
     let mut status = json!({
@@ -71,7 +71,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 /// Sums the desired replicas of the workloads that own these pods. Returns `None` if any owner's
 /// replica count is unknown.
 /// Upstream: `getExpectedScale`.
-fn scale(cluster: &Cluster, pods: &[&Object]) -> Option<i64> {
+fn expected_pod_count(cluster: &Cluster, pods: &[&Object]) -> Option<i64> {
     let mut replicas = BTreeMap::new();
     for pod in pods.iter().filter(|pod| pod.controller().is_some()) {
         let owner = cluster.controller_of(pod)?;

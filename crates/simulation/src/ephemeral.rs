@@ -4,7 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource};
-use crate::{Cluster, Pass};
+use crate::{Cluster, ReconcilePass};
 
 pub(crate) fn needs_claims(_: &Cluster, pod: &Object) -> bool {
     pod.pod.has_ephemeral_volumes && !pod.is_deleted
@@ -17,16 +17,16 @@ pub(crate) fn claim_name(pod: &str, volume: &Value) -> Option<String> {
 
 /// Creates the next missing PersistentVolumeClaim for the pod's ephemeral volumes.
 /// Upstream: `ephemeralController.handleVolume`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     for volume in pod.spec().items("volumes") {
         let Some(name) = claim_name(pod.name(), volume) else { continue };
         let failed = format!("ephemeral volume {}: ", volume.text("name"));
-        if let Some(claim) = pass.sibling(Resource::Claim, &name) {
-            if let Some(why) = foreign(pod, claim) {
+        if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
+            if let Some(why) = ownership_error(pod, claim) {
                 return pass.warn("FailedBinding", format!("{failed}{why}"));
             }
-            pass.hold(claim);
+            pass.count_as_owned(claim);
             continue;
         }
         let template = &volume["ephemeral"]["volumeClaimTemplate"];
@@ -35,7 +35,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
             "labels": template["metadata"]["labels"],
             "annotations": template["metadata"]["annotations"],
         });
-        pass.if_rejected("FailedBinding", format!("{failed}create PVC {name}: "));
+        pass.set_rejection_event("FailedBinding", format!("{failed}create PVC {name}: "));
         pass.create(Resource::Claim, json!({ "metadata": metadata, "spec": template["spec"] }));
         // Create one claim in each pass, so that a rejection names its volume. The new claim causes
         // the next pass.
@@ -52,7 +52,7 @@ pub(crate) fn unschedulable_reason(cluster: &Cluster, pod: &Object) -> Option<St
     pod.spec().items("volumes").iter().find_map(|volume| {
         let name = claim_name(pod.name(), volume)?;
         match cluster.get(Resource::Claim, &pod.id.namespace, &name) {
-            Some(claim) => foreign(pod, claim),
+            Some(claim) => ownership_error(pod, claim),
             None => Some(format!(
                 "waiting for ephemeral volume controller to create the persistentvolumeclaim {name:?}"
             )),
@@ -60,7 +60,7 @@ pub(crate) fn unschedulable_reason(cluster: &Cluster, pod: &Object) -> Option<St
     })
 }
 
-fn foreign(pod: &Object, claim: &Object) -> Option<String> {
+fn ownership_error(pod: &Object, claim: &Object) -> Option<String> {
     claim.controller().is_none_or(|owner| owner.uid != pod.uid()).then(|| {
         let (namespace, claim, pod) = (&pod.id.namespace, claim.name(), pod.name());
         format!(

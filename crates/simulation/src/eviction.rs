@@ -5,8 +5,8 @@ use features::Gate;
 use serde_json::Value;
 
 use crate::object::{Object, Resource};
-use crate::placement::{self, Demands};
-use crate::{Cluster, Millis, Pass, Verb, conditions, node, time};
+use crate::placement::{self, NodeConstraints};
+use crate::{Cluster, Millis, ReconcilePass, Verb, conditions, node, time};
 
 pub(crate) const TARGET: &str = "DisruptionTarget";
 const BY_TAINT: &str = "DeletionByTaintManager";
@@ -23,13 +23,13 @@ pub(crate) fn is_on_tainted_node(cluster: &Cluster, pod: &Object) -> bool {
 fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
     let node = cluster.get(Resource::Node, "", pod.node())?;
     let taints: Vec<_> = placement::evicting_taints(node).collect();
-    (!taints.is_empty()).then(|| Demands::of(pod.spec(), cluster.features).stay(taints))?
+    (!taints.is_empty()).then(|| NodeConstraints::of(pod.spec(), cluster.features).tolerated_time(taints))?
 }
 
 /// Evicts a pod when its `tolerationSeconds` are over. They count from when the controller first
 /// sees the taint, so a restart resets them. Only removing the taint or tolerating it without a
 /// limit changes the deadline. Upstream: `processPodOnNode`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     if pod.is_deleted {
         return;
@@ -37,7 +37,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let named = || format!("Pod {}/{}", pod.id.namespace, pod.name());
     let Some(stay) = tolerated_time(pass.cluster, pod) else {
         if pass.deadline.is_some() {
-            pass.report(REASON, format!("Cancelling deletion of {}", named()));
+            pass.event_once(REASON, format!("Cancelling deletion of {}", named()));
         }
         return;
     };
@@ -46,31 +46,31 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     pass.plan.deadline = Some(deadline);
     if pass.has_reached(deadline) {
         let message = "Taint manager: deleting due to NoExecute taint";
-        pass.set_status(disrupted(pass, BY_TAINT, message));
-        pass.report(REASON, format!("Marking for deletion {}", named()));
+        pass.set_status(disruption_target_status(pass, BY_TAINT, message));
+        pass.event_once(REASON, format!("Marking for deletion {}", named()));
         pass.delete(Verb::Delete, pod);
     }
 }
 
 /// The pod's status with the condition `DisruptionTarget`.
-pub(crate) fn disrupted(pass: &Pass<'_>, reason: &str, message: &str) -> Value {
+pub(crate) fn disruption_target_status(pass: &ReconcilePass<'_>, reason: &str, message: &str) -> Value {
     status_with(pass, conditions::new(TARGET, true, reason, message))
 }
 
-pub(crate) fn is_only_marked(_: &Cluster, pod: &Object) -> bool {
+pub(crate) fn is_undeleted_disruption_target(_: &Cluster, pod: &Object) -> bool {
     pod.pod.is_disrupted && !pod.is_deleted
 }
 
 /// Resets a stale `DisruptionTarget` condition to false on a pod that was never deleted.
 /// Upstream: `syncStalePodDisruption`.
-pub(crate) fn clear_stale_mark(pass: &mut Pass<'_>) {
+pub(crate) fn clear_stale_disruption_target(pass: &mut ReconcilePass<'_>) {
     let (cluster, pod) = (pass.cluster, pass.object);
     let mark = conditions::find(pod.status(), TARGET);
     let stays = match mark.text("reason") {
         "TerminationByKubelet" => true,
         // These controllers are still trying to delete the pod.
         BY_TAINT => tolerated_time(cluster, pod).is_some(),
-        _ => node::lacks_kubelet(cluster, pod),
+        _ => node::needs_garbage_collection(cluster, pod),
     };
     let stale = time::after(&mark["lastTransitionTime"], Some(STALE_SECONDS));
     if !stays && stale.is_none_or(|time| pass.has_reached(time)) {
@@ -78,7 +78,7 @@ pub(crate) fn clear_stale_mark(pass: &mut Pass<'_>) {
     }
 }
 
-fn status_with(pass: &Pass<'_>, mut condition: Value) -> Value {
+fn status_with(pass: &ReconcilePass<'_>, mut condition: Value) -> Value {
     let pod = pass.object;
     if pass.cluster.features.on(Gate::PodObservedGenerationTracking) {
         condition.set("observedGeneration", pod.generation());

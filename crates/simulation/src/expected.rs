@@ -13,16 +13,16 @@ use crate::{daemon_set, job, revisions, service};
 
 /// The resource and selector of the owner for which a plan creates objects.
 #[derive(Debug)]
-pub(crate) struct Creator {
+pub(crate) struct CreatingOwner {
     resource: Resource,
     selector: Option<Box<PodSelector>>,
 }
 
 /// The field values by which an owner recognizes an object that it created. Each is paired with a
 /// description for error messages.
-pub(crate) type Marks = Vec<(&'static str, Value)>;
+pub(crate) type IdentifyingFields = Vec<(&'static str, Value)>;
 
-impl Creator {
+impl CreatingOwner {
     pub(crate) fn new(object: &Object) -> Self {
         Self { resource: object.id.resource, selector: object.selector.clone() }
     }
@@ -35,7 +35,7 @@ impl Creator {
             || self.selector.as_ref().is_some_and(|selector| selector.matches(labels))
     }
 
-    pub(crate) fn marks(&self, resource: Resource, object: &Value) -> Marks {
+    pub(crate) fn identifying_fields(&self, resource: Resource, object: &Value) -> IdentifyingFields {
         let (metadata, spec) = (object.member("metadata"), object.member("spec"));
         let label = |key| metadata.member("labels").member(key).clone();
         let mut marks = vec![("name", metadata.member("name").clone())];
@@ -44,14 +44,14 @@ impl Creator {
             marks.push(("owner reference", owner.into()));
         }
         match (self.resource, resource) {
-            (Resource::Job, Resource::Pod) => marks.extend(job::marks(object)),
+            (Resource::Job, Resource::Pod) => marks.extend(job::identifying_fields(object)),
             (owner, Resource::Pod) => {
                 marks.push(("restart policy", spec.member("restartPolicy").clone()));
                 if !matches!(owner, Resource::ReplicaSet | Resource::ReplicationController) {
                     marks.push(("revision label", label(revisions::POD_LABEL)));
                 }
                 if owner == Resource::DaemonSet {
-                    marks.push(("node", daemon_set::target(object).into()));
+                    marks.push(("node", daemon_set::target_node(object).into()));
                 }
             }
             (_, Resource::EndpointSlice) => {
@@ -68,13 +68,13 @@ impl Creator {
 
     /// Compares a created object with the fields that were `sent`, and names the first field that
     /// admission has changed.
-    pub(crate) fn misses(
+    pub(crate) fn field_changed_by_admission(
         &self,
-        sent: &Marks,
+        sent: &IdentifyingFields,
         resource: Resource,
         created: &Value,
     ) -> Option<&'static str> {
-        let mut pairs = sent.iter().zip(self.marks(resource, created));
+        let mut pairs = sent.iter().zip(self.identifying_fields(resource, created));
         let changed = pairs.find(|((_, sent), (_, found))| !sent.is_null() && sent != found);
         changed
             .map(|((name, _), _)| *name)

@@ -4,8 +4,8 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::kubelet::CONTAINER_LISTS;
-use crate::state::{Outcome, State};
-use crate::{Millis, Pass, conditions, time};
+use crate::state::{PodOutcome, State};
+use crate::{Millis, ReconcilePass, conditions, time};
 
 const FAILED: &str = "ErrImagePull";
 const BACKING_OFF: &str = "ImagePullBackOff";
@@ -35,12 +35,12 @@ pub(crate) fn state(image: &str, old: &Value) -> Value {
 }
 
 /// Moves containers from `ErrImagePull` to `ImagePullBackOff` once enough time has passed.
-pub(crate) fn back_off(pass: &mut Pass<'_>, status: &mut Value, outcome: Option<Outcome>) {
+pub(crate) fn back_off(pass: &mut ReconcilePass<'_>, status: &mut Value, outcome: Option<PodOutcome>) {
     let stored = pass.object.status();
     for (_, list) in CONTAINER_LISTS {
         let containers = status.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for (container, old) in containers.zip(stored.items(list)) {
-            if shows_error(old) && shows_error(container) && is_back_off_due(pass, outcome) {
+            if has_simulated_pull_error(old) && has_simulated_pull_error(container) && is_back_off_due(pass, outcome) {
                 let image = container.text("image");
                 let message =
                     format!("Back-off pulling image {image:?}: {FAILED}: {}", error(image));
@@ -55,16 +55,16 @@ pub(crate) fn back_off(pass: &mut Pass<'_>, status: &mut Value, outcome: Option<
 
 /// Whether the container has the simulated `ErrImagePull` state. The message must match too, so
 /// that a status written by a test is left alone.
-fn shows_error(container: &Value) -> bool {
+fn has_simulated_pull_error(container: &Value) -> bool {
     let waiting = &container["state"]["waiting"];
     waiting["reason"] == FAILED && waiting["message"] == error(container.text("image"))
 }
 
-fn is_back_off_due(pass: &mut Pass<'_>, outcome: Option<Outcome>) -> bool {
+fn is_back_off_due(pass: &mut ReconcilePass<'_>, outcome: Option<PodOutcome>) -> bool {
     let duration = match outcome {
         // If `image-error` is set to last only briefly, leave half of that time for
         // `ImagePullBackOff`.
-        Some(Outcome { first: State::ImageError, then: Some((lasts, _)), .. }) => {
+        Some(PodOutcome { first: State::ImageError, then: Some((lasts, _)), .. }) => {
             FAILED_FOR.min(lasts / 2)
         }
         _ => FAILED_FOR,

@@ -12,14 +12,14 @@ pub(crate) fn captures<'a>(glob: &str, all: &'a str) -> Option<Vec<&'a str>> {
         let last_start = if index == 0 { 0 } else { all.len() };
         text = (all.len() - text.len()..=last_start).find_map(|start| {
             numbers.truncate(kept);
-            strip(&literals, all, start, &mut numbers).filter(|rest| !is_last || rest.is_empty())
+            match_part_at(&literals, all, start, &mut numbers).filter(|rest| !is_last || rest.is_empty())
         })?;
     }
     Some(numbers)
 }
 
 /// Matches `literals` at `start`, with a number between each pair, and returns the remaining text.
-fn strip<'a>(
+fn match_part_at<'a>(
     literals: &[&str],
     all: &'a str,
     start: usize,

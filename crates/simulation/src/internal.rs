@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 pub use crate::affected::{Affected, readers_of};
-use crate::content::Content;
+use crate::content::LazyJson;
 pub use crate::content::Source;
 pub use crate::credentials::{Signed, Signer, TOKEN_TYPE};
 pub use crate::devices::{ClaimKind, DeviceClaims};
@@ -61,8 +61,8 @@ pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
         | Resource::Volume
         | Resource::StorageClass
         | Resource::Budget
-        | Resource::DaemonSet => Content::kept(source()),
-        _ => Content::on_demand(source, cluster.parsed.clone()),
+        | Resource::DaemonSet => LazyJson::always_parsed(source()),
+        _ => LazyJson::on_demand(source, cluster.parsed.clone()),
     });
     cluster.replace(id, content)
 }
@@ -97,5 +97,5 @@ pub fn workload_of(cluster: &Cluster, id: &Id) -> Option<Id> {
 /// How many pods have no node.
 #[must_use]
 pub fn unscheduled_count(cluster: &Cluster) -> usize {
-    cluster.load_of("")
+    cluster.pod_count_on("")
 }

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use crate::object::{Object, Resource, digest, number};
 use crate::plan::is_same;
 use crate::rules::{self, Rules};
-use crate::state::{ANNOTATION, Outcome, State};
+use crate::state::{ANNOTATION, PodOutcome, State};
 use crate::{
-    Millis, Pass, Verb, address, conditions, container_events, failed_pull, outage, resize, time,
+    Millis, ReconcilePass, Verb, address, conditions, container_events, failed_pull, outage, resize, time,
 };
 
 /// The exit code after SIGKILL.
@@ -29,7 +29,7 @@ const OWN_CONDITIONS: [&str; 5] =
 
 /// What the containers are doing.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum ContainerStage {
     Pulling,
     Running { ready: bool },
     Crashing { code: u8, restarts: i64 },
@@ -38,7 +38,7 @@ enum Stage {
 
 /// Computes and writes the status of a pod on a simulated node.
 /// Upstream: `Kubelet.generateAPIPodStatus`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     let Some(node) = pass
         .cluster
@@ -54,22 +54,22 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         time::after(pod.status().member("startTime"), pod.spec().int("activeDeadlineSeconds"));
     let mut status = pod.status().clone();
     if pod.is_deleted {
-        let Some(code) = stop(pass) else { return container_events::note(pass, &status) };
-        enter(pass, node, &mut status, Stage::Ended(code), None);
+        let Some(code) = exit_code_once_stopped(pass) else { return container_events::add_for_status(pass, &status) };
+        apply_stage(pass, node, &mut status, ContainerStage::Ended(code), None);
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
-        enter(pass, node, &mut status, Stage::Ended(KILLED), None);
+        apply_stage(pass, node, &mut status, ContainerStage::Ended(KILLED), None);
         status.set("reason", "DeadlineExceeded");
         status.set("message", "Pod was active on the node longer than the specified deadline");
-    } else if let Some(outcome) = wanted(pass) {
-        let state = current(pass, outcome);
+    } else if let Some(outcome) = desired_outcome(pass) {
+        let state = current_state(pass, outcome);
         let stage = next_stage(pass, state);
         let of_rules = pod.annotation(ANNOTATION).is_none().then_some(outcome);
-        enter(pass, node, &mut status, stage, of_rules);
+        apply_stage(pass, node, &mut status, stage, of_rules);
         failed_pull::back_off(pass, &mut status, Some(outcome));
-    } else if failed_pull::is_waiting(first(pod)) {
+    } else if failed_pull::is_waiting(first_container_status(pod)) {
         failed_pull::back_off(pass, &mut status, None);
-    } else if (pod.spec().has("readinessGates") || outage::is_marked(pod, node))
-        && conditions::holds(&status, "ContainersReady")
+    } else if (pod.spec().has("readinessGates") || outage::is_unready_due_to_node(pod, node))
+        && conditions::is_true(&status, "ContainersReady")
     {
         let ready = gated_readiness(pod, node);
         conditions::set(&mut status, ready, &pass.timestamp());
@@ -78,27 +78,27 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         address::add_ipv6(&mut status);
     }
     if status.has("startTime") {
-        run_ephemeral(pass, &mut status);
+        set_ephemeral_statuses(pass, &mut status);
         resize::apply(pass, node, &mut status);
     }
     if !is_same(&status, pod.status()) {
         status.set("observedGeneration", pod.generation());
-        container_events::note(pass, &status);
+        container_events::add_for_status(pass, &status);
         pass.set_status(status);
     }
 }
 
 /// Removes a deleted pod that has ended.
-pub(crate) fn finish_deletion(pass: &mut Pass<'_>) {
+pub(crate) fn finish_deletion(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
-    if pod.summary.is_in_grace_period || is_stranded(pass) {
+    if pod.summary.is_in_grace_period || is_deletion_half_done(pass) {
         pass.delete(Verb::DeleteNow, pod);
     }
 }
 
 /// Whether a pod's deletion was left half done. A DELETE sets `deletionTimestamp` and then removes
 /// the pod, and a server shutdown or an admission denial can prevent the second step.
-fn is_stranded(pass: &mut Pass<'_>) -> bool {
+fn is_deletion_half_done(pass: &mut ReconcilePass<'_>) -> bool {
     let pod = pass.object;
     pod.is_deleted
         && pod.summary.finalizers.is_empty()
@@ -107,12 +107,12 @@ fn is_stranded(pass: &mut Pass<'_>) -> bool {
 }
 
 /// The exit code of a deleted pod's containers, once they have stopped.
-fn stop(pass: &mut Pass<'_>) -> Option<u8> {
+fn exit_code_once_stopped(pass: &mut ReconcilePass<'_>) -> Option<u8> {
     let pod = pass.object;
-    if !first(pod)["state"].has("running") {
+    if !first_container_status(pod)["state"].has("running") {
         return Some(KILLED);
     }
-    let takes = wanted(pass).map_or(0, |outcome| outcome.stops_in);
+    let takes = desired_outcome(pass).map_or(0, |outcome| outcome.stops_in);
     let grace = number(pod.metadata(), "deletionGracePeriodSeconds").saturating_mul(1000);
     if takes.min(grace) > 0 {
         // `deletionTimestamp` is the end of the grace period, rounded down to a second.
@@ -125,11 +125,11 @@ fn stop(pass: &mut Pass<'_>) -> Option<u8> {
 }
 
 /// Sets the statuses of the ephemeral containers, which run until the pod ends.
-fn run_ephemeral(pass: &Pass<'_>, status: &mut Value) {
+fn set_ephemeral_statuses(pass: &ReconcilePass<'_>, status: &mut Value) {
     const STATUSES: &str = "ephemeralContainerStatuses";
     let pod = pass.object;
     let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
-    let stage = if has_ended { Stage::Ended(KILLED) } else { Stage::Running { ready: false } };
+    let stage = if has_ended { ContainerStage::Ended(KILLED) } else { ContainerStage::Running { ready: false } };
     let old: BTreeMap<_, _> =
         pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
     let each = pod.spec().items("ephemeralContainers").iter().map(|container| {
@@ -151,18 +151,18 @@ fn container_id(pod: &Object, container: &Value, suffix: &str) -> String {
 }
 
 /// The status of the first container. All regular containers of a simulated pod share one state.
-fn first(pod: &Object) -> &Value {
+fn first_container_status(pod: &Object) -> &Value {
     &pod.status().member("containerStatuses")[0]
 }
 
 /// Returns the pod's simulated behaviour, from its annotation or from the rules. `None` means that
 /// its status is left alone.
-fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
+fn desired_outcome(pass: &mut ReconcilePass<'_>) -> Option<PodOutcome> {
     let pod = pass.object;
     let (place, state) = if let Some(own) = pod.annotation(ANNOTATION) {
         ("pod", own.parse())
     } else if pod.status().has("startTime") || pod.status().text("phase") != "Pending" {
-        return Outcome::of_container_id(first(pod).text("containerID"));
+        return PodOutcome::of_container_id(first_container_status(pod).text("containerID"));
     } else {
         let namespace = pass.cluster.get(Resource::Namespace, "", &pod.id.namespace);
         let rules =
@@ -184,7 +184,7 @@ fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
 }
 
 /// Returns the state that the pod should be in now. For `A for 5s then B`, it depends on the time.
-fn current(pass: &mut Pass<'_>, outcome: Outcome) -> State {
+fn current_state(pass: &mut ReconcilePass<'_>, outcome: PodOutcome) -> State {
     let Some((lasts, next)) = outcome.then else { return outcome.first };
     let pod = pass.object;
     let mut since = &pod.status()["startTime"];
@@ -193,7 +193,7 @@ fn current(pass: &mut Pass<'_>, outcome: Outcome) -> State {
         if restart_time(pod).is_some_and(|time| !pass.has_reached(time)) {
             return next;
         }
-        since = &first(pod)["state"]["running"]["startedAt"];
+        since = &first_container_status(pod)["state"]["running"]["startedAt"];
     }
     // Add a second, because timestamps are rounded down and the state must not end early.
     let is_over = time::after(since, Some(1)).is_some_and(|start| pass.has_reached(start + lasts));
@@ -202,15 +202,15 @@ fn current(pass: &mut Pass<'_>, outcome: Outcome) -> State {
 
 /// When the back-off ends, if the containers have crashed.
 fn restart_time(pod: &Object) -> Option<Millis> {
-    let container = Some(first(pod)).filter(|container| container["state"].has("waiting"))?;
+    let container = Some(first_container_status(pod)).filter(|container| container["state"].has("waiting"))?;
     let crashed = time::parse(&container["lastState"]["terminated"]["finishedAt"])?;
     Some(crashed + time::backoff(number(container, "restartCount")))
 }
 
-fn next_stage(pass: &mut Pass<'_>, state: State) -> Stage {
+fn next_stage(pass: &mut ReconcilePass<'_>, state: State) -> ContainerStage {
     let pod = pass.object;
     let code = match state {
-        State::Ready | State::Unready => return Stage::Running { ready: state == State::Ready },
+        State::Ready | State::Unready => return ContainerStage::Running { ready: state == State::Ready },
         State::ImageError => {
             let image = pod.spec()["containers"][0].text("image");
             let error = failed_pull::error(image);
@@ -220,38 +220,38 @@ fn next_stage(pass: &mut Pass<'_>, state: State) -> Stage {
                     "Failed to pull image {image:?}: {error}; the simulated state is image-error"
                 ),
             );
-            return Stage::Pulling;
+            return ContainerStage::Pulling;
         }
         State::Exit(code) => code,
     };
     match (pod.spec().text("restartPolicy"), code) {
         ("Always", _) | ("OnFailure", 1..) => {
-            let restarts = number(first(pod), "restartCount");
+            let restarts = number(first_container_status(pod), "restartCount");
             let is_due = restart_time(pod).is_none_or(|time| pass.has_reached(time));
             pass.warn("BackOff", "Back-off restarting failed container");
-            Stage::Crashing { code, restarts: restarts + i64::from(is_due) }
+            ContainerStage::Crashing { code, restarts: restarts + i64::from(is_due) }
         }
-        _ if pod.status().text("phase") == "Pending" => Stage::Running { ready: true },
-        _ => Stage::Ended(code),
+        _ if pod.status().text("phase") == "Pending" => ContainerStage::Running { ready: true },
+        _ => ContainerStage::Ended(code),
     }
 }
 
-fn enter(
-    pass: &mut Pass<'_>,
+fn apply_stage(
+    pass: &mut ReconcilePass<'_>,
     node: &Object,
     status: &mut Value,
-    stage: Stage,
-    of_rules: Option<Outcome>,
+    stage: ContainerStage,
+    of_rules: Option<PodOutcome>,
 ) {
     let (pod, now) = (pass.object, pass.timestamp());
     status.set("observedGeneration", pod.generation());
     status.set(
         "phase",
         match stage {
-            Stage::Pulling => "Pending",
-            Stage::Running { .. } | Stage::Crashing { .. } => "Running",
-            Stage::Ended(0) => "Succeeded",
-            Stage::Ended(_) => "Failed",
+            ContainerStage::Pulling => "Pending",
+            ContainerStage::Running { .. } | ContainerStage::Crashing { .. } => "Running",
+            ContainerStage::Ended(0) => "Succeeded",
+            ContainerStage::Ended(_) => "Failed",
         },
     );
     status.set_absent("startTime", now.clone());
@@ -263,7 +263,7 @@ fn enter(
             status.set(one, address);
         }
     }
-    let suffix = of_rules.map(Outcome::id_suffix).unwrap_or_default();
+    let suffix = of_rules.map(PodOutcome::id_suffix).unwrap_or_default();
     for (containers, statuses) in CONTAINER_LISTS {
         let old: BTreeMap<_, _> =
             pod.status().items(statuses).iter().map(|old| (old.text("name"), old)).collect();
@@ -274,14 +274,14 @@ fn enter(
             let mut status = container_status(
                 container,
                 old,
-                if runs_once { Stage::Ended(0) } else { stage },
+                if runs_once { ContainerStage::Ended(0) } else { stage },
                 &now,
             );
-            status.set("ready", runs_once || stage == Stage::Running { ready: true });
+            status.set("ready", runs_once || stage == ContainerStage::Running { ready: true });
             if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
-                resize::allocate(&mut status, if old.has("resources") { old } else { container });
+                resize::set_allocated_resources(&mut status, if old.has("resources") { old } else { container });
             }
-            if runs_once || stage != Stage::Pulling || !suffix.is_empty() {
+            if runs_once || stage != ContainerStage::Pulling || !suffix.is_empty() {
                 status.set("containerID", container_id(pod, container, &suffix));
             }
             status
@@ -294,7 +294,7 @@ fn enter(
     set_conditions(pod, node, status, stage, &now);
 }
 
-fn container_status(container: &Value, old: &Value, stage: Stage, now: &Value) -> Value {
+fn container_status(container: &Value, old: &Value, stage: ContainerStage, now: &Value) -> Value {
     let (image, state) = (container.text("image"), old.member("state"));
     let started = state["running"].get("startedAt").unwrap_or(now);
     let terminated = |code: u8| {
@@ -307,12 +307,12 @@ fn container_status(container: &Value, old: &Value, stage: Stage, now: &Value) -
     let mut status = json!({
         "name": container["name"], "image": image, "imageID": "",
         "lastState": old["lastState"], "restartCount": number(old, "restartCount"),
-        "started": matches!(stage, Stage::Running { .. }),
+        "started": matches!(stage, ContainerStage::Running { .. }),
     });
     let state = match stage {
-        Stage::Pulling => failed_pull::state(image, old),
-        Stage::Running { .. } => json!({ "running": { "startedAt": started } }),
-        Stage::Crashing { code, restarts } => {
+        ContainerStage::Pulling => failed_pull::state(image, old),
+        ContainerStage::Running { .. } => json!({ "running": { "startedAt": started } }),
+        ContainerStage::Crashing { code, restarts } => {
             if status["restartCount"] != restarts
                 || status["lastState"]["terminated"]["exitCode"] != code
             {
@@ -321,18 +321,18 @@ fn container_status(container: &Value, old: &Value, stage: Stage, now: &Value) -
             }
             waiting("CrashLoopBackOff", "back-off restarting failed container")
         }
-        Stage::Ended(_) if state.has("terminated") => state.clone(),
-        Stage::Ended(code) => terminated(code),
+        ContainerStage::Ended(_) if state.has("terminated") => state.clone(),
+        ContainerStage::Ended(code) => terminated(code),
     };
     status.set("state", state);
     status
 }
 
-fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: Stage, now: &Value) {
+fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: ContainerStage, now: &Value) {
     let (reason, message) = match stage {
-        Stage::Running { ready: true } => ("", String::new()),
-        Stage::Ended(0) => ("PodCompleted", String::new()),
-        Stage::Ended(_) => ("PodFailed", String::new()),
+        ContainerStage::Running { ready: true } => ("", String::new()),
+        ContainerStage::Ended(0) => ("PodCompleted", String::new()),
+        ContainerStage::Ended(_) => ("PodFailed", String::new()),
         _ => {
             let names: Vec<_> = pod
                 .spec()
@@ -345,11 +345,11 @@ fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: Stage,
     };
     let readiness = |kind| conditions::new(kind, reason.is_empty(), reason, &message);
     for condition in [
-        conditions::new("PodReadyToStartContainers", !matches!(stage, Stage::Ended(_)), "", ""),
+        conditions::new("PodReadyToStartContainers", !matches!(stage, ContainerStage::Ended(_)), "", ""),
         conditions::new(
             "Initialized",
             true,
-            if stage == Stage::Ended(0) { reason } else { "" },
+            if stage == ContainerStage::Ended(0) { reason } else { "" },
             "",
         ),
         if reason.is_empty() { gated_readiness(pod, node) } else { readiness("Ready") },
@@ -370,8 +370,8 @@ fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: Stage,
 /// Computes the Ready condition from the readiness gates and the node's health, for a pod whose
 /// containers are ready.
 fn gated_readiness(pod: &Object, node: &Object) -> Value {
-    if outage::is_down(node) && outage::is_marked(pod, node) {
-        return outage::mark();
+    if outage::is_down(node) && outage::is_unready_due_to_node(pod, node) {
+        return outage::not_ready_condition();
     }
     let mut gates =
         pod.spec().items("readinessGates").iter().map(|gate| gate.text("conditionType"));

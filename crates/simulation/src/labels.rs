@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_empty_value_is_not_an_absent_one() {
+    fn an_empty_label_value_does_not_match_a_missing_label() {
         let map =
             TextMap::of(json!({ "labels": { "b": "é", "ab": "", "a": "b" } }).entries("labels"));
         assert!(map.pairs().eq([("a", "b"), ("ab", ""), ("b", "é")]));

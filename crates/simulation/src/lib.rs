@@ -71,13 +71,13 @@ mod volume;
 mod waiting;
 mod zone;
 
-use self::budget::Budget;
+use self::budget::WriteBudget;
 pub use self::cluster::Cluster;
 pub use self::event::Event;
 pub use self::node::{NODES_MAX, new_node};
 use self::object::Object;
 pub use self::object::{Id, Resource};
-use self::plan::Pass;
+use self::plan::ReconcilePass;
 pub use self::plan::{Failure, Plan, Verb, Write};
 pub use self::state::LOG_ANNOTATION;
 pub use self::time::{Millis, backoff};
@@ -112,7 +112,7 @@ pub struct Controller {
     pub program: Program,
     /// The `source.component` of the controller's Events. It defaults to `account`.
     source: &'static str,
-    sync: fn(&mut Pass<'_>),
+    sync: fn(&mut ReconcilePass<'_>),
     /// Cheap predicates that an object must satisfy for `sync` to run. They save work, because most
     /// changes to a pod concern only one of the pod controllers.
     conditions: &'static [fn(&Cluster, &Object) -> bool],
@@ -139,13 +139,13 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     Heartbeat Node "kubelet" [] node::renew_lease;
     Scheduler Pod "default-scheduler" ["scheduler"] scheduler::sync where scheduler::needs_node;
     ControllerManager Node "node-controller" ["nodelifecycle", "node-lifecycle"] node::reconcile;
-    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod where node::lacks_kubelet;
+    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod where node::needs_garbage_collection;
     ControllerManager ReplicaSet "replicaset-controller" ["replicaset"] replica_set::sync;
     ControllerManager Deployment "deployment-controller" ["deployment"] deployment::sync;
     ControllerManager StatefulSet "statefulset-controller" ["statefulset"] stateful_set::sync;
     ControllerManager DaemonSet "daemon-set-controller" as "daemonset-controller" ["daemonset"] daemon_set::sync;
     ControllerManager Job "job-controller" ["job"] job::sync;
-    ControllerManager Pod "job-controller" ["job"] job::release_orphan where job::is_orphan;
+    ControllerManager Pod "job-controller" ["job"] job::remove_orphan_finalizer where job::is_orphan;
     ControllerManager Job "ttl-after-finished-controller" ["ttl-after-finished"] job::expire;
     ControllerManager Claim "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::bind;
     ControllerManager Volume "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::set_phase;
@@ -155,7 +155,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Budget "disruption-controller" as "controllermanager" ["disruption"] disruption::sync;
     Provider Claim "persistent-volume-provisioner" ["provisioner"] volume::provision;
     Provider Volume "persistent-volume-provisioner" ["provisioner"] reclaim::sync;
-    Provider Service "service-controller" ["service", "service-lb"] service::balance;
+    Provider Service "service-controller" ["service", "service-lb"] service::sync_load_balancer;
     Kubelet Node "kubelet" [] node::create_lease;
     ControllerManager ReplicationController "replication-controller" ["replicationcontroller"] replica_set::sync;
     ControllerManager CronJob "cronjob-controller" ["cronjob"] cron_job::sync;
@@ -163,21 +163,21 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Secret "tokens-controller" ["serviceaccount-token"] credentials::fill_secret;
     ControllerManager CertificateRequest "certificate-controller" ["csrsigning", "certificatesigningrequest-signing"] credentials::sign_request;
     ControllerManager Pod "node-controller" as "taint-eviction-controller" ["taint-eviction"] eviction::sync where eviction::is_on_tainted_node;
-    ControllerManager Pod "disruption-controller" ["disruption"] eviction::clear_stale_mark where eviction::is_only_marked;
+    ControllerManager Pod "disruption-controller" ["disruption"] eviction::clear_stale_disruption_target where eviction::is_undeleted_disruption_target;
     ControllerManager Pod "ephemeral-volume-controller" as "ephemeral_volume" ["ephemeral-volume"] ephemeral::sync where ephemeral::needs_claims;
-    ControllerManager Pod "node-controller" ["nodelifecycle", "node-lifecycle"] outage::sync where outage::needs_mark;
+    ControllerManager Pod "node-controller" ["nodelifecycle", "node-lifecycle"] outage::sync where outage::is_ready_on_down_node;
 };
 
 impl Controller {
     /// Decides what to do about one object. `failure` is the rejected write of its last plan.
     #[must_use]
     pub fn plan(&self, cluster: &Cluster, id: &Id, now: Millis, failure: Option<&Failure>) -> Plan {
-        self.plan_within(cluster, id, now, failure, None, usize::MAX)
+        self.plan_with_create_limit(cluster, id, now, failure, None, usize::MAX)
     }
 
     /// Like [`Self::plan`], but stops creating objects after `allowance` size units. `deadline` is
     /// carried over from the previous plan.
-    fn plan_within(
+    fn plan_with_create_limit(
         &self,
         cluster: &Cluster,
         id: &Id,
@@ -188,9 +188,9 @@ impl Controller {
     ) -> Plan {
         let is_concerned = |object: &&Object| deadline.is_some() || self.concerns(cluster, object);
         let Some(object) = cluster.object(id).filter(is_concerned) else { return Plan::default() };
-        let (plan, budget) = (Plan::default(), Budget::new(object, allowance));
+        let (plan, budget) = (Plan::default(), WriteBudget::new(object, allowance));
         let mut pass =
-            Pass { cluster, object, now, failure, deadline, plan, budget, took_last: false };
+            ReconcilePass { cluster, object, now, failure, deadline, plan, budget, was_last_write_planned: false };
         (self.sync)(&mut pass);
         let Plan { writes, warnings, reports, .. } = &pass.plan;
         if !writes.is_empty() || !warnings.is_empty() || !reports.is_empty() {

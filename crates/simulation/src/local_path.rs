@@ -10,7 +10,7 @@ pub(crate) const PROVISIONER: &str = "rancher.io/local-path";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Why the local-path provisioner refuses this file system claim, if it does.
-pub(crate) fn refusal(claim: &Object) -> Option<&'static str> {
+pub(crate) fn unsupported_reason(claim: &Object) -> Option<&'static str> {
     let spec = claim.spec();
     let is_shared = |mode: &Value| mode != "ReadWriteOnce" && mode != "ReadWriteOncePod";
     if spec.has("selector") {
@@ -23,7 +23,7 @@ pub(crate) fn refusal(claim: &Object) -> Option<&'static str> {
 }
 
 /// Makes a new volume a `hostPath` volume with affinity to `node`.
-pub(crate) fn place(volume: &mut Value, claim: &Object, node: &Object) {
+pub(crate) fn pin_volume_to_node(volume: &mut Value, claim: &Object, node: &Object) {
     let path = format!(
         "/var/local-path-provisioner/{}_{}_{}",
         volume["metadata"].text("name"),
@@ -31,14 +31,14 @@ pub(crate) fn place(volume: &mut Value, claim: &Object, node: &Object) {
         claim.name()
     );
     let term = match node.labels().value_of(HOSTNAME) {
-        Some(host) => json!({ "matchExpressions": [is(HOSTNAME, host)] }),
-        None => json!({ "matchFields": [is("metadata.name", node.name())] }),
+        Some(host) => json!({ "matchExpressions": [equals_requirement(HOSTNAME, host)] }),
+        None => json!({ "matchFields": [equals_requirement("metadata.name", node.name())] }),
     };
     volume["metadata"]["annotations"].set("local.path.provisioner/selected-node", node.name());
     volume["spec"].set("hostPath", json!({ "path": path, "type": "DirectoryOrCreate" }));
     volume["spec"].set("nodeAffinity", json!({ "required": { "nodeSelectorTerms": [term] } }));
 }
 
-fn is(key: &str, value: &str) -> Value {
+fn equals_requirement(key: &str, value: &str) -> Value {
     json!({ "key": key, "operator": "In", "values": [value] })
 }

@@ -7,18 +7,18 @@ use crate::Id;
 /// The positions in `Cluster::slots` of the objects under one index key, ordered by id. Most keys
 /// have a single object, so `One` avoids a map of 600 bytes.
 #[derive(Debug)]
-pub(crate) enum Members {
+pub(crate) enum IndexMembers {
     One(Id, usize),
     Many(BTreeMap<Id, usize>),
 }
 
-impl Default for Members {
+impl Default for IndexMembers {
     fn default() -> Self {
         Self::Many(BTreeMap::new())
     }
 }
 
-impl Members {
+impl IndexMembers {
     pub(crate) fn len(&self) -> usize {
         match self {
             Self::One(..) => 1,

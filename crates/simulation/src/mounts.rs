@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use api::selector::Selector;
 
 use crate::cluster::Cluster;
-use crate::csi::{self, Attachments};
+use crate::csi::{self, CsiAttachments};
 use crate::object::Object;
 use crate::volume;
 
@@ -14,33 +14,33 @@ const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bin
 
 /// Filters nodes by a pod's claims. Whatever does not depend on the node is computed once, in
 /// `new`.
-pub(crate) struct Mounts<'a> {
+pub(crate) struct VolumeFilter<'a> {
     cluster: &'a Cluster,
     claims: &'a [&'a Object],
-    attachments: Vec<Attachments<'a>>,
+    attachments: Vec<CsiAttachments<'a>>,
     /// The claims without a volume, smallest first.
-    unbound: Vec<Unbound<'a>>,
+    unbound: Vec<UnboundClaim<'a>>,
 }
 
 /// A claim that has no volume yet.
-struct Unbound<'a> {
+struct UnboundClaim<'a> {
     claim: &'a Object,
     nodes_with_room: Option<Vec<Selector>>,
 }
 
-impl<'a> Mounts<'a> {
+impl<'a> VolumeFilter<'a> {
     pub(crate) fn new(cluster: &'a Cluster, claims: &'a [&'a Object]) -> Self {
         let mut unbound: Vec<_> = claims
             .iter()
             .filter(|claim| {
                 !volume::is_bound(claim) && volume::own_volume(cluster, claim).is_none()
             })
-            .map(|&claim| Unbound { claim, nodes_with_room: csi::nodes_with_room(cluster, claim) })
+            .map(|&claim| UnboundClaim { claim, nodes_with_room: csi::nodes_with_room(cluster, claim) })
             .collect();
-        let size = |it: &Unbound<'_>| volume::requested(it.claim);
+        let size = |it: &UnboundClaim<'_>| volume::requested_storage(it.claim);
         unbound
             .sort_by(|left, right| size(left).partial_cmp(&size(right)).unwrap_or(Ordering::Equal));
-        Self { cluster, claims, attachments: Attachments::of(cluster, claims), unbound }
+        Self { cluster, claims, attachments: CsiAttachments::of(cluster, claims), unbound }
     }
 
     pub(crate) fn unschedulable_reason(&self, node: &Object) -> Option<String> {
@@ -54,24 +54,24 @@ impl<'a> Mounts<'a> {
                 "node(s) didn't match PersistentVolume's node affinity"
             }
             Some(_) => NO_VOLUME,
-            None => self.shortage(node)?,
+            None => self.unbound_claims_error(node)?,
         };
         Some(why.to_owned())
     }
 
     /// Why the unbound claims cannot all get a volume on this node. Each needs a free volume of its
     /// own, or a new one. Upstream: `FindPodVolumes`.
-    fn shortage(&self, node: &Object) -> Option<&'static str> {
-        if self.unbound.iter().all(|it| it.obstacle(self.cluster, node).is_none()) {
+    fn unbound_claims_error(&self, node: &Object) -> Option<&'static str> {
+        if self.unbound.iter().all(|it| it.provisioning_error(self.cluster, node).is_none()) {
             return None;
         }
         let mut taken = BTreeSet::new();
         for unbound in &self.unbound {
             if let Some(free) =
-                volume::smallest_fit(self.cluster, unbound.claim, Some(node), &taken)
+                volume::smallest_matching_volume(self.cluster, unbound.claim, Some(node), &taken)
             {
                 taken.insert(free.name());
-            } else if let Some(why) = unbound.obstacle(self.cluster, node) {
+            } else if let Some(why) = unbound.provisioning_error(self.cluster, node) {
                 return Some(why);
             }
         }
@@ -79,9 +79,9 @@ impl<'a> Mounts<'a> {
     }
 }
 
-impl Unbound<'_> {
+impl UnboundClaim<'_> {
     /// Why no volume can be provisioned for this node. Upstream: `checkVolumeProvisions`.
-    fn obstacle(&self, cluster: &Cluster, node: &Object) -> Option<&'static str> {
+    fn provisioning_error(&self, cluster: &Cluster, node: &Object) -> Option<&'static str> {
         if !volume::can_provision(cluster, self.claim, node) {
             return Some(NO_VOLUME);
         }

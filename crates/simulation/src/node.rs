@@ -4,7 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource};
-use crate::{Cluster, Millis, Pass, Verb, address, conditions, eviction, kubelet, time};
+use crate::{Cluster, Millis, ReconcilePass, Verb, address, conditions, eviction, kubelet, time};
 
 /// The most nodes that a server starts with.
 pub const NODES_MAX: u32 = 5000;
@@ -27,7 +27,7 @@ pub fn named_node(name: &str, index: u32, version: &str, now: Millis) -> Value {
         "operatingSystem": "linux", "architecture": "amd64", "kubeletVersion": version,
         "containerRuntimeVersion": "simulated://0",
     } });
-    complete(&mut status, name, &address::nth(index + 1), &time::format(now));
+    fill_missing_status(&mut status, name, &address::nth_address(index + 1), &time::format(now));
     let mut labels = json!({
         "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
     });
@@ -47,14 +47,14 @@ fn set_beta_labels(labels: &mut Value) {
 
 /// Fills in the missing fields of a node's status, and keeps the fields that a test has written.
 /// Upstream: `Kubelet.setNodeStatus`.
-pub(crate) fn register(pass: &mut Pass<'_>) {
+pub(crate) fn register(pass: &mut ReconcilePass<'_>) {
     let mut status = pass.object.status().clone();
     let Some(address) = address::assign(pass) else { return };
-    complete(&mut status, pass.object.name(), &address, &pass.timestamp());
+    fill_missing_status(&mut status, pass.object.name(), &address, &pass.timestamp());
     pass.set_status(status);
 }
 
-fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
+fn fill_missing_status(status: &mut Value, name: &str, address: &str, now: &Value) {
     let pods = PODS_MAX.to_string();
     let resources =
         json!({ "cpu": "32", "ephemeral-storage": "1Ti", "memory": "128Gi", "pods": pods });
@@ -82,7 +82,7 @@ const UNAVAILABLE: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes
 /// Updates a node's taints to match its conditions and `spec.unschedulable`, and sets its beta
 /// labels.
 /// Upstream: `doNoScheduleTaintingPass`.
-pub(crate) fn reconcile(pass: &mut Pass<'_>) {
+pub(crate) fn reconcile(pass: &mut ReconcilePass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
     if node.is_ready() {
@@ -90,7 +90,7 @@ pub(crate) fn reconcile(pass: &mut Pass<'_>) {
         // `kubectl taint` has no `timeAdded`, and stays.
         taints.retain(|it| !(UNAVAILABLE.contains(&it.text("key")) && it.has("timeAdded")));
     }
-    let has = |condition| conditions::holds(node.status(), condition);
+    let has = |condition| conditions::is_true(node.status(), condition);
     for (name, is_wanted) in [
         ("not-ready", !node.is_ready()),
         ("unschedulable", node.spec().flag("unschedulable")),
@@ -108,7 +108,7 @@ pub(crate) fn reconcile(pass: &mut Pass<'_>) {
                 .push(json!({ "key": key, "effect": "NoSchedule", "timeAdded": pass.timestamp() }));
         }
     }
-    pass.ignores(
+    pass.warn_not_simulated_if(
         conditions::find(node.status(), "Ready")["status"] == "False",
         "eviction because a node is not ready",
     );
@@ -120,7 +120,7 @@ pub(crate) fn reconcile(pass: &mut Pass<'_>) {
 
 /// Creates the node's heartbeat Lease if it is missing.
 /// Upstream: `ensureLease`.
-pub(crate) fn create_lease(pass: &mut Pass<'_>) {
+pub(crate) fn create_lease(pass: &mut ReconcilePass<'_>) {
     let node = pass.object;
     if !node.is_deleted && pass.cluster.get(Resource::Lease, LEASES, node.name()).is_none() {
         let owner =
@@ -133,7 +133,7 @@ pub(crate) fn create_lease(pass: &mut Pass<'_>) {
 
 /// Renews the node's heartbeat Lease every ten seconds.
 /// Upstream: `retryUpdateLease`.
-pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
+pub(crate) fn renew_lease(pass: &mut ReconcilePass<'_>) {
     let Some(lease) = pass.cluster.get(Resource::Lease, LEASES, pass.object.name()) else { return };
     if time::after(&lease.spec()["renewTime"], Some(10)).is_none_or(|due| pass.has_reached(due)) {
         let spec = lease_spec(pass);
@@ -142,7 +142,7 @@ pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
     }
 }
 
-fn lease_spec(pass: &Pass<'_>) -> Value {
+fn lease_spec(pass: &ReconcilePass<'_>) -> Value {
     let now = pass.timestamp().as_str().map(|now| now.replace('Z', ".000000Z"));
     json!({ "holderIdentity": pass.object.name(), "leaseDurationSeconds": 40, "renewTime": now })
 }
@@ -160,20 +160,20 @@ fn is_failed_as_orphan(pod: &Object) -> bool {
 
 /// Whether the pod garbage collector must clean up this pod. A pod whose node never existed is left
 /// waiting. A pod that [`collect_pod`] has marked as failed is deleted even if its node is back.
-pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
+pub(crate) fn needs_garbage_collection(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
         return !pod.is_deleted && is_failed_as_orphan(pod);
     }
-    pod.is_deleted || (!pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled"))
+    pod.is_deleted || (!pod.node().is_empty() && conditions::is_true(pod.status(), "PodScheduled"))
 }
 
 /// Marks a pod that has no node to run it as failed, and then deletes it.
 /// Upstream: `PodGCController.gcOrphaned`.
-pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
+pub(crate) fn collect_pod(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     // Check again: while a deadline is pending, this controller runs even if the node has come
     // back.
-    if !lacks_kubelet(pass.cluster, pod) {
+    if !needs_garbage_collection(pass.cluster, pod) {
         return;
     }
     if !pod.is_deleted && !is_failed_as_orphan(pod) {
@@ -187,11 +187,11 @@ pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
         let mut status = if pod.node().is_empty() {
             pod.status().clone()
         } else {
-            eviction::disrupted(pass, "DeletionByPodGC", ORPHANED)
+            eviction::disruption_target_status(pass, "DeletionByPodGC", ORPHANED)
         };
         status.set("phase", "Failed");
         for kind in ["Ready", "ContainersReady"] {
-            if conditions::holds(&status, kind) {
+            if conditions::is_true(&status, kind) {
                 let unready = conditions::new(kind, false, "PodFailed", "");
                 conditions::set(&mut status, unready, &pass.timestamp());
             }

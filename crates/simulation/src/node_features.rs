@@ -31,7 +31,7 @@ impl NodeFeatures {
 
     /// Whether the node has these features. A simulated node has all of them until someone writes
     /// its `declaredFeatures`.
-    pub(crate) fn are_on(self, node: &Object) -> bool {
+    pub(crate) fn are_supported_by(self, node: &Object) -> bool {
         NAMES.into_iter().zip(self.0).filter(|(_, is_needed)| *is_needed).all(|(name, _)| {
             let declared = node.status().items("declaredFeatures");
             declared.is_empty() || declared.iter().any(|feature| feature == name)

@@ -7,9 +7,9 @@ use api::quantity::Quantity;
 use kinds::admission::quota::Counted;
 use serde_json::{Value, json};
 
-use crate::content::{Content, Ticket};
+use crate::content::{LazyJson, ParseId};
 use crate::labels::{PodSelector, TextMap};
-use crate::summary::{Owner, PodSummary, Summary};
+use crate::summary::{ControllerRef, PodSummary, ObjectSummary};
 use crate::{Millis, bounds, conditions, time};
 
 macro_rules! resources {
@@ -114,8 +114,8 @@ static NO_POD: LazyLock<Arc<PodSummary>> = LazyLock::new(Arc::default);
 #[derive(Debug)]
 pub(crate) struct Object {
     pub(crate) id: Id,
-    content: Content,
-    pub(crate) summary: Summary,
+    content: LazyJson,
+    pub(crate) summary: ObjectSummary,
     pub(crate) pod: Arc<PodSummary>,
     pub(crate) is_deleted: bool,
     /// Whether it is a pod that has succeeded or failed.
@@ -133,7 +133,7 @@ pub(crate) struct Object {
 }
 
 impl Object {
-    pub(crate) fn new(id: Id, content: Content) -> Self {
+    pub(crate) fn new(id: Id, content: LazyJson) -> Self {
         let value = content.get(&id);
         let (spec, status) = (value.member("spec"), value.member("status"));
         let selector = Some(spec.member("selector")).filter(|selector| !selector.is_null());
@@ -155,7 +155,7 @@ impl Object {
             arrival: 0,
             units: OnceLock::new(),
             requests: OnceLock::new(),
-            summary: Summary::of(id.resource, value),
+            summary: ObjectSummary::of(id.resource, value),
             pod: match id.resource {
                 Resource::Pod => Arc::new(PodSummary::of(&id.namespace, value)),
                 _ => Arc::clone(&NO_POD),
@@ -167,7 +167,7 @@ impl Object {
 
     /// Copies the cached size and resource requests from the previous version, if the object was
     /// just marked for deletion and its spec is unchanged.
-    pub(crate) fn reuse_totals_of(&mut self, former: &Self) {
+    pub(crate) fn reuse_size_and_requests_of(&mut self, former: &Self) {
         // The deletion itself raises the generation.
         if self.is_deleted && !former.is_deleted && self.generation() - 1 == former.generation() {
             self.units.clone_from(&former.units);
@@ -177,7 +177,7 @@ impl Object {
 
     /// Drops the parsed JSON, unless it is newer than the parse that `ticket` identifies. First
     /// caches the size and the requests, which controllers read from many objects at once.
-    pub(crate) fn unload(&mut self, ticket: Ticket) {
+    pub(crate) fn drop_parsed_json(&mut self, ticket: ParseId) {
         if self.content.ticket() != Some(ticket) {
             return;
         }
@@ -185,7 +185,7 @@ impl Object {
         if self.id.resource == Resource::Pod && !self.has_ended {
             self.requests();
         }
-        self.content.unload();
+        self.content.drop_parsed_json();
     }
 
     /// Returns the object's JSON, parsing it if necessary. Loops over many pods should read
@@ -255,7 +255,7 @@ impl Object {
     }
 
     /// The owner reference to its controller.
-    pub(crate) fn controller(&self) -> Option<&Owner> {
+    pub(crate) fn controller(&self) -> Option<&ControllerRef> {
         self.summary.controller.as_deref()
     }
 
@@ -328,7 +328,7 @@ pub(crate) enum Round {
 }
 
 /// Resolves an `IntOrString` that is either an absolute number or a percentage of `total`.
-pub(crate) fn share(value: &Value, total: i64, round: Round) -> i64 {
+pub(crate) fn resolve_int_or_percent(value: &Value, total: i64, round: Round) -> i64 {
     let percent = value.as_str().and_then(|text| text.strip_suffix('%')?.parse::<i32>().ok());
     let rounding = if round == Round::Up { 99 } else { 0 };
     percent.map_or(value.as_i64().unwrap_or(0), |percent| {

@@ -5,7 +5,7 @@ use api::json::Fields;
 use serde_json::Value;
 
 use crate::object::{Object, Resource};
-use crate::{Cluster, Pass, conditions};
+use crate::{Cluster, ReconcilePass, conditions};
 
 /// The reason in the Ready condition of a pod whose node is down. Kubernetes uses it only in the
 /// event. Here it distinguishes our condition from a condition written by a test, which must stay.
@@ -17,24 +17,24 @@ pub(crate) fn is_down(node: &Object) -> bool {
     !node.is_ready() && !conditions::find(node.status(), "Ready").is_null()
 }
 
-pub(crate) fn needs_mark(cluster: &Cluster, pod: &Object) -> bool {
+pub(crate) fn is_ready_on_down_node(cluster: &Cluster, pod: &Object) -> bool {
     pod.is_ready() && cluster.get(Resource::Node, "", pod.node()).is_some_and(is_down)
 }
 
 /// Upstream: `MarkPodsNotReady`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let mut status = pass.object.status().clone();
-    conditions::set(&mut status, mark(), &pass.timestamp());
+    conditions::set(&mut status, not_ready_condition(), &pass.timestamp());
     pass.set_status(status);
     pass.warn(REASON, "Node is not ready");
 }
 
-pub(crate) fn mark() -> Value {
+pub(crate) fn not_ready_condition() -> Value {
     conditions::new("Ready", false, REASON, "")
 }
 
 /// Whether a pod is not ready because of its node.
-pub(crate) fn is_marked(pod: &Object, node: &Object) -> bool {
+pub(crate) fn is_unready_due_to_node(pod: &Object, node: &Object) -> bool {
     let ready = conditions::find(pod.status(), "Ready");
     ready.text("status") == "False"
         && match ready.text("reason") {

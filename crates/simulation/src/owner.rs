@@ -8,13 +8,13 @@ use serde_json::{Value, json};
 
 use crate::cluster::Index;
 use crate::object::{Object, Resource, digest, shortened};
-use crate::{Pass, Verb};
+use crate::{ReconcilePass, Verb};
 
-impl<'a> Pass<'a> {
+impl<'a> ReconcilePass<'a> {
     /// Returns the objects of `resource` that the reconciled object controls. If any must first be
     /// adopted or orphaned, plans those updates and returns `None`.
     /// Upstream: `ClaimObject`.
-    pub(crate) fn claim(
+    pub(crate) fn claim_children(
         &mut self,
         resource: Resource,
         is_member: impl Fn(&Object) -> bool,
@@ -23,7 +23,7 @@ impl<'a> Pass<'a> {
         let belongs = |object: &&Object| owner.selects(object) && is_member(object);
         let (owned, strays): (Vec<_>, Vec<_>) = cluster.owned(resource, owner).partition(belongs);
         if resource == Resource::Pod {
-            owned.iter().for_each(|pod| self.hold(pod));
+            owned.iter().for_each(|pod| self.count_as_owned(pod));
         }
         if owner.is_deleted {
             return Some(owned);
@@ -95,7 +95,7 @@ impl<'a> Pass<'a> {
             let is_own = |found: &Object| {
                 found.controller().is_some_and(|owner| owner.uid == self.object.uid())
             };
-            if self.sibling(resource, &name).is_none_or(is_own) {
+            if self.get_in_namespace(resource, &name).is_none_or(is_own) {
                 return (name, hash);
             }
             hash = digest(&hash);

@@ -8,17 +8,17 @@ use api::json::Fields;
 use api::selector::Selector;
 use serde_json::{Value, json};
 
-use crate::census::{Census, Count};
+use crate::census::{DomainCountCache, PodsPerDomain};
 use crate::cluster::Cluster;
 use crate::object::{Object, Resource};
-use crate::placement::{BLOCKING, Demands, REQUIRED};
+use crate::placement::{BLOCKING, NodeConstraints, REQUIRED};
 use crate::run::hash;
-use crate::term::Term;
-use crate::verdicts::Needs;
+use crate::term::AffinityTerm;
+use crate::verdicts::RequirementHashes;
 
 /// A topology spread constraint with `DoNotSchedule`.
 #[derive(Debug)]
-struct Spread {
+struct SpreadConstraint {
     /// Selects the pods to count. `None` selects no pod, as an empty selector does in
     /// kube-scheduler.
     pods: Option<Selector>,
@@ -31,7 +31,7 @@ struct Spread {
     honors_taints: bool,
 }
 
-impl Spread {
+impl SpreadConstraint {
     fn new(constraint: &Value, labels: &Value) -> Self {
         let pods = constraint.has("labelSelector").then(|| {
             let mut selector = constraint["labelSelector"].clone();
@@ -61,24 +61,24 @@ impl Spread {
 
 /// The required pod affinity terms and topology spread constraints of one pod.
 #[derive(Debug)]
-pub(crate) struct PeerRules {
+pub(crate) struct AffinityAndSpreadRules {
     namespace: String,
-    affinity: Vec<Term>,
-    spreads: Vec<Spread>,
+    affinity: Vec<AffinityTerm>,
+    spreads: Vec<SpreadConstraint>,
     /// A hash that is equal for pods with equivalent rules, such as the pods of one workload.
     pub(crate) hash: u64,
 }
 
-impl PeerRules {
+impl AffinityAndSpreadRules {
     /// `None` if the pod has no such rules, or already has a node.
     pub(crate) fn of(namespace: &str, pod: &Value) -> Option<Box<Self>> {
         let spec = Some(pod.member("spec")).filter(|spec| spec.is_blank("nodeName"))?;
         let labels = pod.member("metadata").member("labels");
         let terms = spec.member("affinity").member("podAffinity").items(REQUIRED);
-        let affinity: Vec<_> = terms.iter().map(|term| Term::new(namespace, term)).collect();
+        let affinity: Vec<_> = terms.iter().map(|term| AffinityTerm::new(namespace, term)).collect();
         let constraints = spec.items("topologySpreadConstraints").iter();
         let hard = constraints.filter(|it| it.text("whenUnsatisfiable") == "DoNotSchedule");
-        let spreads: Vec<_> = hard.map(|it| Spread::new(it, labels)).collect();
+        let spreads: Vec<_> = hard.map(|it| SpreadConstraint::new(it, labels)).collect();
         if affinity.is_empty() && spreads.is_empty() {
             return None;
         }
@@ -88,14 +88,14 @@ impl PeerRules {
     }
 
     /// Whether `pod` matches the affinity terms or any of the spread constraints.
-    pub(crate) fn counts(&self, cluster: &Cluster, pod: &Object) -> bool {
-        self.attracts(cluster, pod)
+    pub(crate) fn selects_pod(&self, cluster: &Cluster, pod: &Object) -> bool {
+        self.matches_affinity(cluster, pod)
             || (*pod.id.namespace == *self.namespace
                 && self.spreads.iter().any(|it| it.selects(pod)))
     }
 
     /// Whether `pod` satisfies the affinity. A single pod must match all terms.
-    fn attracts(&self, cluster: &Cluster, pod: &Object) -> bool {
+    fn matches_affinity(&self, cluster: &Cluster, pod: &Object) -> bool {
         !self.affinity.is_empty() && self.affinity.iter().all(|term| term.matches(cluster, pod))
     }
 }
@@ -103,22 +103,22 @@ impl PeerRules {
 /// Filters nodes by one pod's affinity and topology spread constraints. Upstream:
 /// `PodTopologySpread` and `InterPodAffinity`.
 #[derive(Default)]
-pub(crate) struct Peers<'a> {
+pub(crate) struct AffinityAndSpreadFilter<'a> {
     /// For each constraint: its topology key, its pod counts, and the most pods that a domain may
     /// have before this pod joins it.
-    spreads: Vec<(&'a str, Arc<Count>, usize)>,
-    affinity: Vec<(&'a str, Arc<Count>)>,
+    spreads: Vec<(&'a str, Arc<PodsPerDomain>, usize)>,
+    affinity: Vec<(&'a str, Arc<PodsPerDomain>)>,
     /// Whether this is the first pod of a group with affinity to itself, which may go to any
     /// domain.
     is_first: bool,
 }
 
-impl<'a> Peers<'a> {
+impl<'a> AffinityAndSpreadFilter<'a> {
     pub(crate) fn new(
         cluster: &'a Cluster,
         pod: &'a Object,
-        demands: &Demands<'_>,
-        census: &mut Census,
+        demands: &NodeConstraints<'_>,
+        census: &mut DomainCountCache,
     ) -> Self {
         let Some(rules) = pod.pod.peer_rules.as_deref() else { return Self::default() };
         let mut spreads = Vec::new();
@@ -126,18 +126,18 @@ impl<'a> Peers<'a> {
             let domain = |node: &'a Object| {
                 node.labels().value_of(&spread.key).filter(|_| {
                     rules.spreads.iter().all(|it| node.labels().value_of(&it.key).is_some())
-                        && (!spread.honors_affinity || demands.select(node))
-                        && (!spread.honors_taints || demands.tolerate_node(node, &BLOCKING))
+                        && (!spread.honors_affinity || demands.selects_node(node))
+                        && (!spread.honors_taints || demands.tolerates_node_taints(node, &BLOCKING))
                 })
             };
             let survey = || {
                 let domains: BTreeSet<_> =
                     cluster.list(Resource::Node, "").filter_map(domain).collect();
                 let selector = spread.pods.iter().filter(|_| !domains.is_empty());
-                let pods = selector.flat_map(|it| cluster.placed_matching(&rules.namespace, it));
+                let pods = selector.flat_map(|it| cluster.scheduled_pods_matching(&rules.namespace, it));
                 (domains.len(), pods.collect::<Vec<_>>())
             };
-            let rule = hash((rules.hash, index, Needs::of(pod).of_node));
+            let rule = hash((rules.hash, index, RequirementHashes::of(pod).of_node));
             let count = census.count(cluster, rule, survey, |other, node| {
                 let counts = other.id.namespace == pod.id.namespace && spread.selects(other);
                 if counts { domain(node) } else { None }
@@ -151,16 +151,16 @@ impl<'a> Peers<'a> {
         for term in &rules.affinity {
             let key = term.topology_key.as_str();
             if keys.insert(key) {
-                let survey = || (0, term.placed(cluster));
+                let survey = || (0, term.scheduled_pods(cluster));
                 let count =
                     census.count(cluster, hash((rules.hash, key)), survey, |other, node| {
-                        node.labels().value_of(key).filter(|_| rules.attracts(cluster, other))
+                        node.labels().value_of(key).filter(|_| rules.matches_affinity(cluster, other))
                     });
                 affinity.push((key, count));
             }
         }
         let is_first =
-            affinity.iter().all(|(_, count)| count.pods.is_empty()) && rules.attracts(cluster, pod);
+            affinity.iter().all(|(_, count)| count.pods.is_empty()) && rules.matches_affinity(cluster, pod);
         Self { spreads, affinity, is_first }
     }
 

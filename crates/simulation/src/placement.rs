@@ -23,13 +23,13 @@ pub(crate) fn evicting_taints(node: &Object) -> impl Iterator<Item = &Value> {
 }
 
 /// A pod's node selector, required node affinity and tolerations.
-pub(crate) struct Demands<'a> {
+pub(crate) struct NodeConstraints<'a> {
     spec: &'a Value,
     affinity: NodeSelector,
     tolerations: Tolerations<'a>,
 }
 
-impl<'a> Demands<'a> {
+impl<'a> NodeConstraints<'a> {
     pub(crate) fn of(spec: &'a Value, features: Features) -> Self {
         let affinity = NodeSelector::new(&spec.member("affinity")["nodeAffinity"][REQUIRED]);
         Self { spec, affinity, tolerations: Tolerations::of(spec, features) }
@@ -37,13 +37,13 @@ impl<'a> Demands<'a> {
 
     /// Whether the node matches the pod's `nodeName`, selector and affinity, and the pod tolerates
     /// the node's taints that have one of `effects`.
-    pub(crate) fn suit(&self, node: &Object, effects: &[&str]) -> bool {
+    pub(crate) fn allows_node(&self, node: &Object, effects: &[&str]) -> bool {
         ["", node.name()].contains(&self.spec.text("nodeName"))
-            && self.select(node)
-            && self.tolerate_node(node, effects)
+            && self.selects_node(node)
+            && self.tolerates_node_taints(node, effects)
     }
 
-    pub(crate) fn select(&self, node: &Object) -> bool {
+    pub(crate) fn selects_node(&self, node: &Object) -> bool {
         self.spec
             .entries("nodeSelector")
             .all(|(key, value)| node.labels().value_of(key) == value.as_str())
@@ -66,19 +66,19 @@ impl<'a> Demands<'a> {
 
     /// Whether the pod tolerates the node's taints with these effects. `tolerationSeconds: 0` does
     /// not count, or each evicted pod's replacement would return to the node.
-    pub(crate) fn tolerate_node(&self, node: &Object, effects: &[&str]) -> bool {
+    pub(crate) fn tolerates_node_taints(&self, node: &Object, effects: &[&str]) -> bool {
         let mut taints = node.spec().items("taints").iter();
         taints
-            .all(|taint| !effects.contains(&taint.text("effect")) || self.stay([taint]) != Some(0))
+            .all(|taint| !effects.contains(&taint.text("effect")) || self.tolerated_time([taint]) != Some(0))
     }
 
-    pub(crate) fn tolerate(&self, key: &str, effect: &str, value: &str) -> bool {
+    pub(crate) fn tolerates_taint(&self, key: &str, effect: &str, value: &str) -> bool {
         self.tolerations.first(key, effect, value).is_some()
     }
 
     /// How long the pod tolerates all these taints; `None` if without a limit.
     /// Upstream: `getMinTolerationTime`.
-    pub(crate) fn stay<'t>(&self, taints: impl IntoIterator<Item = &'t Value>) -> Option<Millis> {
+    pub(crate) fn tolerated_time<'t>(&self, taints: impl IntoIterator<Item = &'t Value>) -> Option<Millis> {
         let seconds = taints.into_iter().filter_map(|taint| {
             let [key, effect, value] = ["key", "effect", "value"].map(|field| taint.text(field));
             self.tolerations
@@ -148,7 +148,7 @@ impl HostPorts {
         self.0.is_empty()
     }
 
-    pub(crate) fn clash(&self, other: &Self) -> bool {
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
         let (fewer, more) =
             if self.0.len() < other.0.len() { (self, other) } else { (other, self) };
         fewer.0.iter().any(|(port, own)| {

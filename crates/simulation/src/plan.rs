@@ -1,10 +1,10 @@
-//! A controller's result (`Plan`), and its context while it runs (`Pass`).
+//! A controller's result (`Plan`), and its context while it runs (`ReconcilePass`).
 
 use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::bounds;
-use crate::budget::Budget;
+use crate::budget::WriteBudget;
 use crate::cluster::{Cluster, Index};
 use crate::event::{Event, FAILED_SCHEDULING};
 use crate::object::{Object, Resource};
@@ -110,7 +110,7 @@ impl Failure {
 }
 
 /// One run of a controller on one object.
-pub(crate) struct Pass<'a> {
+pub(crate) struct ReconcilePass<'a> {
     pub(crate) cluster: &'a Cluster,
     pub(crate) object: &'a Object,
     pub(crate) now: Millis,
@@ -118,14 +118,14 @@ pub(crate) struct Pass<'a> {
     /// The previous plan's deadline.
     pub(crate) deadline: Option<Millis>,
     pub(crate) plan: Plan,
-    pub(crate) budget: Budget,
+    pub(crate) budget: WriteBudget,
     /// Whether the most recent write was added to the plan, and not dropped because of a limit.
-    pub(crate) took_last: bool,
+    pub(crate) was_last_write_planned: bool,
 }
 
-impl<'a> Pass<'a> {
+impl<'a> ReconcilePass<'a> {
     /// Another object in the same namespace.
-    pub(crate) fn sibling(&self, resource: Resource, name: &str) -> Option<&'a Object> {
+    pub(crate) fn get_in_namespace(&self, resource: Resource, name: &str) -> Option<&'a Object> {
         self.cluster.get(resource, &self.object.id.namespace, name)
     }
 
@@ -152,8 +152,8 @@ impl<'a> Pass<'a> {
     }
 
     pub(crate) fn write(&mut self, verb: Verb, resource: Resource, object: Value) -> &mut Self {
-        self.took_last = self.admits(verb, resource, &object);
-        if self.took_last {
+        self.was_last_write_planned = self.try_charge_write(verb, resource, &object);
+        if self.was_last_write_planned {
             self.plan.writes.push(Write { verb, resource, object, event: None });
         }
         self
@@ -199,7 +199,7 @@ impl<'a> Pass<'a> {
     /// succeeds.
     pub(crate) fn event(&mut self, reason: &'static str, message: impl Into<String>) {
         let is_of_pod = self.plan.writes.last().is_some_and(|it| it.resource == Resource::Pod);
-        if self.took_last
+        if self.was_last_write_planned
             && self.plan.writes.len() <= EVENTS_MAX
             && (!is_of_pod || self.allows_pod_events(false))
             && let Some(write) = self.plan.writes.last_mut()
@@ -215,17 +215,17 @@ impl<'a> Pass<'a> {
         !self.plan.omits_events
     }
 
-    pub(crate) fn note(&mut self, reason: &'static str, message: String) {
+    pub(crate) fn event_on_success(&mut self, reason: &'static str, message: String) {
         self.plan.notes.push(Event { is_warning: false, reason, message });
     }
 
     /// A Normal event that is recorded once, whether or not anything is written.
-    pub(crate) fn report(&mut self, reason: &'static str, message: impl Into<String>) {
+    pub(crate) fn event_once(&mut self, reason: &'static str, message: impl Into<String>) {
         self.plan.reports.push(Event { is_warning: false, reason, message: message.into() });
     }
 
     /// Sets the event to record if a write is rejected.
-    pub(crate) fn if_rejected(&mut self, reason: &'static str, message: String) {
+    pub(crate) fn set_rejection_event(&mut self, reason: &'static str, message: String) {
         self.plan.rejection = Some(Event { is_warning: true, reason, message });
     }
 
@@ -234,7 +234,7 @@ impl<'a> Pass<'a> {
     }
 
     /// If `is_set`, warns that the setting `what` has no effect in the simulation.
-    pub(crate) fn ignores(&mut self, is_set: bool, what: &str) {
+    pub(crate) fn warn_not_simulated_if(&mut self, is_set: bool, what: &str) {
         if is_set {
             self.warn("NotSimulated", format!("{what} is not simulated and has no effect"));
         }

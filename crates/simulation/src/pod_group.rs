@@ -10,7 +10,7 @@ use crate::references::ReferenceKind::PodGroup;
 
 /// Whether the pod may be scheduled: it needs no PodGroup, or its group exists and has enough pods.
 /// Upstream: `GangScheduling.PreEnqueue`.
-pub(crate) fn admits(cluster: &Cluster, pod: &Object) -> bool {
+pub(crate) fn allows_scheduling(cluster: &Cluster, pod: &Object) -> bool {
     let Some(name) = &pod.pod.group else { return true };
     let members = cluster.find(&Index::Grouped(Arc::clone(&pod.id.namespace), name.to_string()));
     !cluster.references.is_served(PodGroup)

@@ -6,13 +6,13 @@
 use api::json::Fields;
 
 use crate::object::Object;
-use crate::{Pass, Verb};
+use crate::{ReconcilePass, Verb};
 
 pub(crate) const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const MIGRATED_TO: &str = "pv.kubernetes.io/migrated-to";
 const POLICY: &str = "persistentVolumeReclaimPolicy";
 
-pub(crate) enum Fate {
+pub(crate) enum ReclaimOutcome {
     Kept,
     Deleted,
     /// The volume fails, with this message in its status.
@@ -21,29 +21,29 @@ pub(crate) enum Fate {
 
 /// Decides whether a `Released` volume is kept, deleted or marked as failed.
 /// Upstream: `findDeletablePlugin`.
-pub(crate) fn fate(volume: &Object) -> Fate {
+pub(crate) fn outcome_for(volume: &Object) -> ReclaimOutcome {
     let (spec, provisioner) =
         (volume.spec(), volume.annotation(PROVISIONED_BY).unwrap_or_default());
     if spec.text(POLICY) != "Delete" || volume.is_deleted {
-        return Fate::Kept;
+        return ReclaimOutcome::Kept;
     }
     if !provisioner.is_empty()
         && (provisioner != "kubernetes.io/host-path" || !spec.has("hostPath"))
     {
-        return Fate::Deleted;
+        return ReclaimOutcome::Deleted;
     }
     if spec.has("csi") || volume.annotation(MIGRATED_TO).is_some() {
-        return Fate::Kept;
+        return ReclaimOutcome::Kept;
     }
     match spec["hostPath"]["path"].as_str() {
         // Kubernetes' pattern is not anchored, so `/tmp/` may be anywhere in the path.
         Some(path) if path.split_once("/tmp/").is_some_and(|(_, rest)| !rest.is_empty()) => {
-            Fate::Deleted
+            ReclaimOutcome::Deleted
         }
-        Some(path) => Fate::Failed(format!(
+        Some(path) => ReclaimOutcome::Failed(format!(
             "host_path deleter only supports /tmp/.+ but received provided {path}"
         )),
-        None => Fate::Failed(format!(
+        None => ReclaimOutcome::Failed(format!(
             "error getting deleter volume plugin for volume {:?}: no {}volume plugin matched",
             volume.name(),
             // Kubernetes words this differently for NFS: it has that plugin loaded for recycling,
@@ -55,11 +55,11 @@ pub(crate) fn fate(volume: &Object) -> Fate {
 
 /// Deletes a `Released` volume if its reclaim policy and its type allow that.
 /// Upstream: `ProvisionController.deleteVolumeOperation`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let volume = pass.object;
     if volume.phase() == "Released" && volume.spec()["claimRef"].has("uid") && !volume.is_deleted {
-        pass.ignores(volume.spec().text(POLICY) == "Recycle", "the reclaim policy Recycle");
-        if matches!(fate(volume), Fate::Deleted) {
+        pass.warn_not_simulated_if(volume.spec().text(POLICY) == "Recycle", "the reclaim policy Recycle");
+        if matches!(outcome_for(volume), ReclaimOutcome::Deleted) {
             pass.delete(Verb::Delete, volume);
         }
     }

@@ -5,21 +5,21 @@ use serde_json::json;
 
 use crate::object::{Resource, count};
 use crate::owner::sort_for_deletion;
-use crate::{Pass, Verb, conditions};
+use crate::{ReconcilePass, Verb, conditions};
 
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
 
 /// Upstream: `ReplicaSetController.syncReplicaSet`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let set = pass.object;
     let Some(mut pods) =
-        pass.claim(Resource::Pod, |pod| !pod.has_ended || pod.controller().is_some())
+        pass.claim_children(Resource::Pod, |pod| !pod.has_ended || pod.controller().is_some())
     else {
         return;
     };
     let terminating = count(&pods, |pod| pod.is_deleted && !pod.has_ended);
     if !set.is_deleted && count(&pods, |pod| pod.is_active()) < set.replicas() {
-        pass.trim_ended(&pods);
+        pass.delete_excess_ended_pods(&pods);
     }
     pods.retain(|pod| pod.is_active());
     let template = set.spec().member("template");
@@ -57,7 +57,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }) {
         None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
         // Keep the first message. Each attempt names another pod, which would rewrite the status.
-        Some(_) if conditions::holds(&status, REPLICA_FAILURE) => {}
+        Some(_) if conditions::is_true(&status, REPLICA_FAILURE) => {}
         Some(failure) => {
             let condition =
                 conditions::new(REPLICA_FAILURE, true, failure.event().reason, &failure.message);

@@ -10,37 +10,37 @@ use tuning::Tunable;
 use crate::cluster::{Cluster, Index};
 use crate::object::Object;
 use crate::placement::REQUIRED;
-use crate::term::Term;
+use crate::term::AffinityTerm;
 
 /// For this many candidate nodes, anti-affinity is checked against the pods on the node. After
 /// that, it is cheaper to find all conflicting pods in the cluster at once.
 const NODES_CHECKED_MAX: Tunable = Tunable::new(16).at_least(0);
 
 /// The terms of a pod's required anti-affinity.
-pub(crate) fn terms_of(namespace: &str, spec: &Value) -> Box<[Term]> {
+pub(crate) fn terms_of(namespace: &str, spec: &Value) -> Box<[AffinityTerm]> {
     let terms = spec.member("affinity").member("podAntiAffinity").items(REQUIRED).iter();
-    terms.filter(|term| term.has("labelSelector")).map(|term| Term::new(namespace, term)).collect()
+    terms.filter(|term| term.has("labelSelector")).map(|term| AffinityTerm::new(namespace, term)).collect()
 }
 
 /// Whether a node is ruled out by the pod's own anti-affinity or by another pod's. If both apply,
 /// `Own` is reported.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Whose {
+enum AntiAffinitySource {
     Own,
     Other,
 }
 
 /// Filters nodes for one pod, by its own anti-affinity and by the anti-affinity of scheduled pods.
-pub(crate) struct Repelled<'a> {
+pub(crate) struct AntiAffinityFilter<'a> {
     cluster: &'a Cluster,
     pod: &'a Object,
     /// For each topology key in use, the domains that the pod must avoid. They are computed on
     /// first use.
-    domains: BTreeMap<&'a str, OnceCell<BTreeMap<&'a str, Whose>>>,
+    domains: BTreeMap<&'a str, OnceCell<BTreeMap<&'a str, AntiAffinitySource>>>,
     nodes_checked: Cell<usize>,
 }
 
-impl<'a> Repelled<'a> {
+impl<'a> AntiAffinityFilter<'a> {
     pub(crate) fn new(cluster: &'a Cluster, pod: &'a Object) -> Self {
         let own = pod.pod.repulsions.iter().map(|term| term.topology_key.as_str());
         let domains = own.chain(cluster.topology_keys()).map(|key| (key, OnceCell::new()));
@@ -48,7 +48,7 @@ impl<'a> Repelled<'a> {
     }
 
     /// Whether any pod has anti-affinity, so that this pod's namespace and labels matter.
-    pub(crate) fn is_possible(&self) -> bool {
+    pub(crate) fn has_any_terms(&self) -> bool {
         !self.domains.is_empty()
     }
 
@@ -61,16 +61,16 @@ impl<'a> Repelled<'a> {
             {
                 let others = self.cluster.find(&Index::Running(node.name().to_owned()));
                 let each = others.filter_map(|other| {
-                    let own = self.repels(self.pod, other, key).then_some(Whose::Own);
-                    own.or_else(|| self.repels(other, self.pod, key).then_some(Whose::Other))
+                    let own = self.repels(self.pod, other, key).then_some(AntiAffinitySource::Own);
+                    own.or_else(|| self.repels(other, self.pod, key).then_some(AntiAffinitySource::Other))
                 });
                 return each.min();
             }
             ruled_out.get_or_init(|| self.values_ruled_out(key)).get(value).copied()
         });
         unschedulable_reasons.min().map(|whose| match whose {
-            Whose::Own => "didn't match pod anti-affinity rules",
-            Whose::Other => "didn't satisfy existing pods anti-affinity rules",
+            AntiAffinitySource::Own => "didn't match pod anti-affinity rules",
+            AntiAffinitySource::Other => "didn't satisfy existing pods anti-affinity rules",
         })
     }
 
@@ -78,26 +78,26 @@ impl<'a> Repelled<'a> {
         terms(pod, key).any(|term| term.matches(self.cluster, other))
     }
 
-    fn values_ruled_out(&self, key: &str) -> BTreeMap<&'a str, Whose> {
+    fn values_ruled_out(&self, key: &str) -> BTreeMap<&'a str, AntiAffinitySource> {
         let Self { cluster, pod, .. } = *self;
         let domain = |other: &Object| cluster.node_of(other)?.labels().value_of(key);
         let mut values = BTreeMap::new();
         // Each term is matched once, however many pods have it.
-        for (_, hash) in cluster.terms_from(key.to_owned()).take_while(|(other, _)| *other == key) {
+        for (_, hash) in cluster.anti_affinity_terms_from(key.to_owned()).take_while(|(other, _)| *other == key) {
             let mut others = cluster.find(&Index::Repelling(key.to_owned(), hash)).peekable();
             let term = others.peek().and_then(|other| terms(other, key).find(|it| it.hash == hash));
             if term.is_some_and(|term| term.matches(cluster, pod)) {
-                values.extend(others.filter_map(domain).map(|it| (it, Whose::Other)));
+                values.extend(others.filter_map(domain).map(|it| (it, AntiAffinitySource::Other)));
             }
         }
         for term in terms(pod, key) {
-            let others = term.placed(cluster).into_iter();
-            values.extend(others.filter_map(domain).map(|it| (it, Whose::Own)));
+            let others = term.scheduled_pods(cluster).into_iter();
+            values.extend(others.filter_map(domain).map(|it| (it, AntiAffinitySource::Own)));
         }
         values
     }
 }
 
-fn terms<'a>(pod: &'a Object, key: &'a str) -> impl Iterator<Item = &'a Term> {
+fn terms<'a>(pod: &'a Object, key: &'a str) -> impl Iterator<Item = &'a AffinityTerm> {
     pod.pod.repulsions.iter().filter(move |term| term.topology_key == key)
 }

@@ -11,7 +11,7 @@ use crate::cluster::Index;
 use crate::kubelet::CONTAINER_LISTS;
 use crate::object::{Object, number};
 use crate::plan::is_same;
-use crate::{Millis, Pass, conditions};
+use crate::{Millis, ReconcilePass, conditions};
 
 pub(crate) const PENDING: &str = "PodResizePending";
 const AMOUNTS: [&str; 2] = ["limits", "requests"];
@@ -20,7 +20,7 @@ const RETRY: Millis = 2000;
 
 /// Sets `resources` and `allocatedResources` in a container's status. `source` is the container's
 /// spec or its previous status.
-pub(crate) fn allocate(status: &mut Value, source: &Value) {
+pub(crate) fn set_allocated_resources(status: &mut Value, source: &Value) {
     let mut resources = json!({});
     for field in AMOUNTS.into_iter().filter(|field| source["resources"].has(field)) {
         resources.set(field, source["resources"][field].clone());
@@ -31,7 +31,7 @@ pub(crate) fn allocate(status: &mut Value, source: &Value) {
 
 /// Applies a requested resize to `status`, or sets `PodResizePending` if the node lacks capacity.
 /// Upstream: `handlePodResourcesResize`.
-pub(crate) fn apply(pass: &mut Pass<'_>, node: &Object, status: &mut Value) {
+pub(crate) fn apply(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Value) {
     let (pod, now) = (pass.object, pass.timestamp());
     // A spec that has never changed has nothing to resize.
     if pod.generation() == 1 {
@@ -47,7 +47,7 @@ pub(crate) fn apply(pass: &mut Pass<'_>, node: &Object, status: &mut Value) {
             }
         }
     }
-    if differs && let Some((reason, resource)) = obstacle(pass, node) {
+    if differs && let Some((reason, resource)) = pending_reason(pass, node) {
         let message = format!("Node didn't have enough resource: {resource}");
         conditions::set(status, conditions::new(PENDING, true, reason, &message), &now);
         pass.has_reached(pass.now + RETRY);
@@ -61,7 +61,7 @@ pub(crate) fn apply(pass: &mut Pass<'_>, node: &Object, status: &mut Value) {
 /// Returns whether the resources changed.
 fn resize(container: &Value, status: &mut Value, now: &Value) -> bool {
     let old = status["resources"].clone();
-    allocate(status, container);
+    set_allocated_resources(status, container);
     let restarts = container.items("resizePolicy").iter().any(|policy| {
         let name = policy.text("resourceName");
         policy["restartPolicy"] == "RestartContainer"
@@ -76,7 +76,7 @@ fn resize(container: &Value, status: &mut Value, now: &Value) -> bool {
 
 /// If the resize does not fit the node, returns `Infeasible` or `Deferred`, and the lacking
 /// resource.
-fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static str)> {
+fn pending_reason(pass: &ReconcilePass<'_>, node: &Object) -> Option<(&'static str, &'static str)> {
     let pod = pass.object;
     // Pass only the spec: given the status too, `usage` would ignore a resize that is marked
     // infeasible.
@@ -84,7 +84,7 @@ fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static st
     let lacking = |others: &[&Object]| {
         ["cpu", "memory"].into_iter().find(|resource| {
             let wanted = usage.get(*resource).copied().unwrap_or(Quantity::ZERO);
-            others.iter().map(|other| held(other, resource)).fold(wanted, Quantity::plus)
+            others.iter().map(|other| allocated_amount(other, resource)).fold(wanted, Quantity::plus)
                 > Quantity::of(&node.status()["allocatable"][resource])
         })
     };
@@ -94,7 +94,7 @@ fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static st
 }
 
 /// How much of a resource is allocated to a pod. While a resize is pending, this is the old amount.
-fn held(pod: &Object, resource: &str) -> Quantity {
+fn allocated_amount(pod: &Object, resource: &str) -> Quantity {
     if !pod.pod.awaits_resize {
         return pod.request(resource).unwrap_or(Quantity::ZERO);
     }

@@ -4,24 +4,24 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource, number};
-use crate::{Pass, Verb};
+use crate::{ReconcilePass, Verb};
 
 /// The label with which a pod names its revision.
 pub(crate) const POD_LABEL: &str = "controller-revision-hash";
 
-pub(crate) struct History<'a> {
+pub(crate) struct RevisionHistory<'a> {
     /// The revisions of earlier templates, oldest first.
     pub(crate) old: Vec<&'a Object>,
     /// The revision of the current template.
     pub(crate) latest: &'a Object,
 }
 
-impl<'a> History<'a> {
+impl<'a> RevisionHistory<'a> {
     /// The owner's revisions, or `None` if the latest must be written first. A new revision gets
     /// its hash in the label `hash_label`. Upstream: `getStatefulSetRevisions` and
     /// `constructHistory`.
-    pub(crate) fn of(pass: &mut Pass<'a>, hash_label: &str) -> Option<Self> {
-        let (owner, mut old) = (pass.object, pass.claim(Resource::Revision, |_| true)?);
+    pub(crate) fn of(pass: &mut ReconcilePass<'a>, hash_label: &str) -> Option<Self> {
+        let (owner, mut old) = (pass.object, pass.claim_children(Resource::Revision, |_| true)?);
         old.sort_by_key(|revision| number(revision.value(), "revision"));
         let next = old.last().map_or(1, |last| number(last.value(), "revision").saturating_add(1));
         // `kubectl rollout undo` sends the data as a strategic merge patch.
@@ -54,7 +54,7 @@ impl<'a> History<'a> {
 
     /// Deletes the unused revisions beyond `revisionHistoryLimit`.
     /// Upstream: `truncateHistory` and `cleanupHistory`.
-    pub(crate) fn trim(&self, pass: &mut Pass<'_>, is_used: impl Fn(&Object) -> bool) {
+    pub(crate) fn trim(&self, pass: &mut ReconcilePass<'_>, is_used: impl Fn(&Object) -> bool) {
         let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit"))
             .unwrap_or(usize::MAX);
         for revision in self
@@ -80,7 +80,7 @@ pub(crate) fn of_pod(pod: &Object) -> &str {
 /// The outdated pods that a rolling update replaces now: all that are unavailable, and the first
 /// `spare` of the others.
 pub(crate) fn next_to_replace<'a>(
-    pass: &mut Pass<'_>,
+    pass: &mut ReconcilePass<'_>,
     mut outdated: Vec<&'a Object>,
     mut spare: i64,
 ) -> Vec<&'a Object> {

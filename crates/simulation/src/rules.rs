@@ -9,7 +9,7 @@ use serde_json::Value;
 use validation::label_selector::LabelSelector;
 
 use crate::glob;
-use crate::state::{Outcome, State, StateError, single_spaced};
+use crate::state::{PodOutcome, State, StateError, single_spaced};
 
 // Together, these limits bound the work of matching one pod.
 const GLOBS_MAX: usize = 128;
@@ -64,11 +64,11 @@ struct Rule {
     /// The outcome as text. Each `#` is replaced by the next number that the globs capture.
     outcome: String,
     selectors: Vec<LabelSelector>,
-    globs: Vec<(Subject, String)>,
+    globs: Vec<(GlobTarget, String)>,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Subject {
+enum GlobTarget {
     Image,
     Command,
 }
@@ -81,7 +81,7 @@ impl FromStr for Rules {
         for entry in text.split(';').map(single_spaced).filter(|entry| !entry.is_empty()) {
             let new = if entry == SHELL_COMMANDS { shell_rules() } else { vec![entry.parse()?] };
             globs += new.iter().map(|rule| rule.globs.len()).sum::<usize>();
-            at_most(globs, GLOBS_MAX, "globs")?;
+            check_limit(globs, GLOBS_MAX, "globs")?;
             rules.extend(new);
         }
         Ok(Self(rules))
@@ -89,12 +89,12 @@ impl FromStr for Rules {
 }
 
 impl Rules {
-    pub(crate) fn outcome(&self, pod: &Value) -> Option<Outcome> {
+    pub(crate) fn outcome(&self, pod: &Value) -> Option<PodOutcome> {
         let labels: BTreeMap<String, String> =
             serde_json::from_value(pod["metadata"]["labels"].clone()).unwrap_or_default();
         let containers = LazyCell::new(|| {
             let containers = pod["spec"].items("containers").iter().take(CONTAINERS_MAX);
-            containers.map(subjects).collect::<Vec<_>>()
+            containers.map(image_and_command).collect::<Vec<_>>()
         });
         let mut selecting =
             self.0.iter().filter(|rule| rule.selectors.iter().all(|it| it.matches(&labels)));
@@ -108,7 +108,7 @@ impl FromStr for Rule {
     fn from_str(text: &str) -> Result<Self, StateError> {
         let (outcome, conditions) = text.split_once(" if ").unwrap_or((text, ""));
         let words = outcome.split(' ').map(|word| if word == DEFAULT { "ready" } else { word });
-        Vec::from_iter(words).join(" ").replace('#', "1").parse::<Outcome>()?;
+        Vec::from_iter(words).join(" ").replace('#', "1").parse::<PodOutcome>()?;
         let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
         // Without a glob, the whole text is one label selector, in which `and` may be a value.
         let most = if conditions.contains('~') { usize::MAX } else { 1 };
@@ -118,15 +118,15 @@ impl FromStr for Rule {
                 continue;
             };
             let subject = match subject.trim() {
-                "image" => Subject::Image,
-                "command" => Subject::Command,
+                "image" => GlobTarget::Image,
+                "command" => GlobTarget::Command,
                 _ => return Err(StateError::Condition(condition.to_owned())),
             };
-            at_most(glob.len(), GLOB_BYTES_MAX, "bytes in a glob")?;
+            check_limit(glob.len(), GLOB_BYTES_MAX, "bytes in a glob")?;
             rule.globs.push((subject, glob.trim().to_owned()));
         }
         let numbers = conditions.matches('#').count();
-        at_most(numbers, NUMBERS_MAX, "# in the globs of a rule")?;
+        check_limit(numbers, NUMBERS_MAX, "# in the globs of a rule")?;
         if outcome.matches('#').count() > numbers {
             return Err(StateError::Numbers(outcome.to_owned()));
         }
@@ -137,7 +137,7 @@ impl FromStr for Rule {
 impl Rule {
     /// Returns this rule's outcome for a container with these `texts` (image and command line).
     /// Returns `None` if a glob does not match, or captures a number that is out of range.
-    fn outcome(&self, pod: &Value, texts: &[String; 2]) -> Option<Outcome> {
+    fn outcome(&self, pod: &Value, texts: &[String; 2]) -> Option<PodOutcome> {
         let mut outcome = self.outcome.clone();
         for (subject, glob) in &self.globs {
             for number in glob::captures(glob, &texts[*subject as usize])? {
@@ -148,7 +148,7 @@ impl Rule {
     }
 }
 
-pub(crate) fn default_outcome(pod: &Value) -> Outcome {
+pub(crate) fn default_outcome(pod: &Value) -> PodOutcome {
     default_state(pod).parse().unwrap_or(State::Ready.into())
 }
 
@@ -156,7 +156,7 @@ fn default_state(pod: &Value) -> &'static str {
     if pod["spec"]["restartPolicy"] == "Always" { "ready" } else { "exit 0" }
 }
 
-fn at_most(count: usize, most: usize, what: &'static str) -> Result<(), StateError> {
+fn check_limit(count: usize, most: usize, what: &'static str) -> Result<(), StateError> {
     if count > most { Err(StateError::Limit(most, what)) } else { Ok(()) }
 }
 
@@ -164,7 +164,7 @@ fn shell_rules() -> Vec<Rule> {
     let rule = |outcome: &str, glob| Rule {
         outcome: outcome.to_owned(),
         selectors: Vec::new(),
-        globs: vec![(Subject::Command, glob)],
+        globs: vec![(GlobTarget::Command, glob)],
     };
     let mut rules = Vec::from(FALSE.map(|glob| rule("exit 1", glob.to_owned())));
     for (outcome, globs) in SHELL_RULES {
@@ -176,9 +176,9 @@ fn shell_rules() -> Vec<Rule> {
     rules
 }
 
-/// A container's image and command line, indexed by [`Subject`]. A `;` becomes a blank, because no
+/// A container's image and command line, indexed by [`GlobTarget`]. A `;` becomes a space, as no
 /// rule can contain a `;`.
-fn subjects(container: &Value) -> [String; 2] {
+fn image_and_command(container: &Value) -> [String; 2] {
     let line = [container.texts("command"), container.texts("args")].concat().join(" ");
     [container.text("image").to_owned(), line].map(|mut text| {
         if text.len() > TEXT_BYTES_MAX {
@@ -196,14 +196,14 @@ mod tests {
 
     use super::*;
 
-    fn outcome(rules: &str, command: &str) -> Result<Option<Outcome>, StateError> {
+    fn outcome(rules: &str, command: &str) -> Result<Option<PodOutcome>, StateError> {
         let containers = json!([{ "image": "proxy" }, { "image": "my/db:7", "args": [command] }]);
         let pod = json!({ "metadata": { "labels": { "app": "db" } }, "spec": { "containers": containers } });
         Ok(rules.parse::<Rules>()?.outcome(&pod))
     }
 
     #[test]
-    fn the_first_matching_rule_wins_and_any_bad_one_is_named() {
+    fn the_first_matching_rule_wins_and_invalid_rules_are_errors() {
         let long = format!("ready if image~{}", "*".repeat(257));
         for (rules, expected) in [
             ("exit 3 if app=web; unready if app in (db, cache); ready", Ok(Some(State::Unready))),
@@ -223,13 +223,13 @@ mod tests {
             (&long, Err(StateError::Limit(256, "bytes in a glob"))),
             (&"shell-commands;".repeat(1000), Err(StateError::Limit(128, "globs"))),
         ] {
-            assert_eq!(outcome(rules, "run"), expected.map(|it| it.map(Outcome::from)), "{rules}");
+            assert_eq!(outcome(rules, "run"), expected.map(|it| it.map(PodOutcome::from)), "{rules}");
         }
         assert!(matches!(outcome("ready if a in b", ""), Err(StateError::Selector(_))));
     }
 
     #[test]
-    fn shell_commands_have_their_outcomes() {
+    fn pod_outcomes_are_inferred_from_shell_commands() {
         for (command, expected) in [
             ("sleep 3600", "ready for 1h then exit 0"),
             ("/bin/sleep 2m", "ready for 120s then exit 0"),

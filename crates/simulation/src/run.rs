@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 use crate::bounds::{self, ENDED_MAX, MILLIS_PER_UNIT};
 use crate::event::FAILED_SCHEDULING;
-use crate::expected::{Creator, Marks};
-use crate::placement::{self, Demands};
+use crate::expected::{CreatingOwner, IdentifyingFields};
+use crate::placement::{self, NodeConstraints};
 use crate::plan::is_same;
 use crate::{
     Cluster, Controller, Event, Failure, Id, Millis, Plan, Program, Resource, Verb, Write, backoff,
@@ -46,7 +46,7 @@ pub struct Memory {
     paid_at: Millis,
     /// How often each update of the last plan has been repeated, keyed by a hash of the uid and the
     /// change.
-    repeats: BTreeMap<u64, Repeat>,
+    repeats: BTreeMap<u64, RepeatedUpdate>,
     /// The previous plan's deadline.
     deadline: Option<Millis>,
 }
@@ -70,7 +70,7 @@ impl Memory {
 }
 
 #[derive(Debug, Default, Clone, Copy)]
-struct Repeat {
+struct RepeatedUpdate {
     count: usize,
     last: Millis,
 }
@@ -87,10 +87,10 @@ pub struct Step {
     /// Whether this update is authorized as a `patch`.
     pub is_patch: bool,
     /// Whether the step is sent even after an earlier request has failed.
-    is_due: bool,
+    is_sent_after_failure: bool,
     name: String,
     change: Option<u64>,
-    marks: Marks,
+    marks: IdentifyingFields,
     units: usize,
 }
 
@@ -128,7 +128,7 @@ pub struct Run {
     features: Features,
     steps: VecDeque<Step>,
     memory: Memory,
-    creator: Option<Creator>,
+    creator: Option<CreatingOwner>,
     has_written: bool,
     has_failed: bool,
     /// Whether the pod's last binding was rejected and now no node fits, perhaps only because of
@@ -158,16 +158,16 @@ impl Run {
             memory = Memory { subject, failure, deadline, ..Memory::default() };
         }
         let owed = usize::try_from((memory.paid_at - now) / MILLIS_PER_UNIT).unwrap_or(0);
-        let allowance = bounds::held_max(cluster).saturating_sub(owed);
+        let allowance = bounds::max_units_per_owner(cluster).saturating_sub(owed);
         let failure = memory.failure.as_ref();
         let mut plan =
-            controller.plan_within(cluster, id, now, failure, memory.deadline, allowance);
+            controller.plan_with_create_limit(cluster, id, now, failure, memory.deadline, allowance);
         memory.deadline = plan.deadline;
-        let taints = taints_ahead(cluster, &plan.writes);
+        let taints = evicting_taints_for_new_pods(cluster, &plan.writes);
         let (earlier, mut steps) = (std::mem::take(&mut memory.repeats), VecDeque::new());
         let mut is_undone = false;
         for mut write in std::mem::take(&mut plan.writes) {
-            let change = change_of(cluster, &write);
+            let change = hash_of_update(cluster, &write);
             if let Some(change) = change {
                 let repeat = earlier.get(&change).filter(|repeat| now < repeat.last + RETRY_MAX);
                 if memory.repeats.entry(change).or_insert(repeat.copied().unwrap_or_default()).count
@@ -205,7 +205,7 @@ impl Run {
             taints,
             features: cluster.features,
             events: std::mem::take(&mut plan.warnings),
-            creator: object.filter(|_| creates).map(Creator::new),
+            creator: object.filter(|_| creates).map(CreatingOwner::new),
             plan,
             steps,
             memory,
@@ -293,7 +293,7 @@ impl Run {
         loop {
             let mut step = self.steps.pop_front()?;
             let Write { verb, resource, ref object, .. } = step.write;
-            if self.has_failed && (!step.is_due || self.plan.status_needs_writes) {
+            if self.has_failed && (!step.is_sent_after_failure || self.plan.status_needs_writes) {
                 continue;
             }
             let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) else {
@@ -308,7 +308,7 @@ impl Run {
             } else if self.memory.strays >= STRAYS_MAX {
                 format!("admission has changed {STRAYS_MAX} objects so that they do not match")
             } else {
-                step.marks = creator.marks(resource, object);
+                step.marks = creator.identifying_fields(resource, object);
                 return Some(step);
             };
             self.fail(verb, Refusal::Rejected(why));
@@ -324,19 +324,19 @@ impl Run {
         };
         self.has_written |= !is_dry_run;
         if let Some(repeat) = step.change.and_then(|change| self.memory.repeats.get_mut(&change)) {
-            *repeat = Repeat { count: repeat.count + 1, last: now };
+            *repeat = RepeatedUpdate { count: repeat.count + 1, last: now };
         }
         let mut missed = None;
         if let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) {
             written.member("metadata").text("name").clone_into(&mut name);
             let kind = resource.kind();
-            missed = creator.misses(&step.marks, resource, &written).map(|missed| {
+            missed = creator.field_changed_by_admission(&step.marks, resource, &written).map(|missed| {
                 format!("admission changes the {kind}'s {missed} so that it does not match")
             });
             // Check the pod in the response, because admission may have added tolerations.
             if resource == Resource::Pod
                 && !self.taints.is_empty()
-                && Demands::of(&written["spec"], self.features).stay(&self.taints) == Some(0)
+                && NodeConstraints::of(&written["spec"], self.features).tolerated_time(&self.taints) == Some(0)
             {
                 missed =
                     Some("a NoExecute taint of spec.nodeName evicts the pod at once".to_owned());
@@ -360,7 +360,7 @@ impl Run {
             if resource == Resource::ReplicaSet && !is_dry_run {
                 let object = json!({ "metadata": written["metadata"] });
                 let write = Write { verb: Verb::Delete, resource, object, event: None };
-                self.steps.push_front(Step { is_due: true, ..Step::new(write, None) });
+                self.steps.push_front(Step { is_sent_after_failure: true, ..Step::new(write, None) });
             }
         }
     }
@@ -402,24 +402,24 @@ impl Run {
 impl Step {
     fn new(write: Write, change: Option<u64>) -> Self {
         let name = write.object.member("metadata").text("name").to_owned();
-        let is_due = write.verb == Verb::UpdateStatus;
+        let is_sent_after_failure = write.verb == Verb::UpdateStatus;
         Self {
             units: bounds::units(&write.object),
             write,
             is_dry_run: false,
             is_scale: false,
             is_patch: false,
-            is_due,
+            is_sent_after_failure,
             name,
             change,
-            marks: Marks::new(),
+            marks: IdentifyingFields::new(),
         }
     }
 }
 
 /// If the writes create pods with `spec.nodeName` set, returns that node's `NoExecute` taints. Only
 /// the first pod is read, because all have the same template.
-fn taints_ahead(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
+fn evicting_taints_for_new_pods(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
     let pod = writes.iter().find(|it| (it.verb, it.resource) == (Verb::Create, Resource::Pod));
     let node =
         pod.and_then(|pod| cluster.get(Resource::Node, "", pod.object["spec"].text("nodeName")));
@@ -427,7 +427,7 @@ fn taints_ahead(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
 }
 
 /// Hashes an update's object UID and changed fields, to detect when the same update is repeated.
-fn change_of(cluster: &Cluster, write: &Write) -> Option<u64> {
+fn hash_of_update(cluster: &Cluster, write: &Write) -> Option<u64> {
     if !matches!(write.verb, Verb::Update | Verb::UpdateStatus) {
         return None;
     }
@@ -438,23 +438,23 @@ fn change_of(cluster: &Cluster, write: &Write) -> Option<u64> {
     if matches!(write.resource, Resource::Secret | Resource::CertificateRequest) {
         return Some(hash(live.uid()));
     }
-    Some(hash((live.uid(), difference(&write.object, live.value()))))
+    Some(hash((live.uid(), hash_of_changed_fields(&write.object, live.value()))))
 }
 
 /// A hash of the fields of `wanted` that differ in `live`. The values in `live` are not hashed.
-fn difference(wanted: &Value, live: &Value) -> Option<u64> {
+fn hash_of_changed_fields(wanted: &Value, live: &Value) -> Option<u64> {
     match (wanted, live) {
         _ if is_copy(wanted, live) => None,
         (Value::Object(own), Value::Object(other)) => {
             let names = own.keys().chain(other.keys().filter(|name| !own.contains_key(*name)));
             let each = names.filter_map(|name| {
-                Some(hash((name, difference(wanted.member(name), live.member(name))?)))
+                Some(hash((name, hash_of_changed_fields(wanted.member(name), live.member(name))?)))
             });
             each.reduce(u64::wrapping_add)
         }
         (Value::Array(own), Value::Array(other)) if own.len() == other.len() => {
             let each = own.iter().zip(other).enumerate();
-            each.filter_map(|(index, (own, other))| Some(hash((index, difference(own, other)?))))
+            each.filter_map(|(index, (own, other))| Some(hash((index, hash_of_changed_fields(own, other)?))))
                 .reduce(u64::wrapping_add)
         }
         _ => (!is_same(wanted, live)).then(|| hash(wanted)),

@@ -10,13 +10,13 @@ use serde_json::json;
 use tuning::Tunable;
 
 use crate::cluster::{Cluster, Index};
-use crate::mounts::Mounts;
+use crate::mounts::VolumeFilter;
 use crate::object::{Object, Resource};
-use crate::peers::Peers;
-use crate::placement::Demands;
-use crate::repulsion::Repelled;
-use crate::verdicts::{Needs, Slots};
-use crate::{Pass, Verb, ephemeral, event, placement, pod_group, volume, waiting, zone};
+use crate::peers::AffinityAndSpreadFilter;
+use crate::placement::NodeConstraints;
+use crate::repulsion::AntiAffinityFilter;
+use crate::verdicts::{RequirementHashes, SlotSet};
+use crate::{ReconcilePass, Verb, ephemeral, event, placement, pod_group, volume, waiting, zone};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
@@ -36,7 +36,7 @@ const COMPARED_MAX: usize = 100;
 /// PodGroup is not tried, and so gets no `PodScheduled` condition.
 pub(crate) fn needs_node(cluster: &Cluster, pod: &Object) -> bool {
     lacks_node(cluster, pod)
-        && (pod_group::admits(cluster, pod) || !cluster.node_name(pod).is_empty())
+        && (pod_group::allows_scheduling(cluster, pod) || !cluster.node_name(pod).is_empty())
 }
 
 /// Like [`needs_node`], but does not check the pod's PodGroup.
@@ -49,41 +49,41 @@ pub(crate) fn lacks_node(cluster: &Cluster, pod: &Object) -> bool {
 
 /// Binds one pod to a node, or reports why it is unschedulable.
 /// Upstream: `Scheduler.ScheduleOne`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     if !needs_node(pass.cluster, pod) {
         return;
     }
     warn_of_ignored(pass);
     if !pass.cluster.node_name(pod).is_empty() {
-        return resume(pass);
+        return bind_to_reserved_node(pass);
     }
-    match place(pass.cluster, pod) {
+    match find_node_and_claims(pass.cluster, pod) {
         Ok((node, claims)) => {
             pass.plan.takes_room = true;
             bind(pass, node, &claims);
         }
-        Err(message) => waiting::report(pass, message),
+        Err(message) => waiting::report_unschedulable(pass, message),
     }
 }
 
 /// Chooses a node for the pod, and returns it with the pod's claims. The error is the
 /// `FailedScheduling` message.
-pub(crate) fn place<'a>(
+pub(crate) fn find_node_and_claims<'a>(
     cluster: &'a Cluster,
     pod: &'a Object,
 ) -> Result<(&'a Object, Vec<&'a Object>), String> {
     let nodes = cluster.nodes_by_load().len();
-    claims(cluster, pod)
-        .and_then(|claims| Ok((choose(cluster, pod, &claims)?, claims)))
+    usable_claims(cluster, pod)
+        .and_then(|claims| Ok((choose_node(cluster, pod, &claims)?, claims)))
         .map_err(|why| format!("0/{nodes} nodes are available: {why}."))
 }
 
 /// Continues binding the pod to its reserved node. If that node is no longer usable, frees the
 /// reservation and schedules the pod again.
-fn resume(pass: &mut Pass<'_>) {
+fn bind_to_reserved_node(pass: &mut ReconcilePass<'_>) {
     let (cluster, pod) = (pass.cluster, pass.object);
-    let chosen = cluster.node_of(pod).zip(claims(cluster, pod).ok());
+    let chosen = cluster.node_of(pod).zip(usable_claims(cluster, pod).ok());
     match chosen
         .filter(|(node, claims)| claims.iter().all(|it| volume::can_mount(cluster, it, node)))
     {
@@ -98,7 +98,7 @@ fn resume(pass: &mut Pass<'_>) {
 /// Binds the pod if all its claims are bound. Otherwise annotates the unbound claims with the node,
 /// and keeps the node reserved for the pod, because the volumes may be tied to that node.
 /// Upstream: `assume`.
-fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
+fn bind(pass: &mut ReconcilePass<'_>, node: &Object, claims: &[&Object]) {
     let (pod, node) = (pass.object, node.name());
     pass.plan.reserved = Some(Index::Running(node.to_owned()));
     pass.plan.keeps_reservation = !claims.iter().all(|claim| volume::is_bound(claim));
@@ -122,7 +122,7 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
 }
 
 /// The pod's claims, or why it cannot be scheduled with them.
-fn claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, String> {
+fn usable_claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, String> {
     if let Some(why) = ephemeral::unschedulable_reason(cluster, pod) {
         return Err(why);
     }
@@ -132,8 +132,8 @@ fn claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, 
             Some(claim) if claim.is_deleted => {
                 Err(format!("persistentvolumeclaim {name:?} is being deleted"))
             }
-            Some(claim) if is_taken(cluster, pod, claim) => Err(CLAIM_TAKEN.to_owned()),
-            Some(claim) if volume::is_bound(claim) || volume::binds_for_pod(cluster, claim) => {
+            Some(claim) if is_exclusive_claim_in_use(cluster, pod, claim) => Err(CLAIM_TAKEN.to_owned()),
+            Some(claim) if volume::is_bound(claim) || volume::binds_after_scheduling(cluster, claim) => {
                 Ok(claim)
             }
             Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
@@ -141,7 +141,7 @@ fn claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, 
     claims.collect()
 }
 
-fn is_taken(cluster: &Cluster, pod: &Object, claim: &Object) -> bool {
+fn is_exclusive_claim_in_use(cluster: &Cluster, pod: &Object, claim: &Object) -> bool {
     let mut users =
         cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
     claim.spec()["accessModes"][0] == "ReadWriteOncePod"
@@ -151,30 +151,30 @@ fn is_taken(cluster: &Cluster, pod: &Object, claim: &Object) -> bool {
 
 /// Returns the best feasible node for the pod, or a summary of why no node fits.
 /// Upstream: `schedulePod`.
-fn choose<'a>(
+fn choose_node<'a>(
     cluster: &'a Cluster,
     pod: &'a Object,
     claims: &[&Object],
 ) -> Result<&'a Object, String> {
     let (demands, repelled) =
-        (Demands::of(pod.spec(), cluster.features), Repelled::new(cluster, pod));
-    let demanded = Needs::of(pod).of_node;
-    let needs = Needs::of(pod).all(&repelled);
+        (NodeConstraints::of(pod.spec(), cluster.features), AntiAffinityFilter::new(cluster, pod));
+    let demanded = RequirementHashes::of(pod).of_node;
+    let needs = RequirementHashes::of(pod).all(&repelled);
     let mut verdicts = cluster.verdicts.lock();
     if let Some(why) = verdicts.failure(needs).filter(|_| claims.is_empty()) {
         return Err(why.clone());
     }
 
-    let peers = Peers::new(cluster, pod, &demands, &mut verdicts.census);
-    let mounts = Mounts::new(cluster, claims);
+    let peers = AffinityAndSpreadFilter::new(cluster, pod, &demands, &mut verdicts.census);
+    let mounts = VolumeFilter::new(cluster, claims);
     let unschedulable_reasons = |node: &Object| {
         unschedulable_reasons(cluster, pod, node, &demands, &mounts, &peers, &repelled)
     };
     let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
     let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
-    let others: Box<dyn Iterator<Item = &Object>> = match few_candidates(cluster, &demands) {
+    let others: Box<dyn Iterator<Item = &Object>> = match shortlist_nodes(cluster, &demands) {
         Some(nodes) => Box::new(nodes.into_iter()),
-        None => Box::new(suitable(cluster, pod, &demands, verdicts.unsuitable(demanded))),
+        None => Box::new(suitable_nodes(cluster, pod, &demands, verdicts.unsuitable(demanded))),
     };
     // Use a node whose `NoExecute` taint will evict the pod only as a last resort. Evictions make
     // it the emptiest node, so it would otherwise get every replacement pod.
@@ -191,7 +191,7 @@ fn choose<'a>(
             && peers.unschedulable_reason(node).is_none()
             && unschedulable_reasons(node).is_empty()
         {
-            match demands.stay(placement::evicting_taints(node)) {
+            match demands.tolerated_time(placement::evicting_taints(node)) {
                 None => best = Some((node, siblings)),
                 Some(_) => evicting = evicting.or(Some(node)),
             }
@@ -201,9 +201,9 @@ fn choose<'a>(
         }
     }
     best.map(|(node, _)| node).or(evicting).ok_or_else(|| {
-        let why = summarize(cluster.list(Resource::Node, "").flat_map(unschedulable_reasons));
+        let why = summarize_reasons(cluster.list(Resource::Node, "").flat_map(unschedulable_reasons));
         if claims.is_empty() {
-            verdicts.note_failure(needs, why.clone());
+            verdicts.cache_failure(needs, why.clone());
         }
         why
     })
@@ -211,29 +211,29 @@ fn choose<'a>(
 
 /// A shortcut for a pod that requires a node name or a rare label: returns just those nodes,
 /// emptiest first. `None` means that all nodes must be searched.
-fn few_candidates<'a>(cluster: &'a Cluster, demands: &Demands<'_>) -> Option<Vec<&'a Object>> {
+fn shortlist_nodes<'a>(cluster: &'a Cluster, demands: &NodeConstraints<'_>) -> Option<Vec<&'a Object>> {
     if let Some(name) = demands.required_name() {
         return Some(Vec::from_iter(cluster.get(Resource::Node, "", name)));
     }
     let mut by_label =
         demands.required_labels().map(|(key, value)| cluster.nodes_labeled(key, value));
     let mut nodes: Vec<_> = by_label.find(|nodes| nodes.len() <= FEW_NODES.get())?.collect();
-    nodes.sort_by_cached_key(|node| cluster.load_of(node.name()));
+    nodes.sort_by_cached_key(|node| cluster.pod_count_on(node.name()));
     Some(nodes)
 }
 
 /// The nodes whose labels, taints and size suit a pod, emptiest first. The others are added to `unsuitable`.
-fn suitable<'a>(
+fn suitable_nodes<'a>(
     cluster: &'a Cluster,
     pod: &Object,
-    demands: &Demands<'_>,
-    unsuitable: &mut Slots,
+    demands: &NodeConstraints<'_>,
+    unsuitable: &mut SlotSet,
 ) -> impl Iterator<Item = &'a Object> {
     cluster.nodes_by_load().filter_map(move |slot| {
         let node = (!unsuitable.contains(slot)).then(|| cluster.in_slot(slot))?;
         let is_too_much =
             |(resource, requested): &(String, Quantity)| *requested > allocatable(node, resource);
-        if mismatch(node, demands).is_some() || pod.requests().iter().any(is_too_much) {
+        if taint_or_label_mismatch(node, demands).is_some() || pod.requests().iter().any(is_too_much) {
             unsuitable.insert(slot);
             return None;
         }
@@ -242,7 +242,7 @@ fn suitable<'a>(
 }
 
 /// Builds the message that says how many nodes were ruled out for each reason.
-fn summarize(unschedulable_reasons: impl Iterator<Item = String>) -> String {
+fn summarize_reasons(unschedulable_reasons: impl Iterator<Item = String>) -> String {
     let mut reasons = BTreeMap::<String, usize>::new();
     unschedulable_reasons.for_each(|reason| *reasons.entry(reason).or_default() += 1);
     let mut reasons: Vec<_> =
@@ -257,14 +257,14 @@ fn summarize(unschedulable_reasons: impl Iterator<Item = String>) -> String {
 
 /// Returns why a cordon, a taint or the node's labels rule out the pod. Other pods do not affect
 /// this.
-fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
+fn taint_or_label_mismatch(node: &Object, demands: &NodeConstraints<'_>) -> Option<&'static str> {
     if node.spec().flag("unschedulable")
-        && !demands.tolerate("node.kubernetes.io/unschedulable", "NoSchedule", "")
+        && !demands.tolerates_taint("node.kubernetes.io/unschedulable", "NoSchedule", "")
     {
         Some("were unschedulable")
-    } else if !demands.tolerate_node(node, &placement::BLOCKING) {
+    } else if !demands.tolerates_node_taints(node, &placement::BLOCKING) {
         Some("had untolerated taint(s)")
-    } else if !demands.select(node) {
+    } else if !demands.selects_node(node) {
         Some("didn't match Pod's node affinity/selector")
     } else {
         None
@@ -276,56 +276,56 @@ fn unschedulable_reasons(
     cluster: &Cluster,
     pod: &Object,
     node: &Object,
-    demands: &Demands<'_>,
-    mounts: &Mounts<'_>,
-    peers: &Peers<'_>,
-    repelled: &Repelled<'_>,
+    demands: &NodeConstraints<'_>,
+    mounts: &VolumeFilter<'_>,
+    peers: &AffinityAndSpreadFilter<'_>,
+    repelled: &AntiAffinityFilter<'_>,
 ) -> Vec<String> {
-    let reason = if let Some(reason) = mismatch(node, demands) {
+    let reason = if let Some(reason) = taint_or_label_mismatch(node, demands) {
         reason
-    } else if lacks_host_port(cluster, pod, node) {
+    } else if has_host_port_conflict(cluster, pod, node) {
         "didn't have free ports for the requested pod ports"
-    } else if lacks_disk(cluster, pod, node) {
+    } else if has_disk_conflict(cluster, pod, node) {
         "had no available disk"
     } else if let Some(why) = mounts.unschedulable_reason(node) {
         return vec![why];
-    } else if !zone::suits(cluster, pod, node) {
+    } else if !zone::node_matches_volumes(cluster, pod, node) {
         "had no available volume zone"
     } else if let Some(reason) =
         peers.unschedulable_reason(node).or_else(|| repelled.unschedulable_reason(node))
     {
         reason
-    } else if !Needs::of(pod).features.are_on(node)
+    } else if !RequirementHashes::of(pod).features.are_supported_by(node)
         && cluster.features.on(Gate::NodeDeclaredFeatures)
     {
         "didn't match Pod's required features"
     } else {
-        return shortages(cluster, pod, node);
+        return insufficient_resources(cluster, pod, node);
     };
     vec![format!("node(s) {reason}")]
 }
 
-fn lacks_host_port(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
+fn has_host_port_conflict(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
     let wanted = &pod.pod.host_ports;
     !wanted.is_empty()
         && cluster
             .find(&Index::Running(node.name().to_owned()))
-            .any(|other| wanted.clash(&other.pod.host_ports))
+            .any(|other| wanted.conflicts_with(&other.pod.host_ports))
 }
 
-fn lacks_disk(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
+fn has_disk_conflict(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
     let wanted = &pod.pod.disks;
     !wanted.is_empty()
         && cluster
             .find(&Index::Running(node.name().to_owned()))
-            .any(|other| wanted.clash(&other.pod.disks))
+            .any(|other| wanted.conflicts_with(&other.pod.disks))
 }
 
 fn allocatable(node: &Object, resource: &str) -> Quantity {
     Quantity::of(node.status().member("allocatable").member(resource))
 }
 
-fn shortages(cluster: &Cluster, pod: &Object, node: &Object) -> Vec<String> {
+fn insufficient_resources(cluster: &Cluster, pod: &Object, node: &Object) -> Vec<String> {
     let key = Index::Running(node.name().to_owned());
     let is_full = Quantity::of_count(cluster.find(&key).len() + 1) > allocatable(node, "pods");
     let lacking = pod.requests().iter().filter(|&&(ref resource, requested)| {
@@ -340,15 +340,15 @@ fn shortages(cluster: &Cluster, pod: &Object, node: &Object) -> Vec<String> {
         .collect()
 }
 
-fn warn_of_ignored(pass: &mut Pass<'_>) {
+fn warn_of_ignored(pass: &mut ReconcilePass<'_>) {
     let spec = pass.object.spec();
-    pass.ignores(spec.has("resourceClaims"), "device allocation for spec.resourceClaims");
+    pass.warn_not_simulated_if(spec.has("resourceClaims"), "device allocation for spec.resourceClaims");
     let is_waiting = pass.object.pod.is_unschedulable;
-    pass.ignores(
+    pass.warn_not_simulated_if(
         is_waiting && pass.object.pod.priority > 0 && spec["preemptionPolicy"] != "Never",
         "preemption by spec.priority",
     );
-    pass.ignores(
+    pass.warn_not_simulated_if(
         is_waiting && pod_group::min_count(pass.cluster, pass.object) > Some(1),
         "scheduling all or none of a gang",
     );

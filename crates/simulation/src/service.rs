@@ -7,7 +7,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource};
-use crate::{Pass, Verb, address, bounds};
+use crate::{ReconcilePass, Verb, address, bounds};
 
 pub(crate) const SLICE_MANAGER: (&str, &str) =
     ("endpointslice.kubernetes.io/managed-by", "endpointslice-controller.k8s.io");
@@ -17,7 +17,7 @@ const SLICE_SIZE: usize = 100;
 const ENDPOINTS_MAX: usize = 1000;
 
 /// Upstream: `endpointslice.Controller.syncService`.
-pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
+pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
     let (cluster, service) = (pass.cluster, pass.object);
     if service.selector.is_none() || service.is_deleted {
         return;
@@ -26,9 +26,9 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
         !slice.is_deleted && slice.labels().text(SLICE_MANAGER.0) == SLICE_MANAGER.1
     });
     let present: Vec<_> = present.collect();
-    cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.hold(slice));
+    cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.count_as_owned(slice));
     let families = families(service);
-    pass.ignores(!cluster.has_ipv6 && families.contains(&"IPv6"), "IPv6 in spec.ipFamilies");
+    pass.warn_not_simulated_if(!cluster.has_ipv6 && families.contains(&"IPv6"), "IPv6 in spec.ipFamilies");
     for &family in &families {
         let own = present.iter().copied().filter(|it| it.value().text("addressType") == family);
         sync_family(pass, family, own.collect());
@@ -42,12 +42,12 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
 
 /// Reconciles the Service's EndpointSlices for one IP family.
 /// Upstream: `reconcileByAddressType`.
-fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) {
+fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a Object>) {
     let (cluster, service) = (pass.cluster, pass.object);
-    let groups = by_ports(service, backends(pass, family).into_iter());
-    let mut wanted = distribute(&groups, &present);
+    let groups = group_by_ports(service, backends(pass, family).into_iter());
+    let mut wanted = assign_pods_to_slices(&groups, &present);
     // Each slice repeats the Service's labels and ports, so a large Service gets fewer slices.
-    let most = bounds::held_max(cluster);
+    let most = bounds::max_units_per_owner(cluster);
     if wanted.len() > most.div_ceil(service.units()) {
         wanted.truncate(most.div_ceil(service.units()));
         pass.warn_of_limit(most);
@@ -56,7 +56,7 @@ fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) 
     labels.set("kubernetes.io/service-name", service.name());
     let used: BTreeSet<_> = wanted.iter().filter_map(|it| it.slice).map(Object::name).collect();
     let mut unused = present.into_iter().filter(|slice| !used.contains(slice.name()));
-    for Part { slice, numbers, pods } in wanted {
+    for DesiredSlice { slice, numbers, pods } in wanted {
         if pass.plan.is_full {
             return;
         }
@@ -85,20 +85,20 @@ fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) 
 
 /// The desired content of one EndpointSlice.
 #[derive(Default)]
-struct Part<'a> {
+struct DesiredSlice<'a> {
     /// The slice that has some of these pods already.
     slice: Option<&'a Object>,
-    numbers: Option<&'a Numbers<'a>>,
+    numbers: Option<&'a NamedPortNumbers<'a>>,
     pods: Vec<&'a Object>,
 }
 
 /// Assigns pods to EndpointSlices. A pod stays in its current slice, so that a change to one pod
 /// rewrites only one slice. New pods fill existing slices first.
 /// Upstream: `reconcileByPortMapping`.
-fn distribute<'a>(
-    groups: &'a BTreeMap<Numbers<'a>, Vec<&'a Object>>,
+fn assign_pods_to_slices<'a>(
+    groups: &'a BTreeMap<NamedPortNumbers<'a>, Vec<&'a Object>>,
     present: &[&'a Object],
-) -> Vec<Part<'a>> {
+) -> Vec<DesiredSlice<'a>> {
     let mut position_of = BTreeMap::new();
     for (position, slice) in present.iter().enumerate() {
         for endpoint in slice.value().items("endpoints").iter().take(SLICE_SIZE) {
@@ -119,20 +119,20 @@ fn distribute<'a>(
             taken.insert(position);
             pods.extend(new.by_ref().take(SLICE_SIZE - pods.len()));
             pods.sort_by_key(|pod| pod.name());
-            parts.push(Part { slice: Some(present[position]), numbers, pods });
+            parts.push(DesiredSlice { slice: Some(present[position]), numbers, pods });
         }
         let rest = new.as_slice().chunks(SLICE_SIZE);
-        parts.extend(rest.map(|pods| Part { slice: None, numbers, pods: pods.to_vec() }));
+        parts.extend(rest.map(|pods| DesiredSlice { slice: None, numbers, pods: pods.to_vec() }));
     }
     if parts.is_empty() {
-        parts.push(Part::default());
+        parts.push(DesiredSlice::default());
     }
     parts
 }
 
-fn slice_endpoint(pass: &Pass<'_>, pod: &Object, family: &str) -> Value {
+fn slice_endpoint(pass: &ReconcilePass<'_>, pod: &Object, family: &str) -> Value {
     let node = pass.cluster.get(Resource::Node, "", pod.node());
-    let ready = publishes_all(pass.object) || (pod.is_ready() && !pod.is_deleted);
+    let ready = publishes_unready_addresses(pass.object) || (pod.is_ready() && !pod.is_deleted);
     let mut endpoint = endpoint(pass.object, pod);
     endpoint.set("addresses", vec![address::in_family(pod, family)]);
     endpoint.set(
@@ -145,7 +145,7 @@ fn slice_endpoint(pass: &Pass<'_>, pod: &Object, family: &str) -> Value {
 }
 
 /// Upstream: `endpoint.Controller.syncService`.
-pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
+pub(crate) fn sync_endpoints(pass: &mut ReconcilePass<'_>) {
     let service = pass.object;
     if service.selector.is_none() || service.is_deleted {
         return;
@@ -153,9 +153,9 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
     let family = families(service)[0];
     let pods = backends(pass, family)
         .into_iter()
-        .filter(|pod| !pod.is_deleted || publishes_all(service))
+        .filter(|pod| !pod.is_deleted || publishes_unready_addresses(service))
         .take(ENDPOINTS_MAX);
-    let groups = by_ports(service, pods)
+    let groups = group_by_ports(service, pods)
         .into_iter()
         // Each subset repeats the Service's ports, so a large Service gets fewer subsets.
         .take(ENDPOINTS_MAX.div_ceil(service.units()))
@@ -167,7 +167,7 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
             let mut endpoint = endpoint(service, pod);
             endpoint.set("ip", address::in_family(pod, family));
             subset.push_item(
-                if pod.is_ready() || publishes_all(service) {
+                if pod.is_ready() || publishes_unready_addresses(service) {
                     "addresses"
                 } else {
                     "notReadyAddresses"
@@ -178,7 +178,7 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
         subset
     });
     let (subsets, labels): (Vec<_>, _) = (subsets.collect(), labels(service, ENDPOINTS_MANAGER));
-    if let Some(endpoints) = pass.sibling(Resource::Endpoints, service.name()) {
+    if let Some(endpoints) = pass.get_in_namespace(Resource::Endpoints, service.name()) {
         pass.update(endpoints, |endpoints| {
             endpoints["metadata"].set("labels", labels);
             endpoints.set("subsets", subsets);
@@ -193,11 +193,11 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
 /// Deletes Endpoints whose Service is gone. They have no owner reference, so the garbage collector
 /// does not delete them.
 /// Upstream: `checkLeftoverEndpoints`.
-pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
+pub(crate) fn collect_endpoints(pass: &mut ReconcilePass<'_>) {
     let endpoints = pass.object;
     if endpoints.labels().text(ENDPOINTS_MANAGER.0) == ENDPOINTS_MANAGER.1
         && !endpoints.is_deleted
-        && pass.sibling(Resource::Service, endpoints.name()).is_none()
+        && pass.get_in_namespace(Resource::Service, endpoints.name()).is_none()
     {
         pass.delete(Verb::Delete, endpoints);
     }
@@ -205,7 +205,7 @@ pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
 
 /// Assigns an ingress IP address to a Service of type `LoadBalancer`.
 /// Upstream: `syncLoadBalancerIfNeeded`.
-pub(crate) fn balance(pass: &mut Pass<'_>) {
+pub(crate) fn sync_load_balancer(pass: &mut ReconcilePass<'_>) {
     let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
     if spec["type"] != "LoadBalancer" || spec.has("loadBalancerClass") {
         return;
@@ -218,7 +218,7 @@ pub(crate) fn balance(pass: &mut Pass<'_>) {
         (wanted, ingress) => {
             let is_missing = requested_address(pass, wanted)
                 .is_some_and(|address| ingress.iter().all(|it| it.text("ip") != address));
-            pass.ignores(is_missing, "moving a load balancer to its spec.loadBalancerIP");
+            pass.warn_not_simulated_if(is_missing, "moving a load balancer to its spec.loadBalancerIP");
             None
         }
     };
@@ -230,7 +230,7 @@ pub(crate) fn balance(pass: &mut Pass<'_>) {
 }
 
 /// Parses `loadBalancerIP`, which the server does not validate.
-fn requested_address(pass: &mut Pass<'_>, wanted: &str) -> Option<String> {
+fn requested_address(pass: &mut ReconcilePass<'_>, wanted: &str) -> Option<String> {
     let Ok(address) = wanted.parse::<IpAddr>() else {
         let message = "Error syncing load balancer: spec.loadBalancerIP is not an IP address";
         pass.warn("SyncLoadBalancerFailed", message);
@@ -245,24 +245,24 @@ fn families(service: &Object) -> Vec<&str> {
     if given.is_empty() { vec!["IPv4"] } else { given }
 }
 
-fn backends<'a>(pass: &Pass<'a>, family: &str) -> Vec<&'a Object> {
+fn backends<'a>(pass: &ReconcilePass<'a>, family: &str) -> Vec<&'a Object> {
     let selected = pass.cluster.selected_by(pass.object).into_iter();
     selected.filter(|pod| !pod.has_ended && address::in_family(pod, family).is_some()).collect()
 }
 
 /// Maps each named `targetPort` of a Service (name and protocol) to its port number in a pod.
-type Numbers<'a> = BTreeMap<(&'a str, &'a str), i64>;
+type NamedPortNumbers<'a> = BTreeMap<(&'a str, &'a str), i64>;
 
 /// Groups pods by their ports, because a named `targetPort` may differ between them.
-fn by_ports<'a>(
+fn group_by_ports<'a>(
     service: &'a Object,
     pods: impl Iterator<Item = &'a Object>,
-) -> BTreeMap<Numbers<'a>, Vec<&'a Object>> {
+) -> BTreeMap<NamedPortNumbers<'a>, Vec<&'a Object>> {
     let named: BTreeSet<_> =
         service.spec().items("ports").iter().filter_map(named_target).collect();
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for pod in pods {
-        let mut numbers = Numbers::new();
+        let mut numbers = NamedPortNumbers::new();
         for port in &pod.pod.named_ports {
             let key = (&*port.name, &*port.protocol);
             if named.contains(&key) {
@@ -279,7 +279,7 @@ fn named_target(port: &Value) -> Option<(&str, &str)> {
 }
 
 /// Builds the endpoint ports for a Service, resolving named target ports through `numbers`.
-fn ports<'a>(service: &'a Object, numbers: &Numbers<'a>) -> Vec<Value> {
+fn ports<'a>(service: &'a Object, numbers: &NamedPortNumbers<'a>) -> Vec<Value> {
     let described = |port: &'a Value| {
         let number =
             port.int("targetPort").or_else(|| numbers.get(&named_target(port)?).copied())?;
@@ -317,6 +317,6 @@ fn labels(service: &Object, (key, manager): (&str, &str)) -> Value {
     labels
 }
 
-fn publishes_all(service: &Object) -> bool {
+fn publishes_unready_addresses(service: &Object) -> bool {
     service.spec().flag("publishNotReadyAddresses")
 }

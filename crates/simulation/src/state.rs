@@ -22,7 +22,7 @@ pub(crate) enum State {
 /// A pod's simulated behaviour over time, parsed from
 /// `STATE [for DURATION then STATE] [stops in DURATION]`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Outcome {
+pub(crate) struct PodOutcome {
     pub(crate) first: State,
     pub(crate) then: Option<(Millis, State)>,
     /// How long running containers take to stop once their pod is deleted.
@@ -78,13 +78,13 @@ impl fmt::Display for State {
     }
 }
 
-impl From<State> for Outcome {
+impl From<State> for PodOutcome {
     fn from(first: State) -> Self {
         Self { first, then: None, stops_in: 0 }
     }
 }
 
-impl FromStr for Outcome {
+impl FromStr for PodOutcome {
     type Err = StateError;
 
     fn from_str(text: &str) -> Result<Self, StateError> {
@@ -106,7 +106,7 @@ fn millis(duration: &str) -> Option<Millis> {
     Some(nanos / 1_000_000)
 }
 
-impl Outcome {
+impl PodOutcome {
     /// Encodes the outcome as the suffix of a container ID. Rules are read only when a pod starts,
     /// so the status must keep their result across a restart of the server.
     pub(crate) fn id_suffix(self) -> String {

@@ -7,13 +7,13 @@ use api::json::Fields;
 use features::Gate;
 use serde_json::{Value, json};
 
-use crate::object::{Object, Resource, Round, count, number, share};
-use crate::revisions::{self, History};
-use crate::{Pass, Verb};
+use crate::object::{Object, Resource, Round, count, number, resolve_int_or_percent};
+use crate::revisions::{self, RevisionHistory};
+use crate::{ReconcilePass, Verb};
 
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
-struct Members<'a> {
+struct StatefulSetPods<'a> {
     set: &'a Object,
     pods: BTreeMap<i64, &'a Object>,
     ordinals: Range<i64>,
@@ -24,17 +24,17 @@ struct Members<'a> {
 }
 
 /// Upstream: `UpdateStatefulSet`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let (set, spec) = (pass.object, pass.object.spec());
     let ordinal = |pod: &Object| {
         pod.name().strip_prefix(set.name())?.strip_prefix('-')?.parse::<u32>().ok().map(i64::from)
     };
-    let Some(pods) = pass.claim(Resource::Pod, |pod| ordinal(pod).is_some()) else { return };
-    let Some(history) = History::of(pass, "controller.kubernetes.io/hash") else { return };
+    let Some(pods) = pass.claim_children(Resource::Pod, |pod| ordinal(pod).is_some()) else { return };
+    let Some(history) = RevisionHistory::of(pass, "controller.kubernetes.io/hash") else { return };
     let start = number(spec.member("ordinals"), "start");
     let current =
         history.old.iter().find(|revision| revision.name() == set.status().text("currentRevision"));
-    let members = Members {
+    let members = StatefulSetPods {
         set,
         pods: pods.iter().filter_map(|&pod| Some((ordinal(pod)?, pod))).collect(),
         ordinals: start..start + set.replicas(),
@@ -42,19 +42,19 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         update: history.latest,
         is_ordered: spec.text("podManagementPolicy") != "Parallel",
     };
-    pass.ignores(spec["updateStrategy"]["type"] == "Recreate", "spec.updateStrategy.type Recreate");
+    pass.warn_not_simulated_if(spec["updateStrategy"]["type"] == "Recreate", "spec.updateStrategy.type Recreate");
     if !set.is_deleted {
         for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
             pass.update(pod, |edited| {
                 edited["metadata"].ensure("labels").set(POD_NAME, pod.name());
             });
         }
-        members.own_claims(pass);
-        if members.grow(pass) && members.shrink(pass) && members.rolls() {
+        members.set_claim_owners(pass);
+        if members.create_missing_pods(pass) && members.delete_excess_pods(pass) && members.uses_rolling_update() {
             if pass.cluster.features.on(Gate::MaxUnavailableStatefulSet) {
-                members.roll_within_limit(pass);
+                members.replace_up_to_max_unavailable(pass);
             } else {
-                members.roll_one(pass);
+                members.replace_next_outdated_pod(pass);
             }
         }
         history.trim(pass, |revision| {
@@ -66,8 +66,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     pass.set_status(status);
 }
 
-impl Members<'_> {
-    fn rolls(&self) -> bool {
+impl StatefulSetPods<'_> {
+    fn uses_rolling_update(&self) -> bool {
         self.set.spec()["updateStrategy"]["type"] == "RollingUpdate"
     }
 
@@ -77,7 +77,7 @@ impl Members<'_> {
 
     /// Creates missing pods and replaces ended pods. Returns whether scaling down may proceed.
     /// Upstream: `processReplica`.
-    fn grow(&self, pass: &mut Pass<'_>) -> bool {
+    fn create_missing_pods(&self, pass: &mut ReconcilePass<'_>) -> bool {
         for ordinal in self.ordinals.clone() {
             match self.pods.get(&ordinal) {
                 Some(pod) if pass.is_available(pod, self.set) => continue,
@@ -101,7 +101,7 @@ impl Members<'_> {
     /// Deletes the pods whose ordinals are out of range. Returns whether a rolling update may
     /// proceed.
     /// Upstream: `processCondemned`.
-    fn shrink(&self, pass: &mut Pass<'_>) -> bool {
+    fn delete_excess_pods(&self, pass: &mut ReconcilePass<'_>) -> bool {
         let first_unavailable =
             self.pods.values().find(|pod| !pass.is_available(pod, self.set)).map(|pod| &pod.id);
         for (_, pod) in
@@ -122,12 +122,12 @@ impl Members<'_> {
 
     /// Deletes as many outdated pods as `maxUnavailable` allows, highest ordinal first.
     /// Upstream: `updateStatefulSetAfterInvariantEstablished`.
-    fn roll_within_limit(&self, pass: &mut Pass<'_>) {
+    fn replace_up_to_max_unavailable(&self, pass: &mut ReconcilePass<'_>) {
         let replicas = self.set.replicas();
         let limit = &self.set.spec()["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
         let pods = || self.pods.iter().filter(|(ordinal, _)| self.ordinals.contains(ordinal));
         let available = count(pods(), |(_, pod)| pass.is_available(pod, self.set));
-        let spare = share(limit, replicas, Round::Down).max(1) - (replicas - available);
+        let spare = resolve_int_or_percent(limit, replicas, Round::Down).max(1) - (replicas - available);
         let first = self.ordinals.start + self.partition().unwrap_or(0);
         let outdated = pods()
             .rev()
@@ -146,7 +146,7 @@ impl Members<'_> {
         }
     }
 
-    fn roll_one(&self, pass: &mut Pass<'_>) {
+    fn replace_next_outdated_pod(&self, pass: &mut ReconcilePass<'_>) {
         for ordinal in
             (self.ordinals.start + self.partition().unwrap_or(0)..self.ordinals.end).rev()
         {
@@ -160,15 +160,15 @@ impl Members<'_> {
         }
     }
 
-    fn create(&self, pass: &mut Pass<'_>, ordinal: i64) {
+    fn create(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
         for (_, name) in self.claims(ordinal) {
-            pass.sibling(Resource::Claim, &name).into_iter().for_each(|claim| pass.hold(claim));
+            pass.get_in_namespace(Resource::Claim, &name).into_iter().for_each(|claim| pass.count_as_owned(claim));
         }
         if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
             return;
         }
         let kept = self.partition().unwrap_or(number(self.set.status(), "currentReplicas"));
-        let revision = if self.rolls() && ordinal < self.ordinals.start + kept {
+        let revision = if self.uses_rolling_update() && ordinal < self.ordinals.start + kept {
             self.current
         } else {
             self.update
@@ -198,7 +198,7 @@ impl Members<'_> {
         pass.create(Resource::Pod, pod).event("SuccessfulCreate", self.message("create Pod"));
     }
 
-    fn delete(&self, pass: &mut Pass<'_>, pod: &Object) {
+    fn delete(&self, pass: &mut ReconcilePass<'_>, pod: &Object) {
         pass.delete(Verb::Delete, pod).event("SuccessfulDelete", self.message("delete Pod"));
     }
 
@@ -218,9 +218,9 @@ impl Members<'_> {
 
     /// Creates the missing claims for one pod. Returns false if the pod must wait, because an
     /// earlier pod's claim is about to be deleted or the plan has no room for all claims.
-    fn create_claims(&self, pass: &mut Pass<'_>, ordinal: i64) -> bool {
+    fn create_claims(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) -> bool {
         self.claims(ordinal).all(|(template, name)| {
-            if let Some(claim) = pass.sibling(Resource::Claim, &name) {
+            if let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) {
                 return !claim.is_deleted
                     && claim
                         .controller()
@@ -252,7 +252,7 @@ impl Members<'_> {
     /// Sets the claims' owner references so that the garbage collector applies the retention
     /// policy. Also counts the claims against the limit on what one object may own.
     /// Upstream: `UpdatePodClaimForRetentionPolicy`.
-    fn own_claims(&self, pass: &mut Pass<'_>) {
+    fn set_claim_owners(&self, pass: &mut ReconcilePass<'_>) {
         for (ordinal, &pod) in &self.pods {
             let goes_with_pod =
                 !self.ordinals.contains(ordinal) && self.deletes_claims("whenScaled");
@@ -262,8 +262,8 @@ impl Members<'_> {
                 self.deletes_claims("whenDeleted").then_some(self.set)
             };
             for (_, name) in self.claims(*ordinal) {
-                let Some(claim) = pass.sibling(Resource::Claim, &name) else { continue };
-                pass.hold(claim);
+                let Some(claim) = pass.get_in_namespace(Resource::Claim, &name) else { continue };
+                pass.count_as_owned(claim);
                 if claim
                     .controller()
                     .is_none_or(|other| [pod.uid(), self.set.uid()].contains(&other.uid.as_str()))
@@ -274,14 +274,14 @@ impl Members<'_> {
         }
     }
 
-    fn status(&self, pass: &mut Pass<'_>) -> Value {
+    fn status(&self, pass: &mut ReconcilePass<'_>) -> Value {
         let pods = || self.pods.values();
         let of = |revision: &Object| {
             count(pods(), |pod| !pod.is_deleted && revisions::of_pod(pod) == revision.name())
         };
         let (replicas, ready) = (count(pods(), |_| true), count(pods(), |pod| pod.is_ready()));
         let is_rolled =
-            self.rolls() && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
+            self.uses_rolling_update() && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
         let current = if is_rolled { self.update } else { self.current };
         json!({
             "observedGeneration": self.set.generation(),

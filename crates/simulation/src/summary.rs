@@ -8,14 +8,14 @@ use api::json::Fields;
 use serde_json::Value;
 
 use crate::devices::{self, ClaimKind};
-use crate::disks::Disks;
+use crate::disks::InlineDisks;
 use crate::labels::TextMap;
 use crate::object::{Resource, controller_of, number};
-use crate::peers::PeerRules;
+use crate::peers::AffinityAndSpreadRules;
 use crate::placement::HostPorts;
 use crate::run::hash;
-use crate::term::Term;
-use crate::verdicts::Needs;
+use crate::term::AffinityTerm;
+use crate::verdicts::RequirementHashes;
 use crate::{
     Millis, address, conditions, daemon_set, ephemeral, eviction, repulsion, resize, time,
 };
@@ -25,7 +25,7 @@ pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-config
 
 /// The owner reference to an object's controller.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Owner {
+pub(crate) struct ControllerRef {
     /// `None` if the simulation does not know the kind.
     pub(crate) resource: Option<Resource>,
     pub(crate) name: String,
@@ -34,7 +34,7 @@ pub(crate) struct Owner {
 
 /// The frequently read fields of an object of any kind, available without parsing its JSON.
 #[derive(Debug)]
-pub(crate) struct Summary {
+pub(crate) struct ObjectSummary {
     pub(crate) uid: Box<str>,
     pub(crate) resource_version: Box<str>,
     pub(crate) created: Box<str>,
@@ -44,13 +44,13 @@ pub(crate) struct Summary {
     /// The annotations, without [`LAST_APPLIED`].
     pub(crate) annotations: TextMap,
     pub(crate) finalizers: Box<[String]>,
-    pub(crate) controller: Option<Box<Owner>>,
+    pub(crate) controller: Option<Box<ControllerRef>>,
     pub(crate) is_in_grace_period: bool,
     pub(crate) phase: Box<str>,
     pub(crate) address: Option<Box<str>>,
 }
 
-impl Summary {
+impl ObjectSummary {
     pub(crate) fn of(resource: Resource, object: &Value) -> Self {
         let (metadata, status) = (object.member("metadata"), object.member("status"));
         Self {
@@ -65,7 +65,7 @@ impl Summary {
             ),
             finalizers: metadata.texts("finalizers").into(),
             controller: controller_of(object).map(|owner| {
-                Box::new(Owner {
+                Box::new(ControllerRef {
                     resource: Resource::find(owner.text("apiVersion"), owner.text("kind")),
                     name: owner.text("name").to_owned(),
                     uid: owner.text("uid").to_owned(),
@@ -90,7 +90,7 @@ pub(crate) struct NamedPort {
 #[derive(Debug, Default)]
 pub(crate) struct PodSummary {
     pub(crate) node: Box<str>,
-    /// The node that a DaemonSet's pod is meant for. See [`daemon_set::target`].
+    /// The node that a DaemonSet's pod is meant for. See [`daemon_set::target_node`].
     pub(crate) target_node: Box<str>,
     pub(crate) hostname: Option<Box<str>>,
     pub(crate) subdomain: Box<str>,
@@ -104,9 +104,9 @@ pub(crate) struct PodSummary {
     pub(crate) group: Option<Box<str>>,
     pub(crate) named_ports: Box<[NamedPort]>,
     pub(crate) host_ports: HostPorts,
-    pub(crate) disks: Disks,
-    pub(crate) repulsions: Box<[Term]>,
-    pub(crate) peer_rules: Option<Box<PeerRules>>,
+    pub(crate) disks: InlineDisks,
+    pub(crate) repulsions: Box<[AffinityTerm]>,
+    pub(crate) peer_rules: Option<Box<AffinityAndSpreadRules>>,
     /// Whether it is for the default scheduler, and has no scheduling gates.
     pub(crate) is_for_scheduler: bool,
     pub(crate) priority: i64,
@@ -114,7 +114,7 @@ pub(crate) struct PodSummary {
     /// A hash of the message of the condition `PodScheduled`.
     pub(crate) scheduling_message: u64,
     /// Hashes of the pod's scheduling requirements, computed when the scheduler first tries it.
-    pub(crate) needs: OnceLock<Needs>,
+    pub(crate) needs: OnceLock<RequirementHashes>,
     /// Whether the condition `DisruptionTarget` holds.
     pub(crate) is_disrupted: bool,
     pub(crate) awaits_resize: bool,
@@ -136,7 +136,7 @@ impl PodSummary {
         let scheduled = conditions::find(status, "PodScheduled");
         Self {
             node: spec.text("nodeName").into(),
-            target_node: daemon_set::target(pod).into(),
+            target_node: daemon_set::target_node(pod).into(),
             hostname: spec.member("hostname").as_str().map(Box::from),
             subdomain: spec.text("subdomain").into(),
             second_address: status.items("podIPs").get(1).map(|it| it.text("ip").into()),
@@ -146,17 +146,17 @@ impl PodSummary {
             group: spec.member("schedulingGroup").member("podGroupName").as_str().map(Box::from),
             named_ports: named_ports.collect(),
             host_ports: HostPorts::of(ports(spec)),
-            disks: Disks::of(spec),
+            disks: InlineDisks::of(spec),
             repulsions: repulsion::terms_of(namespace, spec),
-            peer_rules: PeerRules::of(namespace, pod),
+            peer_rules: AffinityAndSpreadRules::of(namespace, pod),
             is_for_scheduler: spec.text("schedulerName") == "default-scheduler"
                 && spec.is_blank("schedulingGates"),
             priority: number(spec, "priority"),
             scheduling_message: hash(scheduled.text("message")),
             needs: OnceLock::new(),
             is_unschedulable: scheduled.text("reason") == "Unschedulable",
-            is_disrupted: conditions::holds(status, eviction::TARGET),
-            awaits_resize: conditions::holds(status, resize::PENDING),
+            is_disrupted: conditions::is_true(status, eviction::TARGET),
+            awaits_resize: conditions::is_true(status, resize::PENDING),
             restarts: containers
                 .iter()
                 .chain(status.items("initContainerStatuses"))

@@ -11,7 +11,7 @@ use crate::object::{Object, Resource};
 use crate::run::hash;
 
 #[derive(Debug)]
-pub(crate) struct Term {
+pub(crate) struct AffinityTerm {
     /// The term's `labelSelector`. `None` selects no pod.
     pods: Option<Selector>,
     namespaces: BTreeSet<String>,
@@ -22,7 +22,7 @@ pub(crate) struct Term {
     pub(crate) hash: u64,
 }
 
-impl Term {
+impl AffinityTerm {
     pub(crate) fn new(namespace: &str, term: &Value) -> Self {
         let selector = |field: &str| term.has(field).then(|| Selector::from_json(&term[field]));
         let mut namespaces: BTreeSet<_> = term.texts("namespaces").into_iter().collect();
@@ -55,12 +55,12 @@ impl Term {
 
     /// The matching pods that are assigned to a node and have not ended. The list may have
     /// duplicates.
-    pub(crate) fn placed<'a>(&'a self, cluster: &'a Cluster) -> Vec<&'a Object> {
+    pub(crate) fn scheduled_pods<'a>(&'a self, cluster: &'a Cluster) -> Vec<&'a Object> {
         let Some(pods) = &self.pods else { return Vec::new() };
         let all =
             self.namespace_selector.iter().flat_map(|_| cluster.list(Resource::Namespace, ""));
         let selected = all.filter(|namespace| self.selects(namespace)).map(Object::name);
         let namespaces = self.namespaces.iter().map(String::as_str).chain(selected);
-        namespaces.flat_map(|namespace| cluster.placed_matching(namespace, pods)).collect()
+        namespaces.flat_map(|namespace| cluster.scheduled_pods_matching(namespace, pods)).collect()
     }
 }

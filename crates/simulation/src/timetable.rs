@@ -14,12 +14,12 @@ use crate::Millis;
 
 const MONTH_DAYS: [u32; 12] = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
-pub(crate) enum Timetable {
+pub(crate) enum CronSchedule {
     Every(Millis),
     Calendar(Box<Cron>, TimeZone),
 }
 
-impl Timetable {
+impl CronSchedule {
     /// Parses a CronJob's schedule and time zone. Returns `None` if they are invalid or never
     /// match.
     pub(crate) fn of(spec: &Value) -> Option<Self> {
@@ -27,14 +27,14 @@ impl Timetable {
         Some(match Schedule::parse(spec.text("schedule")).ok()? {
             Schedule::Every(nanos) => Self::Every((nanos / 1_000_000_000).max(1) * 1000),
             Schedule::Fields(fields) => {
-                Self::Calendar(Box::new(pattern(fields)?.parse().ok()?), zone)
+                Self::Calendar(Box::new(croner_pattern(fields)?.parse().ok()?), zone)
             }
         })
     }
 
     /// The last scheduled time up to `now`, and the next one. Intervals count from `since`. The
     /// cost does not depend on how many times were missed.
-    pub(crate) fn around(&self, since: Millis, now: Millis) -> Option<(Millis, Millis)> {
+    pub(crate) fn previous_and_next(&self, since: Millis, now: Millis) -> Option<(Millis, Millis)> {
         match self {
             Self::Every(interval) => {
                 let last = since + (now - since).max(0) / interval * interval;
@@ -64,7 +64,7 @@ pub(crate) fn local_time(spec: &Value, time: Millis) -> Option<String> {
 
 /// The schedule in `croner`'s syntax. `None` for a date such as 30 February, for which `croner`
 /// would search thousands of years.
-fn pattern([minutes, hours, days, months, weekdays]: [CronField; 5]) -> Option<String> {
+fn croner_pattern([minutes, hours, days, months, weekdays]: [CronField; 5]) -> Option<String> {
     let list = |field: CronField| {
         let values: Vec<_> = field.values().map(|value| value.to_string()).collect();
         (!values.is_empty()).then(|| values.join(","))

@@ -7,20 +7,20 @@ use features::{Features, Gate};
 use serde_json::Value;
 
 /// A taint's key and effect. An empty string matches any.
-type Scope<'a> = (&'a str, &'a str);
+type TaintKeyAndEffect<'a> = (&'a str, &'a str);
 
 /// The thresholds of `Gt` or `Lt` tolerations, each with its position in `spec.tolerations`. A
 /// threshold is kept only if it tolerates more values than all before it, which allows binary
 /// search.
-type Widening = Vec<(i64, usize)>;
+type TolerationThresholds = Vec<(i64, usize)>;
 
 #[derive(Default)]
 pub(crate) struct Tolerations<'a> {
     all: &'a [Value],
     /// The position of the first toleration of each value. `None` matches any value.
-    by_value: BTreeMap<(Scope<'a>, Option<&'a str>), usize>,
+    by_value: BTreeMap<(TaintKeyAndEffect<'a>, Option<&'a str>), usize>,
     /// The numeric tolerations, by scope and operator (`Gt` or `Lt`).
-    by_bound: BTreeMap<(Scope<'a>, &'a str), Widening>,
+    by_bound: BTreeMap<(TaintKeyAndEffect<'a>, &'a str), TolerationThresholds>,
 }
 
 impl<'a> Tolerations<'a> {
@@ -34,10 +34,10 @@ impl<'a> Tolerations<'a> {
                 let value = (operator != "Exists").then_some(value);
                 found.by_value.entry((scope, value)).or_insert(index);
             } else if features.on(Gate::TaintTolerationComparisonOperators)
-                && let Some(bound) = decimal(value)
+                && let Some(bound) = parse_canonical_int(value)
             {
                 let bounds = found.by_bound.entry((scope, operator)).or_default();
-                if bounds.last().is_none_or(|(last, _)| holds(*last, operator, bound)) {
+                if bounds.last().is_none_or(|(last, _)| satisfies_bound(*last, operator, bound)) {
                     bounds.push((bound, index));
                 }
             }
@@ -60,18 +60,18 @@ impl<'a> Tolerations<'a> {
         self.all.get(positions.flatten().min()?)
     }
 
-    fn first_bound(&self, scope: Scope<'_>, operator: &str, value: &str) -> Option<usize> {
-        let (bounds, value) = (self.by_bound.get(&(scope, operator))?, decimal(value)?);
-        let too_narrow = bounds.partition_point(|(bound, _)| !holds(value, operator, *bound));
+    fn first_bound(&self, scope: TaintKeyAndEffect<'_>, operator: &str, value: &str) -> Option<usize> {
+        let (bounds, value) = (self.by_bound.get(&(scope, operator))?, parse_canonical_int(value)?);
+        let too_narrow = bounds.partition_point(|(bound, _)| !satisfies_bound(value, operator, *bound));
         bounds.get(too_narrow).map(|(_, index)| *index)
     }
 }
 
-fn holds(value: i64, operator: &str, bound: i64) -> bool {
+fn satisfies_bound(value: i64, operator: &str, bound: i64) -> bool {
     if operator == "Gt" { value > bound } else { value < bound }
 }
 
 /// Parses an integer, rejecting a plus sign and leading zeros.
-fn decimal(text: &str) -> Option<i64> {
+fn parse_canonical_int(text: &str) -> Option<i64> {
     text.parse::<i64>().ok().filter(|number| number.to_string() == text)
 }

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use tuning::Tunable;
 
-use crate::census::Census;
+use crate::census::DomainCountCache;
 use crate::node_features::NodeFeatures;
 use crate::object::Object;
-use crate::repulsion::Repelled;
+use crate::repulsion::AntiAffinityFilter;
 use crate::run::hash;
 
 /// The limit on how many distinct sets of pod requirements are cached.
@@ -20,7 +20,7 @@ const DEMANDS_MAX: Tunable = Tunable::new(256);
 /// Hashes of a pod's scheduling requirements, used as cache keys. They are kept when the pod's JSON
 /// is dropped, so a waiting pod need not be parsed again.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Needs {
+pub(crate) struct RequirementHashes {
     /// A hash of the pod's node selector, node affinity, tolerations and resource requests.
     pub(crate) of_node: u64,
     /// A hash of the pod's host ports, disks, pod affinity and topology spread constraints.
@@ -30,7 +30,7 @@ pub(crate) struct Needs {
     pub(crate) features: NodeFeatures,
 }
 
-impl Needs {
+impl RequirementHashes {
     pub(crate) fn of(pod: &Object) -> Self {
         *pod.pod.needs.get_or_init(|| {
             let spec = pod.spec();
@@ -55,28 +55,28 @@ impl Needs {
 
     /// Combines the hashes into one key. Pods without claims that have the same key fit the same
     /// nodes.
-    pub(crate) fn all(self, repelled: &Repelled<'_>) -> u64 {
+    pub(crate) fn all(self, repelled: &AntiAffinityFilter<'_>) -> u64 {
         hash((
             self.of_node,
             self.of_pods,
             self.features,
-            repelled.is_possible().then_some(self.identity),
+            repelled.has_any_terms().then_some(self.identity),
         ))
     }
 }
 
 /// Cached scheduling results, by the hash of what a pod asks for.
 #[derive(Debug, Default)]
-pub(crate) struct Verdicts {
-    unsuitable: BTreeMap<u64, Slots>,
+pub(crate) struct SchedulerCache {
+    unsuitable: BTreeMap<u64, SlotSet>,
     /// For each set of requirements that no node satisfies, the message that explains why.
     failures: BTreeMap<u64, String>,
-    pub(crate) census: Census,
+    pub(crate) census: DomainCountCache,
 }
 
-impl Verdicts {
+impl SchedulerCache {
     /// The nodes whose labels, taints or size are known to rule out a pod with these demands.
-    pub(crate) fn unsuitable(&mut self, demands: u64) -> &mut Slots {
+    pub(crate) fn unsuitable(&mut self, demands: u64) -> &mut SlotSet {
         if self.unsuitable.len() > DEMANDS_MAX.get() {
             self.unsuitable.clear();
         }
@@ -87,7 +87,7 @@ impl Verdicts {
         self.failures.get(&needs)
     }
 
-    pub(crate) fn note_failure(&mut self, needs: u64, why: String) {
+    pub(crate) fn cache_failure(&mut self, needs: u64, why: String) {
         if self.failures.len() > DEMANDS_MAX.get() {
             self.failures.clear();
         }
@@ -107,9 +107,9 @@ impl Verdicts {
 
 /// A set of positions in `Cluster::slots`, each of which identifies an object.
 #[derive(Debug, Default)]
-pub(crate) struct Slots(Vec<bool>);
+pub(crate) struct SlotSet(Vec<bool>);
 
-impl Slots {
+impl SlotSet {
     pub(crate) fn contains(&self, slot: usize) -> bool {
         self.0.get(slot) == Some(&true)
     }

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
 use crate::placement::NodeSelector;
-use crate::reclaim::{self, Fate, PROVISIONED_BY};
+use crate::reclaim::{self, ReclaimOutcome, PROVISIONED_BY};
 use crate::references::ReferenceKind::AttributesClass;
-use crate::{Pass, local_path};
+use crate::{ReconcilePass, local_path};
 
 pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
@@ -56,7 +56,7 @@ pub(crate) fn is_bound(claim: &Object) -> bool {
 
 /// Whether a claim will be bound once its pod has a node. A claim that names a missing volume will
 /// not.
-pub(crate) fn binds_for_pod(cluster: &Cluster, claim: &Object) -> bool {
+pub(crate) fn binds_after_scheduling(cluster: &Cluster, claim: &Object) -> bool {
     waits_for_consumer(cluster, claim)
         && (!claim.spec().has("volumeName") || own_volume(cluster, claim).is_some())
 }
@@ -74,7 +74,7 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
         None => {
             let can_serve = |node: &Object| {
                 can_provision(cluster, claim, node)
-                    || smallest_fit(cluster, claim, Some(node), &BTreeSet::new()).is_some()
+                    || smallest_matching_volume(cluster, claim, Some(node), &BTreeSet::new()).is_some()
             };
             let selected = claim.annotation(SELECTED_NODE);
             let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
@@ -108,7 +108,7 @@ fn allowed_nodes(class: &Object) -> Option<Value> {
 
 /// Binds a claim to a matching volume, or requests that a volume be provisioned.
 /// Upstream: `PersistentVolumeController.syncClaim`.
-pub(crate) fn bind(pass: &mut Pass<'_>) {
+pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     let (cluster, claim) = (pass.cluster, pass.object);
     if claim.is_deleted {
         return;
@@ -135,7 +135,7 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
     if selected.is_none() && waits_for_consumer(cluster, claim) {
         return report_waiting(pass);
     }
-    if let Some(volume) = smallest_fit(
+    if let Some(volume) = smallest_matching_volume(
         cluster,
         claim,
         selected.and_then(|node| cluster.get(Resource::Node, "", node)),
@@ -165,7 +165,7 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
     {
         pass.update(claim, |claim| claim["spec"].set("storageClassName", default.name()));
     } else if class_name(claim).is_empty() {
-        pass.report(
+        pass.event_once(
             "FailedBinding",
             "no persistent volumes available for this claim and no storage class is set",
         );
@@ -179,16 +179,16 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
 
 /// Records an event that says what a `WaitForFirstConsumer` claim is waiting for.
 /// Upstream: `emitEventForUnboundDelayBindingClaim`.
-fn report_waiting(pass: &mut Pass<'_>) {
+fn report_waiting(pass: &mut ReconcilePass<'_>) {
     let (cluster, claim) = (pass.cluster, pass.object);
     let mut pods =
         cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
     match pods.find(|pod| pod.is_active() && pod.pod.is_unschedulable) {
-        Some(pod) => pass.report(
+        Some(pod) => pass.event_once(
             "WaitForPodScheduled",
             format!("waiting for pod {} to be scheduled", pod.name()),
         ),
-        None => pass.report(
+        None => pass.event_once(
             "WaitForFirstConsumer",
             "waiting for first consumer to be created before binding",
         ),
@@ -197,7 +197,7 @@ fn report_waiting(pass: &mut Pass<'_>) {
 
 /// Performs the next step of binding the claim to `volume`. The volume is updated first, so that if
 /// two claims choose the same volume, the second update conflicts.
-fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
+fn bind_to(pass: &mut ReconcilePass<'_>, volume: &Object) {
     let claim = pass.object;
     if volume.spec()["claimRef"].is_blank("uid") {
         pass.update(volume, |volume| {
@@ -215,8 +215,8 @@ fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
             claim["spec"].set("volumeName", volume.name());
         });
     } else if is_bound(claim) {
-        pass.ignores(requested(claim) > capacity(volume), "volume expansion");
-        pass.ignores(
+        pass.warn_not_simulated_if(requested_storage(claim) > capacity(volume), "volume expansion");
+        pass.warn_not_simulated_if(
             attributes_class(claim).is_some_and(|asked| attributes_class(volume) != Some(asked)),
             "a change of spec.volumeAttributesClassName",
         );
@@ -232,7 +232,7 @@ fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
 
 /// Updates a volume's phase to match the state of its claim.
 /// Upstream: `PersistentVolumeController.syncVolume`.
-pub(crate) fn set_phase(pass: &mut Pass<'_>) {
+pub(crate) fn set_phase(pass: &mut ReconcilePass<'_>) {
     let volume = pass.object;
     let claim = claim_of(volume).and_then(|claim| pass.cluster.object(&claim));
     let phase = match volume.spec()["claimRef"].text("uid") {
@@ -249,7 +249,7 @@ pub(crate) fn set_phase(pass: &mut Pass<'_>) {
     if volume.status().text("phase") != phase {
         pass.set_status(json!({ "phase": phase }));
     } else if phase == "Released"
-        && let Fate::Failed(message) = reclaim::fate(volume)
+        && let ReclaimOutcome::Failed(message) = reclaim::outcome_for(volume)
     {
         pass.set_status(json!({ "phase": "Failed", "message": message }));
         pass.warn("VolumeFailedDelete", message);
@@ -259,7 +259,7 @@ pub(crate) fn set_phase(pass: &mut Pass<'_>) {
 /// Creates a volume for a claim that has the `storage-provisioner` annotation, as an external
 /// provisioner does. The simulated binder or a real kube-controller-manager sets that annotation.
 /// Upstream: `ProvisionController.provisionClaimOperation`.
-pub(crate) fn provision(pass: &mut Pass<'_>) {
+pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     let (cluster, claim, spec) = (pass.cluster, pass.object, pass.object.spec());
     let Some((named, class)) = claim.annotation(PROVISIONER).zip(class(cluster, claim)) else {
         return;
@@ -283,7 +283,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         let why = format!("{named} does not support block volume provisioning");
         return pass.warn("ProvisioningFailed", why);
     }
-    pass.report(
+    pass.event_once(
         "Provisioning",
         format!(
             "External provisioner is provisioning volume for claim \"{}/{}\"",
@@ -292,7 +292,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         ),
     );
     let failed = format!("failed to provision volume with StorageClass {:?}: ", class.name());
-    pass.ignores(spec.has("dataSourceRef"), "spec.dataSource");
+    pass.warn_not_simulated_if(spec.has("dataSourceRef"), "spec.dataSource");
     let name = format!("pvc-{}", claim.uid());
     let mut volume = json!({
         "metadata": { "name": name, "annotations": { PROVISIONED_BY: named } },
@@ -313,29 +313,29 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         None => {
             volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name }));
             if let Some(attributes) = attributes_class(claim) {
-                if let Some(why) = attributes_refusal(cluster, attributes, named) {
+                if let Some(why) = attributes_class_error(cluster, attributes, named) {
                     return pass.warn("ProvisioningFailed", failed + why.as_str());
                 }
                 volume["spec"].set(ATTRIBUTES_CLASS, attributes);
             }
         }
-        Some(_) if let Some(why) = local_path::refusal(claim) => {
+        Some(_) if let Some(why) = local_path::unsupported_reason(claim) => {
             return pass.warn("ProvisioningFailed", failed + why);
         }
         Some(selected) => match cluster.get(Resource::Node, "", selected) {
-            Some(node) => local_path::place(&mut volume, claim, node),
+            Some(node) => local_path::pin_volume_to_node(&mut volume, claim, node),
             // The node is gone. Wait until it comes back or the scheduler selects another.
             None => return,
         },
     }
-    pass.if_rejected("ProvisioningFailed", failed);
+    pass.set_rejection_event("ProvisioningFailed", failed);
     pass.create(Resource::Volume, volume)
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
 }
 
 /// Returns an error message if the VolumeAttributesClass is missing or belongs to another driver.
 /// Upstream: `prepareProvision`.
-fn attributes_refusal(cluster: &Cluster, name: &str, driver: &str) -> Option<String> {
+fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option<String> {
     let Some(class) = cluster.references.get(AttributesClass, "", name) else {
         let why = format!("volumeattributesclasses.storage.k8s.io {name:?} not found");
         return cluster.references.is_served(AttributesClass).then_some(why);
@@ -358,8 +358,8 @@ pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a
         "" => match claim_of(volume) {
             // A claim and a volume that name each other are bound even if they do not fit.
             Some(named) if claim.spec().has("volumeName") => named == claim.id,
-            Some(named) => named == claim.id && fits(volume, claim),
-            None => class_name(volume) == class_name(claim) && fits(volume, claim),
+            Some(named) => named == claim.id && satisfies_claim(volume, claim),
+            None => class_name(volume) == class_name(claim) && satisfies_claim(volume, claim),
         },
         uid => uid == claim.uid(),
     };
@@ -371,7 +371,7 @@ pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a
 
 /// Finds the smallest unbound volume that satisfies the claim and is not in `taken`.
 /// Upstream: `findBestMatchForClaim`.
-pub(crate) fn smallest_fit<'a>(
+pub(crate) fn smallest_matching_volume<'a>(
     cluster: &'a Cluster,
     claim: &Object,
     node: Option<&Object>,
@@ -381,7 +381,7 @@ pub(crate) fn smallest_fit<'a>(
     cluster
         .find(&Index::Unbound(Resource::Volume))
         .filter(|volume| !taken.contains(volume.name()))
-        .filter(|volume| class_name(volume) == class_name(claim) && fits(volume, claim))
+        .filter(|volume| class_name(volume) == class_name(claim) && satisfies_claim(volume, claim))
         .filter(|volume| {
             selector.matches(volume.labels()) && node.is_none_or(|node| is_reachable(volume, node))
         })
@@ -392,10 +392,10 @@ pub(crate) fn smallest_fit<'a>(
 
 /// Whether the volume has the size, modes and attributes class that the claim requests.
 /// Upstream: `checkVolumeSatisfyClaim`.
-fn fits(volume: &Object, claim: &Object) -> bool {
+fn satisfies_claim(volume: &Object, claim: &Object) -> bool {
     let (offered, asked) = (volume.spec(), claim.spec());
     !volume.is_deleted
-        && capacity(volume) >= requested(claim)
+        && capacity(volume) >= requested_storage(claim)
         && offered["volumeMode"] == asked["volumeMode"]
         && attributes_class(volume) == attributes_class(claim)
         && access_modes(asked).is_subset(&access_modes(offered))
@@ -417,7 +417,7 @@ fn capacity(volume: &Object) -> Quantity {
     Quantity::of(&volume.spec()["capacity"]["storage"])
 }
 
-pub(crate) fn requested(claim: &Object) -> Quantity {
+pub(crate) fn requested_storage(claim: &Object) -> Quantity {
     Quantity::of(&claim.spec()["resources"]["requests"]["storage"])
 }
 

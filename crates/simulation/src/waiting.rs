@@ -11,10 +11,10 @@ use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
 use crate::event::FAILED_SCHEDULING;
-use crate::repulsion::Repelled;
+use crate::repulsion::AntiAffinityFilter;
 use crate::run::hash;
-use crate::verdicts::Needs;
-use crate::{Id, Millis, Pass, conditions, scheduler, time};
+use crate::verdicts::RequirementHashes;
+use crate::{Id, Millis, ReconcilePass, conditions, scheduler, time};
 
 /// kube-scheduler's shortest and longest back-off.
 const BACKOFF_MIN: Millis = 1000;
@@ -80,10 +80,10 @@ impl Round {
             return Offer::Taken;
         }
         let needs =
-            pod.pod.claims.is_empty().then(|| Needs::of(pod).all(&Repelled::new(cluster, pod)));
+            pod.pod.claims.is_empty().then(|| RequirementHashes::of(pod).all(&AntiAffinityFilter::new(cluster, pod)));
         let message = match needs.and_then(|needs| self.unmet.get(&needs)) {
             Some(message) => *message,
-            None => match scheduler::place(cluster, pod) {
+            None => match scheduler::find_node_and_claims(cluster, pod) {
                 Ok((node, _)) => {
                     let room = Index::Running(node.name().to_owned());
                     cluster.reserve_key(id, &room);
@@ -99,7 +99,7 @@ impl Round {
 
 /// Writes the pod's `Unschedulable` condition and event: at once the first time, and later only
 /// after a back-off. `plan.deadline` carries the time of the last report to the next plan.
-pub(crate) fn report(pass: &mut Pass<'_>, message: String) {
+pub(crate) fn report_unschedulable(pass: &mut ReconcilePass<'_>, message: String) {
     let pod = pass.object;
     let shown = conditions::find(pod.status(), "PodScheduled");
     pass.plan.deadline = pass.deadline;
@@ -121,6 +121,6 @@ pub(crate) fn report(pass: &mut Pass<'_>, message: String) {
 /// The next back-off. It is as long as the pod has already `waited`, within limits, so it doubles
 /// each time.
 fn backoff(cluster: &Cluster, waited: Millis) -> Millis {
-    let shared = Millis::try_from(cluster.load_of("")).map_or(WAIT_MAX, |it| it * BACKOFF_PER_POD);
+    let shared = Millis::try_from(cluster.pod_count_on("")).map_or(WAIT_MAX, |it| it * BACKOFF_PER_POD);
     waited.clamp(BACKOFF_MIN, BACKOFF_MAX).max(shared).min(WAIT_MAX)
 }

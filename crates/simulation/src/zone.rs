@@ -15,7 +15,7 @@ const LABELS: [[&str; 2]; 2] = [
 
 /// Whether the node is in the zones and regions of the pod's volumes. Like upstream's
 /// `VolumeZone.Filter`, this skips ephemeral volumes and claims that have no volume yet.
-pub(crate) fn suits(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
+pub(crate) fn node_matches_volumes(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
     let has_label = |key: &&str| node.labels().value_of(key).is_some();
     if pod.pod.claims.is_empty() || !LABELS.as_flattened().iter().any(has_label) {
         return true;
@@ -24,19 +24,19 @@ pub(crate) fn suits(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
         let name = source.get("persistentVolumeClaim")?.text("claimName");
         volume::own_volume(cluster, cluster.get(Resource::Claim, &pod.id.namespace, name)?)
     });
-    volumes.all(|volume| agree(volume.labels(), node.labels()))
+    volumes.all(|volume| zone_labels_match(volume.labels(), node.labels()))
 }
 
-fn agree(volume: &TextMap, node: &TextMap) -> bool {
+fn zone_labels_match(volume: &TextMap, node: &TextMap) -> bool {
     LABELS.into_iter().all(|[key, old_key]| {
         let place = node.text(key);
-        allows(volume.text(key), place)
-            && allows(volume.text(old_key), node.value_of(old_key).unwrap_or(place))
+        list_allows(volume.text(key), place)
+            && list_allows(volume.text(old_key), node.value_of(old_key).unwrap_or(place))
     })
 }
 
 /// Whether a `__`-separated list of zones or regions contains `place`. A list that is empty or has
 /// an empty item allows any place.
-fn allows(list: &str, place: &str) -> bool {
+fn list_allows(list: &str, place: &str) -> bool {
     list.split("__").any(|item| item.is_empty() || item == place)
 }

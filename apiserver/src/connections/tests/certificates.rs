@@ -6,7 +6,7 @@ use super::*;
 use crate::connections::client_chain::{ClientCertificate, ClientChain};
 
 async fn certificate_status(server: &RunningListener, connector: &TlsConnector) -> String {
-    certificate_status_on(&mut shake_hands(connector, server.socket().await).await).await
+    certificate_status_on(&mut tls_handshake(connector, server.socket().await).await).await
 }
 
 async fn certificate_status_on(stream: &mut TlsStream<TcpStream>) -> String {
@@ -78,7 +78,7 @@ async fn front_proxies_have_their_own_ca() {
 async fn reloaded_certificates_serve_the_next_connection() {
     let pki = new_pki();
     let other = new_pki();
-    let (server, reloader) = reloadable(pki.tls());
+    let (server, reloader) = start_with_reloader(pki.tls());
     let mut before = pki.connect(&server, "http/1.1").await;
     reloader.replace(other.tls());
     assert_eq!(
@@ -122,7 +122,7 @@ fn errors_name_the_file() {
 }
 
 /// The serving certificate of `pki`, with these CAs for clients and front proxies.
-fn trusting(pki: &TestPki, clients: &str, front_proxies: &str) -> ServerTls {
+fn tls_with_cas(pki: &TestPki, clients: &str, front_proxies: &str) -> ServerTls {
     let clients = file("clients", clients);
     let front_proxies = file("proxies", front_proxies);
     let authorities =
@@ -132,19 +132,19 @@ fn trusting(pki: &TestPki, clients: &str, front_proxies: &str) -> ServerTls {
     ServerTls::try_new(&certificate, &key, authorities).unwrap()
 }
 
-fn reloadable(tls: ServerTls) -> (RunningListener, crate::connections::TlsReloader) {
+fn start_with_reloader(tls: ServerTls) -> (RunningListener, crate::connections::TlsReloader) {
     let listener = TlsListener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), tls).unwrap();
     let reloader = listener.reloader();
     (RunningListener::run(listener), reloader)
 }
 
 #[tokio::test]
-async fn open_connections_follow_the_reloaded_cas() {
+async fn open_connections_are_verified_again_when_the_cas_are_reloaded() {
     let pki = new_pki();
     let other = new_pki();
-    let (server, reloader) = reloadable(pki.tls());
+    let (server, reloader) = start_with_reloader(pki.tls());
     let connect = async |protocol| {
-        shake_hands(&pki.connector(protocol, Some(&pki.client)), server.socket().await).await
+        tls_handshake(&pki.connector(protocol, Some(&pki.client)), server.socket().await).await
     };
     let mut http_1 = connect("http/1.1").await;
     let (mut http_2, connection) = h2::client::handshake(connect("h2").await).await.unwrap();
@@ -158,7 +158,7 @@ async fn open_connections_follow_the_reloaded_cas() {
         (others, others, "unverified"),
         (own, others, "verified"),
     ] {
-        reloader.replace(trusting(&pki, clients, proxies));
+        reloader.replace(tls_with_cas(&pki, clients, proxies));
         assert_eq!(certificate_status_on(&mut http_1).await, expected);
         let (response, _) = http_2.send_request(h2_get("/"), true).unwrap();
         assert_eq!(read_body(response).await, format!("HTTP/2 {expected}"));
@@ -166,14 +166,14 @@ async fn open_connections_follow_the_reloaded_cas() {
 }
 
 #[tokio::test]
-async fn a_removed_ca_ends_its_watches_and_no_others() {
+async fn removing_a_ca_ends_only_the_streams_that_it_authenticated() {
     let pki = new_pki();
     let other = new_pki();
     let both = format!("{}{}", pki.authority, other.authority);
-    let (server, reloader) = reloadable(trusting(&pki, &both, &pki.authority));
+    let (server, reloader) = start_with_reloader(tls_with_cas(&pki, &both, &pki.authority));
     let begin = async |client, path, first| {
         let connector = pki.connector("http/1.1", Some(client));
-        let mut stream = shake_hands(&connector, server.socket().await).await;
+        let mut stream = tls_handshake(&connector, server.socket().await).await;
         let request = format!("GET {path} HTTP/1.1\r\nHost: a\r\nUpgrade: x\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
         read_until(&mut stream, first).await;
@@ -182,7 +182,7 @@ async fn a_removed_ca_ends_its_watches_and_no_others() {
     let mut watch = begin(&other.client, "/watch", "started\r\n").await;
     let mut upgraded = begin(&other.client, "/upgrade", "!").await;
     let mut kept = begin(&pki.client, "/upgrade", "!").await;
-    reloader.replace(trusting(&pki, &pki.authority, &pki.authority));
+    reloader.replace(tls_with_cas(&pki, &pki.authority, &pki.authority));
     assert_eq!([read_to_end(&mut watch).await, read_to_end(&mut upgraded).await], ["", ""]);
     kept.write_u8(0).await.unwrap();
     server.until_request_waits().await;
@@ -196,7 +196,7 @@ async fn a_certificate_that_expires_is_distrusted_without_a_request() {
     let end = jiff::Timestamp::now().as_second() + 1;
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(end.unsigned_abs());
     let listed = params.self_signed(&key).unwrap();
-    let tls = trusting(&pki, &listed.pem(), &pki.authority);
+    let tls = tls_with_cas(&pki, &listed.pem(), &pki.authority);
     let mut chain = ClientChain::verify(tls.clone(), &[listed.der().clone()]).await.unwrap();
     // Force the certificate to start as valid: on a slow machine it may have expired before it was
     // verified.
@@ -214,9 +214,9 @@ async fn a_certificate_becomes_valid_on_an_open_connection() {
     let start = jiff::Timestamp::now().as_second().unsigned_abs() + 2;
     params.not_before = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(start);
     let certificate = params.self_signed(&key).unwrap().pem();
-    let server = RunningListener::start(trusting(&pki, &certificate, &pki.authority));
+    let server = RunningListener::start(tls_with_cas(&pki, &certificate, &pki.authority));
     let connector = pki.connector("", Some(&Pair { certificate, key: key.serialize_pem() }));
-    let mut stream = shake_hands(&connector, server.socket().await).await;
+    let mut stream = tls_handshake(&connector, server.socket().await).await;
     wait_for("the certificate to become valid")
         .until_async(
             async || certificate_status_on(&mut stream).await,
@@ -239,7 +239,7 @@ async fn a_chain_of_unusual_length_is_verified_too() {
 }
 
 #[tokio::test]
-async fn a_listed_certificate_that_is_no_ca_signs_neither_users_nor_front_proxies() {
+async fn a_non_ca_certificate_in_the_ca_file_cannot_issue_trusted_certificates() {
     let pki = new_pki();
     // The client's own certificate is in the CA file, and the client uses its key to sign another
     // identity.
@@ -270,7 +270,7 @@ const OPENSSL_CA: &str = include_str!("../../../tests/data/ca.crt");
 const VERSION_1: &str = include_str!("../../../tests/data/version-1.pem");
 const RSA_1024: &str = include_str!("../../../tests/data/rsa-1024.pem");
 
-fn trusting_openssl(pki: &TestPki) -> RunningListener {
+fn start_with_openssl_ca(pki: &TestPki) -> RunningListener {
     let authorities =
         ClientAuthorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
     let certificate = file("crt", &pki.server.certificate);
@@ -281,15 +281,15 @@ fn trusting_openssl(pki: &TestPki) -> RunningListener {
 #[tokio::test]
 async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
     let pki = new_pki();
-    let server = trusting_openssl(&pki);
+    let server = start_with_openssl_ca(&pki);
     let holder = Pair { certificate: VERSION_1.to_owned(), key: VERSION_1.to_owned() };
     let thief = Pair { key: pki.client.key.clone(), ..holder.clone() };
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         assert_eq!(
-            certificate_status(&server, &pki.connector_of(&[version], "", Some(&holder))).await,
+            certificate_status(&server, &pki.connector_with_versions(&[version], "", Some(&holder))).await,
             "verified"
         );
-        let connector = pki.connector_of(&[version], "", Some(&thief));
+        let connector = pki.connector_with_versions(&[version], "", Some(&thief));
         let connected =
             connector.connect("localhost".try_into().unwrap(), server.socket().await).await;
         // In TLS 1.3 the client's handshake completes before the server checks its certificate.
@@ -303,13 +303,13 @@ async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
 #[tokio::test]
 async fn a_certificate_whose_key_is_too_short_to_check_is_never_verified() {
     let pki = new_pki();
-    let server = trusting_openssl(&pki);
+    let server = start_with_openssl_ca(&pki);
     let thief = Pair { certificate: RSA_1024.to_owned(), key: pki.client.key.clone() };
     assert_eq!(certificate_status(&server, &pki.connector("", Some(&thief))).await, "unverified");
 }
 
 #[test]
-fn a_version_1_certificate_serves_and_an_unusable_key_is_named_with_its_cause() {
+fn an_x509_v1_serving_certificate_is_accepted_and_unusable_files_are_explained() {
     let serve = |certificate, key| {
         let tls = ServerTls::try_new(
             &file("crt", certificate),
@@ -334,7 +334,7 @@ fn a_version_1_certificate_serves_and_an_unusable_key_is_named_with_its_cause() 
 }
 
 #[tokio::test]
-async fn a_silent_connection_is_closed_at_the_limit_of_the_handshake() {
+async fn a_silent_connection_is_closed_at_the_handshake_timeout() {
     let server = RunningListener::start(new_pki().tls());
     let mut silent = server.socket().await;
     let mut other = server.socket().await;

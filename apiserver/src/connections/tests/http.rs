@@ -34,7 +34,7 @@ async fn http_2_requests_share_a_connection() {
 }
 
 #[tokio::test]
-async fn a_request_may_end_its_connection() {
+async fn a_handler_can_close_the_connection_after_its_response() {
     let pki = new_pki();
     let server = RunningListener::start(pki.tls());
     let mut stream = pki.connect(&server, "http/1.1").await;
@@ -112,7 +112,7 @@ async fn headers_for_many_groups_are_accepted() {
 }
 
 #[tokio::test]
-async fn a_request_names_one_host() {
+async fn an_http_1_1_request_needs_exactly_one_host_header() {
     let pki = new_pki();
     let server = RunningListener::start(pki.tls());
     for (head, expected) in [
@@ -152,7 +152,7 @@ async fn stream_limit_and_tls_version_follow_the_flags() {
     assert_eq!(client.current_max_send_streams(), 7);
     driver.abort();
 
-    let old = pki.connector_of(&[&rustls::version::TLS12], "http/1.1", None);
+    let old = pki.connector_with_versions(&[&rustls::version::TLS12], "http/1.1", None);
     let localhost = ServerName::try_from("localhost").unwrap();
     assert!(old.connect(localhost, server.socket().await).await.is_err());
 }

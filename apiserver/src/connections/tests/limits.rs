@@ -56,7 +56,7 @@ async fn connection_without_a_request_is_closed() {
     for protocol in ["http/1.1", "h2"] {
         let start = Instant::now();
         let (stream, _shutdown, served) = serve_pipe(&pki);
-        let _stream = shake_hands(&pki.connector(protocol, None), stream).await;
+        let _stream = tls_handshake(&pki.connector(protocol, None), stream).await;
         assert_eq!(time_until_closed(start, served).await, HEAD_MAX, "{protocol}");
     }
 }
@@ -66,7 +66,7 @@ async fn incomplete_headers_time_out() {
     let pki = new_pki();
     for (is_first, expected) in [(true, HEAD_MAX), (false, IDLE_MAX)] {
         let (stream, _shutdown, served) = serve_pipe(&pki);
-        let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+        let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
         if !is_first {
             send_get(&mut stream, "/").await;
             read_until(&mut stream, "HTTP/1 anonymous").await;
@@ -81,7 +81,7 @@ async fn incomplete_headers_time_out() {
 async fn draining_an_unread_body_times_out() {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);
-    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+    let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     let head = b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n";
     stream.write_all(head).await.unwrap();
     tokio::time::sleep(UNREAD_MAX / 2).await;
@@ -99,7 +99,7 @@ async fn draining_an_unread_body_times_out() {
 async fn dead_http_2_connection_is_detected() {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);
-    let stream = shake_hands(&pki.connector("h2", None), stream).await;
+    let stream = tls_handshake(&pki.connector("h2", None), stream).await;
     let (client, mut connection) = h2::client::handshake(stream).await.unwrap();
     let answered = async {
         let mut client = client.ready().await.unwrap();
@@ -120,7 +120,7 @@ async fn dead_http_2_connection_is_detected() {
 async fn a_running_request_is_not_cut_off() {
     let pki = new_pki();
     let (stream, shutdown, served) = serve_pipe(&pki);
-    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+    let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/wait").await;
     tokio::time::sleep(HEAD_MAX * 10).await;
     assert!(!served.is_finished());
@@ -133,7 +133,7 @@ async fn an_idle_connection_ends_at_once_when_the_server_stops() {
     let pki = new_pki();
     for (protocol, begun) in [("http/1.1", true), ("http/1.1", false), ("h2", false)] {
         let (stream, shutdown, served) = serve_pipe(&pki);
-        let mut stream = shake_hands(&pki.connector(protocol, None), stream).await;
+        let mut stream = tls_handshake(&pki.connector(protocol, None), stream).await;
         if begun {
             send_get(&mut stream, "/").await;
             read_until(&mut stream, "HTTP/1 anonymous").await;
@@ -148,7 +148,7 @@ async fn an_idle_connection_ends_at_once_when_the_server_stops() {
 async fn a_client_that_reads_nothing_is_closed() {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);
-    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+    let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     let start = Instant::now();
     send_get(&mut stream, "/large").await;
     assert_eq!(time_until_closed(start, served).await, WRITE_STALL_MAX);
@@ -158,7 +158,7 @@ async fn a_client_that_reads_nothing_is_closed() {
 async fn a_write_timeout_waiver_lasts_for_one_response() {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);
-    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+    let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/patient").await;
     read_until(&mut stream, "\r\n\r\n").await;
     // The second pause comes when the body has ended, and its last bytes are in the server's buffers.
@@ -175,7 +175,7 @@ async fn a_write_timeout_waiver_lasts_for_one_response() {
 async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
     let pki = new_pki();
     let (stream, shutdown, served) = serve_pipe(&pki);
-    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+    let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/patient").await;
     // tokio's paused clock advances only once the server is blocked on writing.
     tokio::time::sleep(WRITE_STALL_MAX * 2).await;
@@ -190,7 +190,7 @@ async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
 async fn a_slow_reader_gets_the_whole_response() {
     let pki = new_pki();
     let (stream, _shutdown, _served) = serve_pipe(&pki);
-    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
+    let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/large").await;
     let head = read_until(&mut stream, "\r\n\r\n").await;
     assert!(head.contains(&format!("content-length: {LARGE_BYTES}\r\n")), "{head}");
@@ -209,7 +209,7 @@ async fn a_slow_reader_gets_the_whole_response() {
 async fn stall_one_response(path: &str, bytes: u32) -> (Duration, String) {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);
-    let stream = shake_hands(&pki.connector("h2", None), stream).await;
+    let stream = tls_handshake(&pki.connector("h2", None), stream).await;
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(bytes);
     let (client, connection) = builder.handshake::<_, bytes::Bytes>(stream).await.unwrap();

@@ -10,7 +10,7 @@ use super::*;
 use crate::connections::limits::STREAMS_MAX;
 
 async fn connect(pki: &TestPki) -> SendRequest<Bytes> {
-    let stream = shake_hands(&pki.connector("h2", None), serve_pipe(pki).0).await;
+    let stream = tls_handshake(&pki.connector("h2", None), serve_pipe(pki).0).await;
     let mut builder = h2::client::Builder::new();
     builder.max_concurrent_reset_streams(1_000);
     let (client, connection) = builder.handshake(stream).await.unwrap();
@@ -45,7 +45,7 @@ async fn the_unread_bodies_of_all_other_streams_do_not_starve_the_last() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read() {
+async fn the_connection_survives_many_requests_whose_bodies_are_not_read() {
     let client = connect(&new_pki()).await;
     for _ in 0..20 {
         let mut rejected = Vec::new();
@@ -82,7 +82,7 @@ async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
 #[tokio::test(start_paused = true)]
 async fn a_response_that_fills_the_socket_arrives_whole_without_a_frame_from_the_client() {
     let pki = new_pki();
-    let stream = shake_hands(&pki.connector("h2", None), serve_pipe(&pki).0).await;
+    let stream = tls_handshake(&pki.connector("h2", None), serve_pipe(&pki).0).await;
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(1 << 30).initial_connection_window_size(1 << 30);
     let (client, connection) = builder.handshake(stream).await.unwrap();

@@ -37,7 +37,7 @@ struct TestWatch {
 }
 
 /// Sends `requests`, and reads the head of a watch whose `initial` chunk is ready at once.
-async fn open(requests: &str, initial: &str) -> TestWatch {
+async fn open_watch(requests: &str, initial: &str) -> TestWatch {
     let (events, mut queue) = mpsc::channel(4);
     events.try_send(Ok(initial.to_owned())).unwrap();
     let body = Body::from_stream(stream::poll_fn(move |context| queue.poll_recv(context)));
@@ -54,7 +54,7 @@ async fn open(requests: &str, initial: &str) -> TestWatch {
         assert!(size_of_val(&serving) < 1536, "an idle watch holds {}", size_of_val(&serving));
         serving.await;
     });
-    let mut client = shake_hands(&pki.connector("http/1.1", None), ours).await;
+    let mut client = tls_handshake(&pki.connector("http/1.1", None), ours).await;
     client.write_all(requests.as_bytes()).await.unwrap();
     read_until(&mut client, "\r\n\r\n").await;
     TestWatch { client, events, shutdown }
@@ -65,7 +65,7 @@ async fn a_slow_client_gets_every_chunk_and_keeps_its_connection() {
     // The event exceeds rustls' buffer, so hyper still holds part of it when the watch becomes
     // idle.
     let large = "x".repeat(0x1A000);
-    let TestWatch { mut client, events, .. } = open(GET, &large).await;
+    let TestWatch { mut client, events, .. } = open_watch(GET, &large).await;
     for event in ["", "second", &large] {
         events.try_send(Ok(event.to_owned())).unwrap();
     }
@@ -83,7 +83,7 @@ async fn a_slow_client_gets_every_chunk_and_keeps_its_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn pipelined_requests_are_served_after_the_watch() {
-    let TestWatch { mut client, events, .. } = open(&format!("{GET}GET /sec"), "").await;
+    let TestWatch { mut client, events, .. } = open_watch(&format!("{GET}GET /sec"), "").await;
     client.write_all(b"ond HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     events.try_send(Ok("a".to_owned())).unwrap();
     drop(events);
@@ -102,7 +102,7 @@ async fn the_connection_ends_with_its_watch_after_a_close_request_or_a_shutdown(
         ("GET / HTTP/1.0\r\n\r\n", false, "a"),
         (GET, true, "1\r\na\r\n0\r\n\r\n"),
     ] {
-        let TestWatch { mut client, events, shutdown } = open(request, "").await;
+        let TestWatch { mut client, events, shutdown } = open_watch(request, "").await;
         if stops {
             shutdown.graceful.cancel();
         }
@@ -117,18 +117,18 @@ async fn the_connection_ends_with_its_watch_after_a_close_request_or_a_shutdown(
 
 #[tokio::test(start_paused = true)]
 async fn an_aborted_watch_has_no_last_chunk() {
-    let TestWatch { mut client, events, .. } = open(GET, "a").await;
+    let TestWatch { mut client, events, .. } = open_watch(GET, "a").await;
     events.try_send(Err(AbortResponse)).unwrap();
     assert_eq!(read_to_end(&mut client).await, "1\r\na\r\n");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
-    let TestWatch { client, events, .. } = open(GET, "").await;
+    let TestWatch { client, events, .. } = open_watch(GET, "").await;
     drop(client);
     tokio::time::timeout(HANDSHAKE_MAX, events.closed()).await.unwrap();
 
-    let TestWatch { client: _unread, events, .. } = open(GET, "").await;
+    let TestWatch { client: _unread, events, .. } = open_watch(GET, "").await;
     events.try_send(Ok("x".repeat(10_000))).unwrap();
     let start = Instant::now();
     events.closed().await;
@@ -138,7 +138,7 @@ async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
 /// If hyper still served the watch, it would take all three events into its write buffer.
 #[tokio::test(start_paused = true)]
 async fn a_watch_that_was_idle_buffers_one_event_at_a_time() {
-    let TestWatch { mut client, events, .. } = open(GET, "").await;
+    let TestWatch { mut client, events, .. } = open_watch(GET, "").await;
     for _ in 0..3 {
         events.try_send(Ok("x".repeat(0xA000))).unwrap();
     }

@@ -7,10 +7,10 @@ mod status;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use self::rollout::{Bounds, Size};
+use self::rollout::{RolloutLimits, ReplicaCounts};
 use crate::object::{Object, Resource, count, number};
 use crate::summary::LAST_APPLIED;
-use crate::{Pass, Verb};
+use crate::{ReconcilePass, Verb};
 
 const HASH: &str = "pod-template-hash";
 const REVISION: &str = "deployment.kubernetes.io/revision";
@@ -21,7 +21,7 @@ const NOT_COPIED: [&str; 5] = [REVISION, HISTORY, DESIRED, MAX, LAST_APPLIED];
 const HISTORY_BYTES_MAX: usize = 2000;
 
 /// The ReplicaSets of a Deployment.
-struct Sets<'a> {
+struct ReplicaSets<'a> {
     /// The ReplicaSets of earlier templates, oldest first.
     old: Vec<&'a Object>,
     /// The ReplicaSet of the current template.
@@ -31,9 +31,9 @@ struct Sets<'a> {
     hash: String,
 }
 
-impl<'a> Sets<'a> {
-    fn of(pass: &mut Pass<'a>) -> Option<Self> {
-        let mut old = pass.claim(Resource::ReplicaSet, |_| true)?;
+impl<'a> ReplicaSets<'a> {
+    fn of(pass: &mut ReconcilePass<'a>) -> Option<Self> {
+        let mut old = pass.claim_children(Resource::ReplicaSet, |_| true)?;
         old.sort_by_key(|set| (set.created(), revision(set)));
         let ((name, hash), template) =
             (pass.template_name(Resource::ReplicaSet), template_of(pass.object));
@@ -57,16 +57,16 @@ impl<'a> Sets<'a> {
 }
 
 /// Upstream: `DeploymentController.syncDeployment`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let deployment = pass.object;
-    let Some(sets) = Sets::of(pass) else { return };
-    let bounds = Bounds::of(deployment);
-    let mut sizes: Vec<Size> = sets.all().map(|set| size(pass, set)).collect();
+    let Some(sets) = ReplicaSets::of(pass) else { return };
+    let bounds = RolloutLimits::of(deployment);
+    let mut sizes: Vec<ReplicaCounts> = sets.all().map(|set| replica_counts(pass, set)).collect();
     let is_paused = deployment.spec().flag("paused");
     let mut creates = false;
     if !deployment.is_deleted {
         if !scale(deployment, &bounds, &sets, &mut sizes) && !is_paused {
-            sizes.resize(sets.old.len() + 1, Size::default());
+            sizes.resize(sets.old.len() + 1, ReplicaCounts::default());
             creates = bounds.step(&mut sizes) && sets.new.is_none();
         }
         for (set, size) in sets.all().zip(&sizes) {
@@ -97,10 +97,10 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 }
 
 /// Returns a ReplicaSet's replica counts. They are taken from its pods, because its status lags.
-fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
+fn replica_counts(pass: &mut ReconcilePass<'_>, set: &Object) -> ReplicaCounts {
     let cluster = pass.cluster;
     let pods = || cluster.owned(Resource::Pod, set);
-    Size {
+    ReplicaCounts {
         replicas: set.replicas(),
         active: count(pods(), Object::is_active),
         available: count(pods(), |pod| pass.is_available(pod, set)).min(set.replicas()),
@@ -112,7 +112,7 @@ fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
 /// Resizes the ReplicaSets if `spec.replicas` has changed or the Deployment is paused. Returns true
 /// if it did, in which case the rollout must not advance in this pass.
 /// Upstream: `scale`.
-fn scale(deployment: &Object, bounds: &Bounds, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
+fn scale(deployment: &Object, bounds: &RolloutLimits, sets: &ReplicaSets<'_>, sizes: &mut [ReplicaCounts]) -> bool {
     let desired = deployment.replicas();
     let mut active: Vec<_> =
         sets.all().zip(&mut *sizes).filter(|(_, size)| size.replicas > 0).collect();
@@ -151,7 +151,7 @@ fn is_saturated(set: &Object, desired: i64) -> bool {
 
 /// Creates the ReplicaSet for the Deployment's current template.
 /// Upstream: `getNewReplicaSet`.
-fn create_set(pass: &mut Pass<'_>, sets: &Sets<'_>, replicas: i64) {
+fn create_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, replicas: i64) {
     let spec = pass.object.spec();
     let (mut template, mut selector) = (spec["template"].clone(), spec["selector"].clone());
     template.ensure("metadata").ensure("labels").set(HASH, &*sets.hash);
@@ -166,7 +166,7 @@ fn create_set(pass: &mut Pass<'_>, sets: &Sets<'_>, replicas: i64) {
     report_scaling(pass, 0, replicas);
 }
 
-fn update_set(pass: &mut Pass<'_>, sets: &Sets<'_>, set: &Object, replicas: i64) {
+fn update_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, set: &Object, replicas: i64) {
     let (deployment, is_new, is_active) =
         (pass.object, set.name() == sets.name, replicas > 0 || set.replicas() > 0);
     let edit = |set: &mut Value| {
@@ -182,7 +182,7 @@ fn update_set(pass: &mut Pass<'_>, sets: &Sets<'_>, set: &Object, replicas: i64)
     }
 }
 
-fn report_scaling(pass: &mut Pass<'_>, from: i64, to: i64) {
+fn report_scaling(pass: &mut ReconcilePass<'_>, from: i64, to: i64) {
     if from != to {
         let direction = if to > from { "up" } else { "down" };
         pass.event(
@@ -196,7 +196,7 @@ fn set_replicas(set: &mut Value, deployment: &Object, replicas: i64) {
     set["spec"].set("replicas", replicas);
     let annotations = set["metadata"].ensure("annotations");
     annotations.set(DESIRED, deployment.replicas().to_string());
-    annotations.set(MAX, Bounds::of(deployment).most.to_string());
+    annotations.set(MAX, RolloutLimits::of(deployment).most.to_string());
 }
 
 /// Gives a ReplicaSet the Deployment's annotations and its latest revision.
@@ -224,12 +224,12 @@ fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
 
 /// Deletes the empty old ReplicaSets beyond `revisionHistoryLimit`.
 /// Upstream: `cleanupDeployment`.
-fn trim_history(pass: &mut Pass<'_>, sets: &Sets<'_>) {
+fn trim_history(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>) {
     let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit")).unwrap_or(0);
     let mut old: Vec<_> = sets.old.iter().filter(|set| !set.is_deleted).collect();
     old.sort_by_key(|set| revision(set));
     for set in &old[..old.len().saturating_sub(limit)] {
-        if matches!(size(pass, set), Size { replicas: 0, active: 0, is_busy: false, .. }) {
+        if matches!(replica_counts(pass, set), ReplicaCounts { replicas: 0, active: 0, is_busy: false, .. }) {
             pass.delete(Verb::Delete, set);
         }
     }

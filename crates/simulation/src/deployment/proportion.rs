@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 
 use super::MAX;
-use super::rollout::Size;
+use super::rollout::ReplicaCounts;
 use crate::object::{Object, number};
 
 /// Scales the active ReplicaSets proportionally, so that their replicas add up to `most`.
 /// Upstream: `scale` and `GetReplicaSetProportion`.
-pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mut Size)]) {
+pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mut ReplicaCounts)]) {
     let mut left = most - active.iter().map(|(_, size)| size.replicas).sum::<i64>();
     let grows = left > 0;
     // Of two ReplicaSets with the same size, the newer grows first and the older shrinks first.
@@ -21,7 +21,7 @@ pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mu
         if left == 0 {
             return;
         }
-        let change = scaled(deployment, set, most) - size.replicas;
+        let change = proportional_replicas(deployment, set, most) - size.replicas;
         let change = if grows { change.min(left) } else { change.max(left) };
         size.replicas += change;
         left = left.saturating_sub(change);
@@ -32,7 +32,7 @@ pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mu
 }
 
 /// Scales a ReplicaSet's replicas by the ratio of the new total (`most`) to the previous total.
-fn scaled(deployment: &Object, set: &Object, most: i64) -> i64 {
+fn proportional_replicas(deployment: &Object, set: &Object, most: i64) -> i64 {
     let noted = set.annotation(MAX).and_then(|noted| noted.parse::<i64>().ok());
     match noted.filter(|noted| *noted > 0).unwrap_or(number(deployment.status(), "replicas")) {
         0 => set.replicas(),

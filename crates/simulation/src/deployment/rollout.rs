@@ -2,11 +2,11 @@
 
 use api::json::Fields;
 
-use crate::object::{Object, Round, share};
+use crate::object::{Object, Round, resolve_int_or_percent};
 
 /// The desired and actual pod counts of one ReplicaSet.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Size {
+pub(super) struct ReplicaCounts {
     pub(super) replicas: i64,
     pub(super) active: i64,
     pub(super) available: i64,
@@ -17,21 +17,21 @@ pub(super) struct Size {
 }
 
 /// The maximum total and the minimum available replicas that a Deployment's strategy allows.
-pub(super) struct Bounds {
+pub(super) struct RolloutLimits {
     desired: i64,
     pub(super) most: i64,
     pub(super) least_available: i64,
     pub(super) recreates: bool,
 }
 
-impl Bounds {
+impl RolloutLimits {
     pub(super) fn of(deployment: &Object) -> Self {
         let (desired, strategy) = (deployment.replicas(), deployment.spec().member("strategy"));
         let (rolling, recreates) =
             (strategy.member("rollingUpdate"), strategy.text("type") == "Recreate");
-        let surge = share(&rolling["maxSurge"], desired, Round::Up);
+        let surge = resolve_int_or_percent(&rolling["maxSurge"], desired, Round::Up);
         // `maxSurge` and `maxUnavailable` may both be rounded to 0, which would block the rollout.
-        let unavailable = share(&rolling["maxUnavailable"], desired, Round::Down)
+        let unavailable = resolve_int_or_percent(&rolling["maxUnavailable"], desired, Round::Down)
             .max(i64::from(surge == 0 && !recreates));
         Self {
             desired,
@@ -44,8 +44,8 @@ impl Bounds {
     /// Moves replicas one step towards the new ReplicaSet, which is last in `sizes`. Returns
     /// whether the new ReplicaSet may be created yet. Upstream: `rolloutRolling` and
     /// `rolloutRecreate`.
-    pub(super) fn step(&self, sizes: &mut [Size]) -> bool {
-        let sum = |of: fn(&Size) -> i64| sizes.iter().map(of).sum::<i64>();
+    pub(super) fn step(&self, sizes: &mut [ReplicaCounts]) -> bool {
+        let sum = |of: fn(&ReplicaCounts) -> i64| sizes.iter().map(of).sum::<i64>();
         let room = self.most - sum(|size| size.replicas.max(size.active));
         let spare = sum(|size| size.available) - self.least_available;
         let [old @ .., new] = sizes else { return false };
@@ -66,7 +66,7 @@ impl Bounds {
         } else if !new.is_busy {
             // Unavailable old pods may still become available, so keep as many of them as the
             // minimum availability needs.
-            let unavailable = |old: &Size| old.replicas - old.available;
+            let unavailable = |old: &ReplicaCounts| old.replicas - old.available;
             let removable = spare + old.iter().map(unavailable).sum::<i64>();
             shrink(old, removable, unavailable);
             shrink(old, spare, |old| old.replicas);
@@ -76,7 +76,7 @@ impl Bounds {
 }
 
 /// Removes up to `total` replicas, from the oldest ReplicaSet on.
-fn shrink(old: &mut [Size], mut total: i64, most: impl Fn(&Size) -> i64) {
+fn shrink(old: &mut [ReplicaCounts], mut total: i64, most: impl Fn(&ReplicaCounts) -> i64) {
     for size in old {
         let removed = total.min(most(size)).max(0);
         size.replicas -= removed;

@@ -3,10 +3,10 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::{Bounds, Sets};
+use super::{RolloutLimits, ReplicaSets};
 use crate::object::{Object, number};
 use crate::replica_set::REPLICA_FAILURE;
-use crate::{Pass, Verb, conditions, time};
+use crate::{ReconcilePass, Verb, conditions, time};
 
 const PROGRESSING: &str = "Progressing";
 const COMPLETE: &str = "NewReplicaSetAvailable";
@@ -17,7 +17,7 @@ const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 /// Computes a Deployment's status. `asked` is the sum of its ReplicaSets' desired replicas.
 /// `creates` says whether this plan creates the new ReplicaSet.
 /// Upstream: `calculateStatus`.
-pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool) -> Value {
+pub(super) fn of(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, asked: i64, creates: bool) -> Value {
     let (deployment, now) = (pass.object, pass.timestamp());
     let sum = |field| sets.all().map(|set| number(set.status(), field)).sum::<i64>();
     let available = sum("availableReplicas");
@@ -31,10 +31,10 @@ pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool
         "terminatingReplicas": sum("terminatingReplicas"),
         "conditions": deployment.status().items("conditions"),
     });
-    if let Some(condition) = beginning(pass, sets, creates) {
-        set(&mut status, condition, &now);
+    if let Some(condition) = start_or_pause_condition(pass, sets, creates) {
+        set_condition(&mut status, condition, &now);
     }
-    let availability = match available >= Bounds::of(deployment).least_available {
+    let availability = match available >= RolloutLimits::of(deployment).least_available {
         true => conditions::new(
             "Available",
             true,
@@ -48,18 +48,18 @@ pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool
             "Deployment does not have minimum availability.",
         ),
     };
-    set(&mut status, availability, &now);
+    set_condition(&mut status, availability, &now);
     if deployment.spec()["progressDeadlineSeconds"] == i32::MAX {
         conditions::remove(&mut status, PROGRESSING);
     } else if !deployment.spec().flag("paused")
         && !creates
-        && let Some(condition) = progress(pass, &sets.name, &status)
+        && let Some(condition) = progress_condition(pass, &sets.name, &status)
     {
-        set(&mut status, condition, &now);
+        set_condition(&mut status, condition, &now);
     }
     let failures = sets.all().map(|set| conditions::find(set.status(), REPLICA_FAILURE));
     match failures.filter(|failure| !failure.is_null()).last() {
-        Some(failure) => set(&mut status, failure.clone(), &now),
+        Some(failure) => set_condition(&mut status, failure.clone(), &now),
         None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
     }
     status
@@ -74,7 +74,7 @@ pub(super) fn is_complete(deployment: &Object, status: &Value) -> bool {
 }
 
 /// The Progressing condition when a rollout begins, pauses or resumes.
-fn beginning(pass: &Pass<'_>, sets: &Sets<'_>, creates: bool) -> Option<Value> {
+fn start_or_pause_condition(pass: &ReconcilePass<'_>, sets: &ReplicaSets<'_>, creates: bool) -> Option<Value> {
     let (reason, name) =
         (conditions::find(pass.object.status(), PROGRESSING).text("reason"), &sets.name);
     let (status, reason, message) = match pass.failure {
@@ -102,7 +102,7 @@ fn beginning(pass: &Pass<'_>, sets: &Sets<'_>, creates: bool) -> Option<Value> {
 
 /// The Progressing condition when a rollout advances, ends or times out.
 /// Upstream: `syncRolloutStatus`.
-fn progress(pass: &mut Pass<'_>, name: &str, status: &Value) -> Option<Value> {
+fn progress_condition(pass: &mut ReconcilePass<'_>, name: &str, status: &Value) -> Option<Value> {
     let (deployment, current) = (pass.object, conditions::find(status, PROGRESSING));
     let growth = |field| number(status, field) - number(deployment.status(), field);
     let has_advanced = growth("replicas") < growth("updatedReplicas")
@@ -135,7 +135,7 @@ fn progress(pass: &mut Pass<'_>, name: &str, status: &Value) -> Option<Value> {
 
 /// Sets a condition and moves it to the end of the list. Does nothing if the reason is unchanged,
 /// except for `ReplicaSetUpdated`, whose `lastUpdateTime` records the latest progress.
-fn set(status: &mut Value, mut condition: Value, now: &Value) {
+fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
     let (kind, reason) = (condition.text("type").to_owned(), condition.text("reason"));
     if reason != UPDATED && conditions::find(status, &kind).text("reason") == reason {
         return;

@@ -11,7 +11,7 @@ use crate::object::{Object, number, shortened};
 pub(super) const KEY: &str = "batch.kubernetes.io/job-completion-index";
 const VARIABLE: &str = "JOB_COMPLETION_INDEX";
 
-pub(super) fn are_used(job: &Object) -> bool {
+pub(super) fn is_indexed_job(job: &Object) -> bool {
     job.spec().text("completionMode") == "Indexed"
 }
 
@@ -24,7 +24,7 @@ pub(super) fn of(job: &Object, pod: &Object) -> Option<i64> {
 
 /// Whether a pod of an Indexed Job has no index, or one that is out of range.
 pub(super) fn is_invalid(job: &Object, pod: &Object) -> bool {
-    are_used(job) && of(job, pod).is_none()
+    is_indexed_job(job) && of(job, pod).is_none()
 }
 
 pub(super) fn assign(pod: &mut Value, job: &Object, index: i64) {
@@ -47,9 +47,9 @@ pub(super) fn assign(pod: &mut Value, job: &Object, index: i64) {
 
 /// A set of indexes, as sorted ranges that neither overlap nor adjoin.
 #[derive(Default)]
-pub(super) struct Indexes(Vec<Range<i64>>);
+pub(super) struct CompletionIndexes(Vec<Range<i64>>);
 
-impl Indexes {
+impl CompletionIndexes {
     /// Parses a list such as `0-2,5`, keeps the indexes below `end`, and adds `more`.
     pub(super) fn new(list: &str, more: impl Iterator<Item = i64>, end: i64) -> Self {
         let listed = list.split(',').filter_map(|range| {
@@ -108,14 +108,14 @@ mod tests {
 
     #[test]
     fn only_three_indexes_in_a_row_make_a_range() {
-        let parsed = |list, end| Indexes::new(list, [].into_iter(), end);
+        let parsed = |list, end| CompletionIndexes::new(list, [].into_iter(), end);
         assert_eq!(parsed("0,1,2,4-5,7,9-20", 13).format(), "0-2,4,5,7,9-12");
         assert_eq!(parsed("", 5).count(), 0);
     }
 
     #[test]
-    fn a_long_range_is_kept_whole() {
-        let indexes = Indexes::new("1-2000000000", [2_000_000_002, 7].into_iter(), i32::MAX.into());
+    fn a_huge_index_range_is_not_expanded() {
+        let indexes = CompletionIndexes::new("1-2000000000", [2_000_000_002, 7].into_iter(), i32::MAX.into());
         assert_eq!(indexes.count(), 2_000_000_001);
         assert_eq!([0, 1, 2_000_000_001].map(|it| indexes.contains(it)), [false, true, false]);
         assert_eq!(Vec::from_iter(indexes.missing().take(3)), [0, 2_000_000_001, 2_000_000_003]);

@@ -11,24 +11,24 @@ use api::json::Fields;
 use features::Gate;
 use serde_json::Value;
 
-use self::tally::{FINALIZER, Tally, is_tracked, untrack};
-use crate::expected::Marks;
+use self::tally::{FINALIZER, JobPodCounts, has_job_finalizer, remove_job_finalizer};
+use crate::expected::IdentifyingFields;
 use crate::object::{Object, Resource, count, number};
 use crate::owner::sort_for_deletion;
-use crate::{Cluster, Pass, Verb, conditions, time};
+use crate::{Cluster, ReconcilePass, Verb, conditions, time};
 
 const SUCCEEDING: &str = "SuccessCriteriaMet";
 const FAILING: &str = "FailureTarget";
 
 /// Upstream: `syncJob`.
-pub(crate) fn sync(pass: &mut Pass<'_>) {
+pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let (job, spec) = (pass.object, pass.object.spec());
-    if !is_managed(job) || ending(job).is_some() {
+    if !is_managed(job) || finished_condition(job).is_some() {
         return;
     }
-    let Some(pods) = pass.claim(Resource::Pod, |_| true) else { return };
+    let Some(pods) = pass.claim_children(Resource::Pod, |_| true) else { return };
     let mut status = job.status().clone();
-    let tally = Tally::update(job, &pods, &mut status);
+    let tally = JobPodCounts::update(job, &pods, &mut status);
     let active: Vec<_> = pods.iter().copied().filter(|pod| pod.is_active()).collect();
     let terminating = count(&pods, |pod| pod.is_deleted && !pod.has_ended);
     status.set("active", active.len());
@@ -40,11 +40,11 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
     // Reset `startTime` on resume, because `activeDeadlineSeconds` counts from the latest start.
     if !spec.flag("suspend")
-        && (!status.has("startTime") || (conditions::holds(&status, "Suspended")))
+        && (!status.has("startTime") || (conditions::is_true(&status, "Suspended")))
     {
         status.set("startTime", pass.timestamp());
     }
-    let verdict = verdict(pass, &status, &tally, &pods);
+    let verdict = success_or_failure_condition(pass, &status, &tally, &pods);
     let mut event = None;
     if verdict.is_none() || !spec.flag("suspend") {
         event = suspend_or_resume(pass, &mut status);
@@ -60,34 +60,34 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     {
         pass.event(reason, message);
     }
-    tally.counted.iter().for_each(|pod| untrack(pass, pod));
+    tally.counted.iter().for_each(|pod| remove_job_finalizer(pass, pod));
     let Some(verdict) = verdict else { return run_pods(pass, &tally, &pods, active) };
     // Under `TerminatingOrFailed`, a terminating pod has already been counted as failed.
     if verdict["type"] == SUCCEEDING && spec["podReplacementPolicy"] == "Failed" {
-        for pod in pods.iter().filter(|pod| pod.is_deleted && !pod.has_ended && is_tracked(pod)) {
-            untrack(pass, pod);
+        for pod in pods.iter().filter(|pod| pod.is_deleted && !pod.has_ended && has_job_finalizer(pod)) {
+            remove_job_finalizer(pass, pod);
         }
     }
     for pod in active {
         // Pods that still run when the Job succeeds do not count as failed.
         if verdict["type"] == SUCCEEDING {
-            untrack(pass, pod);
+            remove_job_finalizer(pass, pod);
         }
         pass.delete_pod(pod);
     }
 }
 
 fn recorded_verdict(status: &Value) -> Option<&Value> {
-    let kind = [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::holds(status, kind))?;
+    let kind = [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::is_true(status, kind))?;
     Some(conditions::find(status, kind))
 }
 
 /// Decides whether the Job succeeds or fails. Returns the condition `SuccessCriteriaMet` or
 /// `FailureTarget`, or `None` while that is undecided.
-fn verdict(
-    pass: &mut Pass<'_>,
+fn success_or_failure_condition(
+    pass: &mut ReconcilePass<'_>,
     status: &Value,
-    tally: &Tally<'_>,
+    tally: &JobPodCounts<'_>,
     pods: &[&Object],
 ) -> Option<Value> {
     if let Some(verdict) = recorded_verdict(status) {
@@ -128,11 +128,11 @@ fn verdict(
 }
 
 /// The reason and message of a Normal event.
-type Note = Option<(&'static str, &'static str)>;
+type OptionalEvent = Option<(&'static str, &'static str)>;
 
 /// Sets the `verdict` condition. Once all pods have ended and are counted (`is_settled`), also
 /// marks the Job `Complete` or `Failed`.
-fn finish(pass: &mut Pass<'_>, status: &mut Value, verdict: &Value, is_settled: bool) -> Note {
+fn finish(pass: &mut ReconcilePass<'_>, status: &mut Value, verdict: &Value, is_settled: bool) -> OptionalEvent {
     let now = pass.timestamp();
     status.set_absent("startTime", now.clone());
     set_condition(status, verdict.clone(), &now);
@@ -159,12 +159,12 @@ fn finish(pass: &mut Pass<'_>, status: &mut Value, verdict: &Value, is_settled: 
     None
 }
 
-fn suspend_or_resume(pass: &Pass<'_>, status: &mut Value) -> Note {
+fn suspend_or_resume(pass: &ReconcilePass<'_>, status: &mut Value) -> OptionalEvent {
     let (suspends, now) = (pass.object.spec().flag("suspend"), pass.timestamp());
     if suspends && pass.cluster.features.on(Gate::MutableSchedulingDirectivesForSuspendedJobs) {
         status.take_member("startTime");
     }
-    if suspends == conditions::holds(status, "Suspended") {
+    if suspends == conditions::is_true(status, "Suspended") {
         return None;
     }
     let (reason, message) =
@@ -184,7 +184,7 @@ fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
 
 /// Creates and deletes pods until the Job has the desired number of active pods.
 /// Upstream: `manageJob`.
-fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active: Vec<&Object>) {
+fn run_pods(pass: &mut ReconcilePass<'_>, tally: &JobPodCounts<'_>, pods: &[&Object], mut active: Vec<&Object>) {
     let (job, spec) = (pass.object, pass.object.spec());
     let remaining = match spec.int("completions") {
         _ if spec.flag("suspend") => 0,
@@ -197,18 +197,18 @@ fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active
     let ended = tally.ended_indexes();
     let (mut taken, mut kept) = (BTreeSet::new(), 0);
     for pod in active.iter().rev() {
-        let is_needed = !indexes::are_used(job)
+        let is_needed = !indexes::is_indexed_job(job)
             || indexes::of(job, pod)
                 .is_some_and(|index| !ended.contains(index) && taken.insert(index));
         if is_needed && kept < wanted {
             kept += 1;
             // An adopted pod has no finalizer yet.
-            if !is_tracked(pod) {
+            if !has_job_finalizer(pod) {
                 pass.update(pod, |pod| pod["metadata"].push_item("finalizers", FINALIZER.into()));
             }
         } else {
             // Remove the finalizer first, so that the deleted pod does not count as failed.
-            untrack(pass, pod);
+            remove_job_finalizer(pass, pod);
             pass.delete_pod(pod);
         }
     }
@@ -227,8 +227,8 @@ fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active
 
 /// Creates a pod for each of the `free` indexes whose back-off is over.
 fn create_pods(
-    pass: &mut Pass<'_>,
-    tally: &Tally<'_>,
+    pass: &mut ReconcilePass<'_>,
+    tally: &JobPodCounts<'_>,
     pods: &[&Object],
     free: impl Iterator<Item = i64>,
 ) {
@@ -245,7 +245,7 @@ fn create_pods(
     // ignores.
     let failures = tally.failed.max(count(pods, |pod| pod.phase() == "Failed"));
     if !pass.has_room_for(successes + failures, pods) {
-        pass.trim_ended(pods);
+        pass.delete_excess_ended_pods(pods);
     }
     for index in free {
         let predecessor = tally.predecessors.get(&index).copied();
@@ -257,7 +257,7 @@ fn create_pods(
         }
         let mut pod = pass.new_pod(spec.member("template"));
         pod["metadata"].push_item("finalizers", FINALIZER.into());
-        if indexes::are_used(job) {
+        if indexes::is_indexed_job(job) {
             indexes::assign(&mut pod, job, index);
         }
         if retries::are_per_index(job) {
@@ -268,7 +268,7 @@ fn create_pods(
 }
 
 /// The fields that admission must leave in a new pod for the Job to count it.
-pub(crate) fn marks(pod: &Value) -> Marks {
+pub(crate) fn identifying_fields(pod: &Value) -> IdentifyingFields {
     let metadata = pod.member("metadata");
     vec![
         ("finalizer", metadata.items("finalizers").iter().any(|it| it == FINALIZER).into()),
@@ -293,14 +293,14 @@ fn retry_time(job: &Object, pods: &[&Object]) -> Option<time::Millis> {
 /// Whether a pod still has the job-tracking finalizer, although its Job is gone, deleted or
 /// finished.
 pub(crate) fn is_orphan(cluster: &Cluster, pod: &Object) -> bool {
-    let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && ending(job).is_none());
-    is_tracked(pod) && !cluster.controller_of(pod).is_some_and(is_awaited)
+    let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && finished_condition(job).is_none());
+    has_job_finalizer(pod) && !cluster.controller_of(pod).is_some_and(is_awaited)
 }
 
 /// Removes the job-tracking finalizer from a pod that no Job will count.
 /// Upstream: `syncOrphanPod`.
-pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
-    untrack(pass, pass.object);
+pub(crate) fn remove_orphan_finalizer(pass: &mut ReconcilePass<'_>) {
+    remove_job_finalizer(pass, pass.object);
 }
 
 /// A Job's TTL never deletes it sooner than this after its creation. A real pod takes seconds, and
@@ -309,9 +309,9 @@ const LIFETIME_SECONDS_MIN: i64 = 5;
 
 /// Deletes a Job `ttlSecondsAfterFinished` after its end.
 /// Upstream: `ttlafterfinished.Controller.processJob`.
-pub(crate) fn expire(pass: &mut Pass<'_>) {
+pub(crate) fn expire(pass: &mut ReconcilePass<'_>) {
     let job = pass.object;
-    let expiry = ending(job).and_then(|end| {
+    let expiry = finished_condition(job).and_then(|end| {
         let ttl = job.spec().int("ttlSecondsAfterFinished");
         let due = time::after(&end["lastTransitionTime"], ttl)?;
         time::after(&job.metadata()["creationTimestamp"], Some(LIFETIME_SECONDS_MIN)).max(Some(due))
@@ -326,7 +326,7 @@ fn is_managed(job: &Object) -> bool {
 }
 
 /// Returns the Job's `Complete` or `Failed` condition, if it has finished.
-pub(crate) fn ending(job: &Object) -> Option<&Value> {
+pub(crate) fn finished_condition(job: &Object) -> Option<&Value> {
     ["Complete", "Failed"]
         .into_iter()
         .map(|kind| conditions::find(job.status(), kind))

@@ -3,13 +3,13 @@
 use api::json::Fields;
 use serde_json::Value;
 
-use super::indexes::Indexes;
+use super::indexes::CompletionIndexes;
 use crate::conditions;
 use crate::object::{Object, number};
 
 /// What the Job does about a failed pod.
 #[derive(PartialEq, Eq)]
-pub(super) enum Action {
+pub(super) enum PodFailureAction {
     Count,
     Ignore,
     FailIndex,
@@ -18,20 +18,20 @@ pub(super) enum Action {
 }
 
 /// The action of the first rule that matches. Upstream: `matchPodFailurePolicy`.
-pub(super) fn on_failure(job: &Object, pod: &Object) -> Action {
+pub(super) fn on_failure(job: &Object, pod: &Object) -> PodFailureAction {
     let mut rules = job.spec()["podFailurePolicy"].items("rules").iter().enumerate();
     let action = rules.find_map(|(position, rule)| {
         let cause = matching_exit(rule, pod).or_else(|| matching_condition(rule, pod))?;
         Some(match rule.text("action") {
-            "Ignore" => Action::Ignore,
-            "FailIndex" => Action::FailIndex,
+            "Ignore" => PodFailureAction::Ignore,
+            "FailIndex" => PodFailureAction::FailIndex,
             "FailJob" => {
-                Action::FailJob(format!("{cause} matching FailJob rule at index {position}"))
+                PodFailureAction::FailJob(format!("{cause} matching FailJob rule at index {position}"))
             }
-            _ => Action::Count,
+            _ => PodFailureAction::Count,
         })
     });
-    action.unwrap_or(Action::Count)
+    action.unwrap_or(PodFailureAction::Count)
 }
 
 fn matching_exit(rule: &Value, pod: &Object) -> Option<String> {
@@ -62,12 +62,12 @@ fn full_name(pod: &Object) -> String {
 
 /// The position of the first `successPolicy` rule that the completed indexes satisfy.
 /// Upstream: `matchSuccessPolicy`.
-pub(super) fn met_success_rule(job: &Object, completed: &Indexes) -> Option<usize> {
+pub(super) fn met_success_rule(job: &Object, completed: &CompletionIndexes) -> Option<usize> {
     job.spec()["successPolicy"].items("rules").iter().position(|rule| {
         let (reached, all) = match rule["succeededIndexes"].as_str() {
             Some(list) => {
                 let named =
-                    Indexes::new(list, std::iter::empty(), number(job.spec(), "completions"));
+                    CompletionIndexes::new(list, std::iter::empty(), number(job.spec(), "completions"));
                 let both = named.count() + completed.count() - named.union(completed).count();
                 (both, named.count())
             }

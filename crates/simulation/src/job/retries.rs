@@ -6,7 +6,7 @@
 use api::json::Fields;
 use serde_json::Value;
 
-use super::policies::{self, Action};
+use super::policies::{self, PodFailureAction};
 use crate::object::{Object, number};
 use crate::time::{self, Millis};
 
@@ -17,23 +17,23 @@ pub(super) fn are_per_index(job: &Object) -> bool {
     job.spec().has("backoffLimitPerIndex")
 }
 
-fn read(pod: &Object, key: &str) -> i64 {
+fn count_in_annotation(pod: &Object, key: &str) -> i64 {
     pod.annotation(key).and_then(|count| count.parse::<i32>().ok()).unwrap_or(0).max(0).into()
 }
 
 /// How many earlier pods with the same completion index have failed.
 pub(super) fn earlier_failures(pod: &Object) -> i64 {
-    read(pod, COUNTED) + read(pod, IGNORED)
+    count_in_annotation(pod, COUNTED) + count_in_annotation(pod, IGNORED)
 }
 
 /// Whether this pod's failure makes its completion index fail for good, without another retry.
 /// Upstream: `isIndexFailed`.
 pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
     match policies::on_failure(job, pod) {
-        Action::Ignore => false,
-        Action::FailIndex => true,
-        Action::Count | Action::FailJob(_) => {
-            read(pod, COUNTED) >= number(job.spec(), "backoffLimitPerIndex")
+        PodFailureAction::Ignore => false,
+        PodFailureAction::FailIndex => true,
+        PodFailureAction::Count | PodFailureAction::FailJob(_) => {
+            count_in_annotation(pod, COUNTED) >= number(job.spec(), "backoffLimitPerIndex")
         }
     }
 }
@@ -47,10 +47,10 @@ pub(super) fn next_attempt(pod: &Object) -> Millis {
 /// `addIndexFailureCountAnnotation`.
 pub(super) fn annotate(pod: &mut Value, job: &Object, predecessor: Option<&Object>) {
     let (counted, ignored) = predecessor.map_or((0, 0), |failed| {
-        let is_ignored = policies::on_failure(job, failed) == Action::Ignore;
+        let is_ignored = policies::on_failure(job, failed) == PodFailureAction::Ignore;
         (
-            read(failed, COUNTED) + i64::from(!is_ignored),
-            read(failed, IGNORED) + i64::from(is_ignored),
+            count_in_annotation(failed, COUNTED) + i64::from(!is_ignored),
+            count_in_annotation(failed, IGNORED) + i64::from(is_ignored),
         )
     });
     let annotations = pod["metadata"].ensure("annotations");

@@ -8,21 +8,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::json::Fields;
 use serde_json::Value;
 
-use super::indexes::{self, Indexes};
-use super::policies::{self, Action};
+use super::indexes::{self, CompletionIndexes};
+use super::policies::{self, PodFailureAction};
 use super::{FAILING, recorded_verdict, retries};
 use crate::object::{Object, count, number};
-use crate::{Pass, conditions};
+use crate::{ReconcilePass, conditions};
 
 pub(super) const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 const UNCOUNTED: &str = "uncountedTerminatedPods";
 
 #[derive(Default)]
-pub(super) struct Tally<'a> {
+pub(super) struct JobPodCounts<'a> {
     pub(super) succeeded: i64,
     pub(super) failed: i64,
-    pub(super) completed: Indexes,
-    pub(super) failed_indexes: Indexes,
+    pub(super) completed: CompletionIndexes,
+    pub(super) failed_indexes: CompletionIndexes,
     /// The message of a `FailJob` rule that a pod has matched.
     pub(super) fatal: Option<String>,
     /// The pods whose outcome is recorded in the Job's status, so their finalizer can be removed.
@@ -32,13 +32,13 @@ pub(super) struct Tally<'a> {
     pub(super) predecessors: BTreeMap<i64, &'a Object>,
 }
 
-impl<'a> Tally<'a> {
+impl<'a> JobPodCounts<'a> {
     /// Counts the newly ended pods, and records them in the Job's `status`.
     /// Upstream: `trackJobStatusAndRemoveFinalizers`.
     pub(super) fn update(job: &Object, pods: &[&'a Object], status: &mut Value) -> Self {
         let fails_when_deleted = job.spec()["podReplacementPolicy"] != "Failed";
         let has_outcome = |pod: &&Object| {
-            (pod.has_ended || (pod.is_deleted && fails_when_deleted)) && is_tracked(pod)
+            (pod.has_ended || (pod.is_deleted && fails_when_deleted)) && has_job_finalizer(pod)
         };
         let listed: BTreeSet<_> = status[UNCOUNTED].texts("failed").into_iter().collect();
         let (successes, failures): (Vec<&Object>, Vec<_>) = pods
@@ -58,22 +58,22 @@ impl<'a> Tally<'a> {
     }
 
     /// The completion indexes that have succeeded or have failed for good.
-    pub(super) fn ended_indexes(&self) -> Indexes {
+    pub(super) fn ended_indexes(&self) -> CompletionIndexes {
         self.completed.union(&self.failed_indexes)
     }
 
     fn count_successes(&mut self, job: &Object, pods: Vec<&'a Object>, status: &mut Value) {
-        if indexes::are_used(job) {
+        if indexes::is_indexed_job(job) {
             let end = number(job.spec(), "completions");
-            let failed = Indexes::new(status.text("failedIndexes"), std::iter::empty(), end);
+            let failed = CompletionIndexes::new(status.text("failedIndexes"), std::iter::empty(), end);
             let new = pods.iter().filter_map(|pod| indexes::of(job, pod));
             let new = new.filter(|index| !failed.contains(*index));
-            self.completed = Indexes::new(status.text("completedIndexes"), new, end);
+            self.completed = CompletionIndexes::new(status.text("completedIndexes"), new, end);
             self.succeeded = self.completed.count();
             status.set("completedIndexes", (self.succeeded > 0).then(|| self.completed.format()));
             status.set("succeeded", self.succeeded);
         } else {
-            self.succeeded = advance(status, "succeeded", &pods);
+            self.succeeded = update_pod_counter(status, "succeeded", &pods);
         }
         self.counted.extend(pods);
     }
@@ -83,7 +83,7 @@ impl<'a> Tally<'a> {
         let new = last.filter_map(|pod| indexes::of(job, pod));
         let new = new.filter(|index| !self.completed.contains(*index));
         self.failed_indexes =
-            Indexes::new(status.text("failedIndexes"), new, number(job.spec(), "completions"));
+            CompletionIndexes::new(status.text("failedIndexes"), new, number(job.spec(), "completions"));
         status.set("failedIndexes", self.failed_indexes.format());
     }
 
@@ -101,15 +101,15 @@ impl<'a> Tally<'a> {
 
     fn count_failures(&mut self, job: &Object, pods: Vec<&'a Object>, status: &mut Value) {
         let kept: BTreeSet<_> = self.predecessors.values().map(|&pod| pod.uid()).collect();
-        let is_failing = conditions::holds(status, FAILING);
+        let is_failing = conditions::is_true(status, FAILING);
         let mut listed = Vec::new();
         for pod in pods {
             let action = policies::on_failure(job, pod);
             // A pod that was deleted because its Job is failing counts as failed, even if a rule
             // ignores its exit code.
             let is_stopped = is_failing && pod.is_deleted && !pod.pod.is_disrupted;
-            let counts = (action != Action::Ignore || is_stopped) && !indexes::is_invalid(job, pod);
-            if let Action::FailJob(message) = action {
+            let counts = (action != PodFailureAction::Ignore || is_stopped) && !indexes::is_invalid(job, pod);
+            if let PodFailureAction::FailJob(message) = action {
                 self.fatal.get_or_insert(message);
             }
             if kept.contains(pod.uid()) {
@@ -119,13 +119,13 @@ impl<'a> Tally<'a> {
                 listed.extend(counts.then_some(pod));
             }
         }
-        self.failed += advance(status, "failed", &listed);
+        self.failed += update_pod_counter(status, "failed", &listed);
     }
 }
 
 /// Puts `pods` in `uncountedTerminatedPods`, and adds the pods that drop out of that list to the
 /// counter `outcome`. Returns the sum of counted and uncounted pods.
-fn advance(status: &mut Value, outcome: &str, pods: &[&Object]) -> i64 {
+fn update_pod_counter(status: &mut Value, outcome: &str, pods: &[&Object]) -> i64 {
     let uids: BTreeSet<_> = pods.iter().map(|pod| pod.uid()).collect();
     let counted = number(status, outcome)
         + count(status[UNCOUNTED].texts(outcome), |uid| !uids.contains(&*uid));
@@ -134,11 +134,11 @@ fn advance(status: &mut Value, outcome: &str, pods: &[&Object]) -> i64 {
     counted + count(pods, |_| true)
 }
 
-pub(super) fn is_tracked(pod: &Object) -> bool {
+pub(super) fn has_job_finalizer(pod: &Object) -> bool {
     pod.summary.finalizers.iter().any(|finalizer| finalizer == FINALIZER)
 }
 
-pub(super) fn untrack(pass: &mut Pass<'_>, pod: &Object) {
+pub(super) fn remove_job_finalizer(pass: &mut ReconcilePass<'_>, pod: &Object) {
     let others = pod.summary.finalizers.iter().filter(|finalizer| *finalizer != FINALIZER).cloned();
     pass.update(pod, |pod| pod["metadata"].set("finalizers", Value::from_iter(others)));
 }

@@ -3,25 +3,25 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::Model;
-use crate::census::Census;
+use super::ClusterModel;
+use crate::census::DomainCountCache;
 use crate::devices::ClaimKind;
 use crate::placement::REQUIRED;
 use crate::{Id, Resource, conditions};
 
 const HOST: &str = "kubernetes.io/hostname";
 
-impl Model {
+impl ClusterModel {
     #[track_caller]
-    pub(super) fn assert_waits(&mut self, pod: &Id, reason: &str) {
+    pub(super) fn assert_unschedulable(&mut self, pod: &Id, reason: &str) {
         self.settle(&|_| ());
         let why = conditions::find(self.status(pod), "PodScheduled").text("message");
         assert!(why.contains(reason), "{why}");
     }
 
-    fn settled_loads(&mut self) -> [usize; 4] {
+    fn settled_pods_per_node(&mut self) -> [usize; 4] {
         self.settle(&|_| ());
-        [0, 1, 2, 3].map(|index| self.cluster.load_of(&format!("node-{index}")))
+        [0, 1, 2, 3].map(|index| self.cluster.pod_count_on(&format!("node-{index}")))
     }
 
     fn put_in_zone(&mut self, node: &str, zone: &str) {
@@ -41,69 +41,69 @@ fn spread(key: &str) -> Value {
     }] })
 }
 
-fn replicas(seed: u64, count: usize, spec: &Value) -> Model {
-    let mut model = Model::new(seed);
+fn model_with_replica_set(seed: u64, count: usize, spec: &Value) -> ClusterModel {
+    let mut model = ClusterModel::new(seed);
     model
-        .workload(Resource::ReplicaSet, json!({ "replicas": count, "template": { "spec": spec } }));
+        .add_workload(Resource::ReplicaSet, json!({ "replicas": count, "template": { "spec": spec } }));
     model
 }
 
 #[test]
-fn a_pod_waits_for_the_pod_that_it_must_join() {
-    let mut model = Model::new(0);
-    let pod = model.pod("web", affinity("podAffinity", "db"));
-    model.assert_waits(&pod, "4 node(s) didn't match pod affinity rules");
-    let db = model.pod("db", json!({ "nodeSelector": { HOST: "node-2" } }));
+fn pod_affinity_keeps_a_pod_pending_until_a_matching_pod_is_scheduled() {
+    let mut model = ClusterModel::new(0);
+    let pod = model.add_pod("web", affinity("podAffinity", "db"));
+    model.assert_unschedulable(&pod, "4 node(s) didn't match pod affinity rules");
+    let db = model.add_pod("db", json!({ "nodeSelector": { HOST: "node-2" } }));
     model.edit(&db, |it| it["metadata"]["labels"].set("app", "db"));
-    assert_eq!(model.settled_loads(), [0, 0, 2, 0]);
+    assert_eq!(model.settled_pods_per_node(), [0, 0, 2, 0]);
 }
 
 #[test]
 fn a_workload_is_spread_evenly_although_one_node_has_other_pods() {
     for (replicas, expected) in [(3, [3, 1, 1, 1]), (4, [4, 1, 1, 1]), (8, [5, 2, 2, 2])] {
-        let mut model = Model::new(replicas);
+        let mut model = ClusterModel::new(replicas);
         for name in ["x", "y", "z"] {
-            let pod = model.pod(name, json!({ "nodeName": "node-0" }));
+            let pod = model.add_pod(name, json!({ "nodeName": "node-0" }));
             model.edit(&pod, |it| it["metadata"]["labels"].set("app", "other"));
         }
-        model.workload(Resource::ReplicaSet, json!({ "replicas": replicas }));
-        assert_eq!(model.settled_loads(), expected);
+        model.add_workload(Resource::ReplicaSet, json!({ "replicas": replicas }));
+        assert_eq!(model.settled_pods_per_node(), expected);
     }
 }
 
 #[test]
-fn pods_that_attract_each_other_follow_the_first() {
+fn pods_with_affinity_to_each_other_land_on_one_node() {
     for seed in 0..3 {
-        assert!(replicas(seed, 4, &affinity("podAffinity", "a")).settled_loads().contains(&4));
+        assert!(model_with_replica_set(seed, 4, &affinity("podAffinity", "a")).settled_pods_per_node().contains(&4));
     }
 }
 
 #[test]
-fn the_message_says_whose_anti_affinity_objects() {
-    let mut model = Model::new(0);
+fn the_unschedulable_message_tells_own_from_existing_pods_anti_affinity() {
+    let mut model = ClusterModel::new(0);
     for name in ["a", "b", "c", "d"] {
-        model.pod(name, affinity("podAntiAffinity", "a"));
+        model.add_pod(name, affinity("podAntiAffinity", "a"));
     }
-    assert_eq!(model.settled_loads(), [1; 4]);
-    let pod = model.pod("plain", json!({}));
-    model.assert_waits(&pod, "4 node(s) didn't satisfy existing pods anti-affinity rules");
-    let pod = model.pod("own", affinity("podAntiAffinity", "a"));
-    model.assert_waits(&pod, "4 node(s) didn't match pod anti-affinity rules");
+    assert_eq!(model.settled_pods_per_node(), [1; 4]);
+    let pod = model.add_pod("plain", json!({}));
+    model.assert_unschedulable(&pod, "4 node(s) didn't satisfy existing pods anti-affinity rules");
+    let pod = model.add_pod("own", affinity("podAntiAffinity", "a"));
+    model.assert_unschedulable(&pod, "4 node(s) didn't match pod anti-affinity rules");
 }
 
 #[test]
 fn pods_wait_for_zones_and_spread_over_them() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     model.has_conflicts = false;
     for index in 0..7 {
-        model.pod(&format!("p{index}"), spread("zone"));
+        model.add_pod(&format!("p{index}"), spread("zone"));
     }
-    let pod = model.pod("last", spread("zone"));
-    model.assert_waits(&pod, "topology spread constraints (missing required label)");
+    let pod = model.add_pod("last", spread("zone"));
+    model.assert_unschedulable(&pod, "topology spread constraints (missing required label)");
     for (node, zone) in [("node-0", "a"), ("node-1", "a"), ("node-2", "b")] {
         model.put_in_zone(node, zone);
     }
-    assert_eq!(model.settled_loads(), [2, 2, 4, 0]);
+    assert_eq!(model.settled_pods_per_node(), [2, 2, 4, 0]);
 }
 
 #[test]
@@ -117,32 +117,32 @@ fn the_options_of_a_spread_decide_which_domains_and_pods_count() {
         let mut spec = spread(HOST);
         spec["topologySpreadConstraints"][0][field] = value;
         spec["nodeSelector"] = json!({ HOST: "node-0" });
-        assert_eq!(replicas(0, 3, &spec).settled_loads(), [placed, 0, 0, 0], "{spec}");
+        assert_eq!(model_with_replica_set(0, 3, &spec).settled_pods_per_node(), [placed, 0, 0, 0], "{spec}");
     }
 }
 
 #[test]
-fn a_count_is_updated_without_another_survey() {
-    let (mut model, mut census) = (Model::new(0), Census::default());
+fn a_cached_domain_count_is_updated_without_rescanning_all_pods() {
+    let (mut model, mut census) = (ClusterModel::new(0), DomainCountCache::default());
     census.count(&model.cluster, 0, || (4, Vec::new()), |_, _| None);
-    census.note_change(&model.pod("new", json!({ "nodeName": "node-1" })));
+    census.record_pod_change(&model.add_pod("new", json!({ "nodeName": "node-1" })));
     let count = census.count(&model.cluster, 0, || panic!("surveyed"), |_, node| Some(node.name()));
     assert_eq!(count.pods.get("node-1"), Some(&1));
 }
 
 #[test]
 fn a_pod_waits_for_its_resource_claim_and_template() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     let claims = json!([
         { "name": "a", "resourceClaimName": "gpu" },
         { "name": "b", "resourceClaimTemplateName": "gpu" },
     ]);
-    model.pod("p", json!({ "resourceClaims": claims }));
+    model.add_pod("p", json!({ "resourceClaims": claims }));
     for kind in [ClaimKind::Claim, ClaimKind::Template] {
-        assert_eq!(model.settled_loads(), [0; 4]);
+        assert_eq!(model.settled_pods_per_node(), [0; 4]);
         model.may_fit = model.cluster.device_claims.set(kind, "n", "gpu", true);
     }
-    assert_eq!(model.settled_loads(), [1, 0, 0, 0]);
+    assert_eq!(model.settled_pods_per_node(), [1, 0, 0, 0]);
 }
 
 #[test]
@@ -151,27 +151,27 @@ fn an_ephemeral_volume_waits_for_its_class_and_an_allowed_node() {
         ("WaitForFirstConsumer", "4 node(s) didn't find available persistent volumes to bind"),
         ("Immediate", "4 node(s) didn't match PersistentVolume's node affinity"),
     ] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         let spec = json!({
             "storageClassName": "zonal", "accessModes": ["ReadWriteOnce"],
             "resources": { "requests": { "storage": "1Gi" } },
         });
         let volume =
             json!({ "name": "v", "ephemeral": { "volumeClaimTemplate": { "spec": spec } } });
-        let pod = model.pod("p", json!({ "volumes": [volume] }));
-        model.assert_waits(&pod, "pod has unbound immediate PersistentVolumeClaims");
+        let pod = model.add_pod("p", json!({ "volumes": [volume] }));
+        model.assert_unschedulable(&pod, "pod has unbound immediate PersistentVolumeClaims");
         let class = json!({
             "metadata": { "name": "zonal" }, "provisioner": "a.b/c", "volumeBindingMode": mode,
             "allowedTopologies": [{ "matchLabelExpressions": [{ "key": "zone", "values": ["a"] }] }],
         });
         model.create(Resource::StorageClass, class);
-        model.assert_waits(&pod, reason);
+        model.assert_unschedulable(&pod, reason);
         model.put_in_zone("node-3", "a");
-        assert_eq!(model.settled_loads(), [0, 0, 0, 1]);
+        assert_eq!(model.settled_pods_per_node(), [0, 0, 0, 1]);
 
         model.add(Resource::Claim, "q-v", &spec);
-        let other = model.pod("q", json!({ "volumes": [volume] }));
-        model.assert_waits(&other, "PVC n/q-v was not created for pod n/q (pod is not owner)");
+        let other = model.add_pod("q", json!({ "volumes": [volume] }));
+        model.assert_unschedulable(&other, "PVC n/q-v was not created for pod n/q (pod is not owner)");
     }
 }
 
@@ -190,7 +190,7 @@ fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
         (old_zone, zone, "a", false),
         ("other", zone, "b", true),
     ] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         let node = Resource::Node.id("", "node-0");
         model.edit(&node, |it| it["metadata"]["labels"].set(node_key, "a"));
         let metadata = json!({ "name": "v", "labels": { key: value } });
@@ -199,12 +199,12 @@ fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
         model.add(Resource::Claim, "data", &json!({ "volumeName": "v" }));
         model.settle(&|_| ());
         let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }]);
-        let pod = model.pod("a", json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }));
+        let pod = model.add_pod("a", json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }));
         if !fits {
-            model.assert_waits(&pod, "1 node(s) had no available volume zone");
+            model.assert_unschedulable(&pod, "1 node(s) had no available volume zone");
             model.edit(&Resource::Volume.id("", "v"), |it| it["metadata"]["labels"] = json!({}));
         }
-        assert_eq!(model.settled_loads(), [1, 0, 0, 0], "{node_key} {key}={value}");
+        assert_eq!(model.settled_pods_per_node(), [1, 0, 0, 0], "{node_key} {key}={value}");
     }
 }
 
@@ -226,18 +226,18 @@ fn pods_of_one_node_share_a_disk_only_to_read_it() {
         (rbd(&["a", "b"]), rbd(&["b", "c"]), false),
         (rbd(&["a"]), rbd(&["b"]), true),
     ] {
-        let mut model = Model::new(0);
-        let first = model.pod("first", on_node(&held));
+        let mut model = ClusterModel::new(0);
+        let first = model.add_pod("first", on_node(&held));
         model.settle(&|_| ());
-        let second = model.pod("second", on_node(&wanted));
+        let second = model.add_pod("second", on_node(&wanted));
         if !fits {
-            model.assert_waits(&second, "1 node(s) had no available disk");
+            model.assert_unschedulable(&second, "1 node(s) had no available disk");
             // The cached scheduling failure must not apply to a pod without the disk.
-            model.pod("plain", on_node(&json!({ "emptyDir": {} })));
-            assert_eq!(model.settled_loads(), [2, 0, 0, 0]);
+            model.add_pod("plain", on_node(&json!({ "emptyDir": {} })));
+            assert_eq!(model.settled_pods_per_node(), [2, 0, 0, 0]);
             model.delete(&first, true);
         }
-        assert_eq!(model.settled_loads(), [2, 0, 0, 0], "{held} {wanted}");
+        assert_eq!(model.settled_pods_per_node(), [2, 0, 0, 0], "{held} {wanted}");
     }
 }
 
@@ -251,28 +251,28 @@ fn a_node_that_declares_features_must_declare_those_of_the_pod() {
         ("UserNamespacesHostNetworkSupport", json!({ "hostNetwork": true, "hostUsers": false })),
         ("VolumeBindMountOptions", json!({ "containers": [mounts] })),
     ] {
-        let (mut model, node) = (Model::new(0), Resource::Node.id("", "node-0"));
+        let (mut model, node) = (ClusterModel::new(0), Resource::Node.id("", "node-0"));
         spec["nodeSelector"] = json!({ HOST: "node-0" });
-        model.pod("first", spec.clone());
-        assert_eq!(model.settled_loads(), [1, 0, 0, 0]);
+        model.add_pod("first", spec.clone());
+        assert_eq!(model.settled_pods_per_node(), [1, 0, 0, 0]);
         model.edit(&node, |it| it["status"]["declaredFeatures"] = json!(["Other"]));
-        let pod = model.pod("second", spec);
-        model.assert_waits(&pod, "1 node(s) didn't match Pod's required features");
-        model.pod("plain", json!({ "nodeSelector": { HOST: "node-0" } }));
-        assert_eq!(model.settled_loads(), [2, 0, 0, 0]);
+        let pod = model.add_pod("second", spec);
+        model.assert_unschedulable(&pod, "1 node(s) didn't match Pod's required features");
+        model.add_pod("plain", json!({ "nodeSelector": { HOST: "node-0" } }));
+        assert_eq!(model.settled_pods_per_node(), [2, 0, 0, 0]);
         model.edit(&node, |it| it["status"]["declaredFeatures"] = json!([feature]));
-        assert_eq!(model.settled_loads(), [3, 0, 0, 0]);
+        assert_eq!(model.settled_pods_per_node(), [3, 0, 0, 0]);
     }
 }
 
 #[test]
 fn new_and_stored_nodes_can_be_selected_by_their_beta_labels() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     let stable = json!({ "kubernetes.io/os": "linux", "kubernetes.io/arch": "arm64" });
     model.edit(&Resource::Node.id("", "node-2"), |it| it["metadata"].set("labels", stable));
     for arch in ["amd64", "arm64"] {
         let beta = json!({ "beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": arch });
-        model.pod(arch, json!({ "nodeSelector": beta }));
+        model.add_pod(arch, json!({ "nodeSelector": beta }));
     }
-    assert_eq!(model.settled_loads(), [1, 0, 1, 0]);
+    assert_eq!(model.settled_pods_per_node(), [1, 0, 1, 0]);
 }

@@ -6,8 +6,8 @@ use std::process::Command;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::{Admission, Model, Request};
-use crate::bounds::{CREATED_PER_SECOND, ENDED_MAX, PLAN_MAX, held_max, units};
+use super::{Admission, ClusterModel, AdmissionRequest};
+use crate::bounds::{CREATED_PER_SECOND, ENDED_MAX, PLAN_MAX, max_units_per_owner, units};
 use crate::internal::{Memory, Refusal, Run};
 use crate::object::{Object, number};
 use crate::run::STRAYS_MAX;
@@ -40,19 +40,19 @@ const ADMISSIONS: [(&str, Admission); 17] = [
     ("no update", |it| it.verb != Verb::Update),
     ("no status", |it| it.verb != Verb::UpdateStatus),
     ("no deletion", |it| it.verb != Verb::Delete),
-    ("pod labels", |it| !creates(it, Resource::Pod) || put(it, "labels", json!({ "app": "b" }))),
-    ("labels", |it| it.verb != Verb::Create || put(it, "labels", json!({ "app": "a" }))),
+    ("pod labels", |it| !creates(it, Resource::Pod) || set_metadata(it, "labels", json!({ "app": "b" }))),
+    ("labels", |it| it.verb != Verb::Create || set_metadata(it, "labels", json!({ "app": "a" }))),
     ("labels but in dry runs", |it| {
-        it.verb != Verb::Create || it.is_dry_run || put(it, "labels", json!({}))
+        it.verb != Verb::Create || it.is_dry_run || set_metadata(it, "labels", json!({}))
     }),
-    ("owners", |it| !is_whole(it) || put(it, "ownerReferences", json!([]))),
-    ("names", |it| it.verb != Verb::Create || put(it, "name", format!("x{}", it.stamp).into())),
+    ("owners", |it| !is_create_or_update(it) || set_metadata(it, "ownerReferences", json!([]))),
+    ("names", |it| it.verb != Verb::Create || set_metadata(it, "name", format!("x{}", it.stamp).into())),
     ("finalizers and annotations", |it| {
         !creates(it, Resource::Pod)
-            || (put(it, "finalizers", json!([])) && put(it, "annotations", json!({})))
+            || (set_metadata(it, "finalizers", json!([])) && set_metadata(it, "annotations", json!({})))
     }),
     ("a stamp", |it| {
-        if is_whole(it) {
+        if is_create_or_update(it) {
             it.object["metadata"]["labels"]["stamp"] = it.stamp.to_string().into();
         }
         true
@@ -78,15 +78,15 @@ const ADMISSIONS: [(&str, Admission); 17] = [
     }),
 ];
 
-fn creates(request: &Request<'_>, resource: Resource) -> bool {
+fn creates(request: &AdmissionRequest<'_>, resource: Resource) -> bool {
     (request.verb, request.resource) == (Verb::Create, resource)
 }
 
-fn is_whole(request: &Request<'_>) -> bool {
+fn is_create_or_update(request: &AdmissionRequest<'_>) -> bool {
     matches!(request.verb, Verb::Create | Verb::Update)
 }
 
-fn put(request: &mut Request<'_>, field: &str, value: Value) -> bool {
+fn set_metadata(request: &mut AdmissionRequest<'_>, field: &str, value: Value) -> bool {
     request.object["metadata"].set(field, value);
     true
 }
@@ -102,7 +102,7 @@ fn claim() -> Value {
     })
 }
 
-impl Model {
+impl ClusterModel {
     pub(super) fn add(&mut self, resource: Resource, name: &str, spec: &Value) -> Id {
         let metadata = json!({ "namespace": "n", "name": name });
         self.create(resource, json!({ "metadata": metadata, "spec": spec }));
@@ -118,7 +118,7 @@ impl Model {
 
     /// Creates a workload with random, extreme settings. Also creates a claim, a Service and a
     /// PodDisruptionBudget, so that the other controllers have work.
-    fn odd_workload(&mut self, resource: Resource) {
+    fn add_random_workload(&mut self, resource: Resource) {
         let rng = &mut self.rng;
         let [replicas, parallelism] = [(); 2].map(|()| rng.choice([1, 5, i32::MAX]));
         let padding = "x".repeat(rng.choice([0, 30_000, 30_000, 160_000]).unwrap());
@@ -162,7 +162,7 @@ impl Model {
         let service = json!({ "type": "LoadBalancer", "selector": { "app": "a" }, "ports": [{ "port": 80 }] });
         self.add(Resource::Service, "a", &service);
         self.add(Resource::Budget, "a", &json!({ "selector": {}, "minAvailable": 1 }));
-        self.workload(resource, spec);
+        self.add_workload(resource, spec);
     }
 
     /// Runs until `duration` has passed, or no work is left.
@@ -188,14 +188,14 @@ impl Model {
 
     /// Whether a Job with a huge `completions` is running. Only then may the controllers keep
     /// writing.
-    fn has_work(&self) -> bool {
+    fn has_endless_job(&self) -> bool {
         self.cluster.list(Resource::Job, "").any(|job| number(job.spec(), "completions") > 1000)
-            && self.pods(|pod| pod.has_ended) > 0
+            && self.count_pods(|pod| pod.has_ended) > 0
     }
 }
 
 /// Runs the calling test again in a process with limited memory. Returns true in that process.
-fn has_limited_memory(test: &str) -> bool {
+fn rerun_with_memory_limit(test: &str) -> bool {
     const MARK: &str = "SIMULATION_TEST_MEMORY_IS_LIMITED";
     if std::env::var_os(MARK).is_some() {
         return true;
@@ -214,21 +214,21 @@ fn has_limited_memory(test: &str) -> bool {
 
 #[test]
 fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
-    if !has_limited_memory("any_workload_stays_within_the_bounds_and_comes_to_rest") {
+    if !rerun_with_memory_limit("any_workload_stays_within_the_bounds_and_comes_to_rest") {
         return;
     }
     let rounds = std::env::var("SIMULATION_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let pairs = WORKLOADS.iter().flat_map(|kind| ADMISSIONS.iter().map(move |row| (*kind, row)));
     for ((resource, (name, admission)), seed) in (0..rounds).flat_map(|_| pairs.clone()).zip(0..) {
         println!("seed {seed}: {resource:?}, admission: {name}");
-        let mut model = Model::new(seed);
+        let mut model = ClusterModel::new(seed);
         model.admission = *admission;
-        model.odd_workload(resource);
-        let (room, start) = (held_max(&model.cluster), model.now);
+        model.add_random_workload(resource);
+        let (room, start) = (max_units_per_owner(&model.cluster), model.now);
         // Allow for overshoot: the largest pod here has 16 size units, and admission may orphan up
         // to `STRAYS_MAX` objects both before and after the restart.
         let slack = 16 * (1 + 2 * STRAYS_MAX);
-        let check = |model: &Model| {
+        let check = |model: &ClusterModel| {
             assert!(model.size(&[Resource::Pod, Resource::Claim]) <= room + slack);
             assert!(model.size(&Vec::from_iter(Resource::all())) <= 2 * (room + slack));
             let seconds = usize::try_from(model.now - start).unwrap() / 1000 + 1;
@@ -236,7 +236,7 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
         };
         for _ in 0..2 {
             model.pass_time(3000, &check);
-            if !model.has_work() {
+            if !model.has_endless_job() {
                 model.pass_time(60_000, &check);
                 let revision = model.revision;
                 model.pass_time(30_000, &check);
@@ -248,9 +248,9 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
 }
 
 #[test]
-fn batches_double_and_follow_a_rejection_with_one() {
-    let mut model = Model::new(0);
-    let id = model.workload(Resource::ReplicaSet, json!({ "replicas": 500 }));
+fn the_create_batch_size_doubles_and_drops_to_one_after_a_rejection() {
+    let mut model = ClusterModel::new(0);
+    let id = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 500 }));
     let controller = CONTROLLERS.iter().find(|it| it.is_named("replicaset")).unwrap();
     let failure = Failure { verb: Verb::Create, message: String::new() };
     let batches = [None, None, None, None, Some(&failure)].map(|failure| {
@@ -262,37 +262,37 @@ fn batches_double_and_follow_a_rejection_with_one() {
 }
 
 #[test]
-fn an_owner_stops_at_its_bound_says_so_and_can_shrink() {
+fn a_workload_stops_at_the_pod_limit_with_a_warning_and_can_scale_down() {
     for resource in [Resource::ReplicaSet, Resource::StatefulSet] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         let containers = json!([{ "name": "c", "args": ["x".repeat(100_000)] }]);
         let spec =
             json!({ "replicas": i32::MAX, "template": { "spec": { "containers": containers } } });
         assert_eq!(units(&spec), 10);
-        let id = model.workload(resource, spec);
+        let id = model.add_workload(resource, spec);
         model.settle(&|_| {});
-        assert_eq!(model.cluster.ids(Resource::Pod).len(), held_max(&model.cluster).div_ceil(10));
+        assert_eq!(model.cluster.ids(Resource::Pod).len(), max_units_per_owner(&model.cluster).div_ceil(10));
         let controller = CONTROLLERS.iter().find(|it| it.resource == resource).unwrap();
         let plan = controller.plan(&model.cluster, &id, model.now, None);
         assert_eq!(Vec::from_iter(plan.warnings.iter().map(|it| it.reason)), ["SimulationLimit"]);
         model.edit(&id, |set| set["spec"].set("replicas", 2));
         model.settle(&|_| {});
-        assert_eq!([model.pods(|_| true), model.ready()], [2, 2]);
+        assert_eq!([model.count_pods(|_| true), model.ready_pods()], [2, 2]);
     }
 }
 
 #[test]
-fn a_long_job_completes_with_few_ended_pods_at_the_stated_rate() {
+fn a_job_over_the_pod_limit_is_rate_limited_and_keeps_few_ended_pods() {
     for mode in ["Indexed", "NonIndexed"] {
-        let mut model = Model::new(0);
-        let (start, completions) = (model.now, held_max(&model.cluster) + 5 * CREATED_PER_SECOND);
+        let mut model = ClusterModel::new(0);
+        let (start, completions) = (model.now, max_units_per_owner(&model.cluster) + 5 * CREATED_PER_SECOND);
         let spec = json!({
             "completions": completions, "parallelism": 2, "completionMode": mode,
             "template": { "spec": { "restartPolicy": "Never" } },
         });
-        let id = model.workload(Resource::Job, spec);
+        let id = model.add_workload(Resource::Job, spec);
         model.settle(&|model| assert!(model.cluster.ids(Resource::Pod).len() <= ENDED_MAX + 6));
-        assert!(conditions::holds(model.status(&id), "Complete"));
+        assert!(conditions::is_true(model.status(&id), "Complete"));
         assert_eq!(model.status(&id)["succeeded"], completions);
         assert_eq!(model.created, completions);
         assert!((4000..7000).contains(&(model.now - start)), "{}", model.now - start);
@@ -300,27 +300,27 @@ fn a_long_job_completes_with_few_ended_pods_at_the_stated_rate() {
 }
 
 #[test]
-fn a_job_that_fits_the_bound_keeps_all_its_ended_pods() {
-    let mut model = Model::new(0);
-    let completions = held_max(&model.cluster);
+fn a_job_within_the_pod_limit_keeps_all_its_ended_pods() {
+    let mut model = ClusterModel::new(0);
+    let completions = max_units_per_owner(&model.cluster);
     let template = json!({ "spec": { "restartPolicy": "Never" } });
     let spec = json!({ "completions": completions, "parallelism": 4, "template": template });
-    let id = model.workload(Resource::Job, spec);
+    let id = model.add_workload(Resource::Job, spec);
     model.settle(&|_| {});
-    assert!(conditions::holds(model.status(&id), "Complete"));
+    assert!(conditions::is_true(model.status(&id), "Complete"));
     assert_eq!(model.cluster.ids(Resource::Pod).len(), completions);
 }
 
 #[test]
 fn a_job_counts_each_deleted_pod_once_over_restarts() {
     for (seed, mode) in (0..).zip(["Indexed", "NonIndexed"]) {
-        let mut model = Model::new(seed);
-        let completions = held_max(&model.cluster) + 1;
+        let mut model = ClusterModel::new(seed);
+        let completions = max_units_per_owner(&model.cluster) + 1;
         let spec = json!({
             "completions": completions, "parallelism": 4, "completionMode": mode,
             "template": { "spec": { "restartPolicy": "Never" } },
         });
-        let id = model.workload(Resource::Job, spec);
+        let id = model.add_workload(Resource::Job, spec);
         for _ in 0..30 {
             model.run(150, &|_| {});
             model.restart();
@@ -334,17 +334,17 @@ fn a_job_counts_each_deleted_pod_once_over_restarts() {
 }
 
 #[test]
-fn an_owner_may_fill_the_nodes() {
-    let mut model = Model::new(0);
-    let least = held_max(&model.cluster);
+fn the_pod_limit_per_owner_grows_with_the_number_of_nodes() {
+    let mut model = ClusterModel::new(0);
+    let least = max_units_per_owner(&model.cluster);
     (4..100).for_each(|index| model.create(Resource::Node, crate::new_node(index, "v1", 0)));
-    assert_eq!(held_max(&model.cluster) * 5000, least * 100 * 110);
+    assert_eq!(max_units_per_owner(&model.cluster) * 5000, least * 100 * 110);
 }
 
 #[test]
 fn only_the_start_of_a_huge_rejection_is_reported() {
-    let mut model = Model::new(0);
-    let id = model.workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
+    let mut model = ClusterModel::new(0);
+    let id = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
     let controller = CONTROLLERS.iter().find(|it| it.is_named("replicaset")).unwrap();
     let mut run = Run::new(controller, &model.cluster, &id, Memory::default(), model.now);
     let step = run.next_step().unwrap();
@@ -353,12 +353,12 @@ fn only_the_start_of_a_huge_rejection_is_reported() {
 }
 
 #[test]
-fn a_replica_set_names_what_admission_changes_and_goes_on_once_that_ends() {
-    let mut model = Model::new(0);
+fn a_replica_set_reports_labels_mutated_by_admission_and_recovers_afterwards() {
+    let mut model = ClusterModel::new(0);
     model.admission = admission("pod labels");
-    let id = model.workload(Resource::ReplicaSet, json!({ "replicas": 3 }));
+    let id = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 3 }));
     model.pass_time(60_000, &|_| {});
-    assert_eq!(model.pods(|_| true), 1);
+    assert_eq!(model.count_pods(|_| true), 1);
     assert_eq!(
         conditions::find(model.status(&id), "ReplicaFailure")["message"],
         "admission changes the Pod's labels so that it does not match"
@@ -366,18 +366,18 @@ fn a_replica_set_names_what_admission_changes_and_goes_on_once_that_ends() {
     model.admission = admission("none");
     model.settle(&|_| {});
     assert_eq!(model.status(&id)["readyReplicas"], 3);
-    assert!(!conditions::holds(model.status(&id), "ReplicaFailure"));
+    assert!(!conditions::is_true(model.status(&id), "ReplicaFailure"));
 }
 
 #[test]
-fn a_selector_that_names_the_hash_creates_nothing() {
+fn a_workload_that_selects_on_the_revision_hash_label_creates_nothing() {
     for (resource, label) in [
         (Resource::Deployment, "pod-template-hash"),
         (Resource::DaemonSet, "controller-revision-hash"),
         (Resource::StatefulSet, "controller.kubernetes.io/hash"),
     ] {
-        let mut model = Model::new(0);
-        model.workload(resource, json!({ "selector": { "matchLabels": { label: "x" } } }));
+        let mut model = ClusterModel::new(0);
+        model.add_workload(resource, json!({ "selector": { "matchLabels": { label: "x" } } }));
         model.pass_time(60_000, &|_| {});
         assert_eq!(model.created, 0, "{resource:?}");
     }
@@ -385,25 +385,25 @@ fn a_selector_that_names_the_hash_creates_nothing() {
 
 #[test]
 fn pods_for_different_nodes_do_not_fight_over_a_claim() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     model.admission = admission("no volume");
     model.add_class("example.com", "WaitForFirstConsumer");
     model.add(Resource::Claim, "shared", &claim());
     let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "shared" } }]);
-    model.workload(Resource::DaemonSet, json!({ "template": { "spec": { "volumes": volumes } } }));
+    model.add_workload(Resource::DaemonSet, json!({ "template": { "spec": { "volumes": volumes } } }));
     model.pass_time(60_000, &|model| assert!(model.revision < 50));
     model.admission = admission("none");
     model.settle(&|_| {});
-    assert_eq!(model.ready(), 4);
+    assert_eq!(model.ready_pods(), 4);
 }
 
 #[test]
 fn pods_that_compete_for_nodes_back_off_when_bindings_are_rejected() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     model.admission = admission("no binding");
     let containers = json!([{ "name": "c", "ports": [{ "containerPort": 80, "hostPort": 80 }] }]);
     let spec = json!({ "replicas": 30, "template": { "spec": { "containers": containers } } });
-    model.workload(Resource::ReplicaSet, spec);
+    model.add_workload(Resource::ReplicaSet, spec);
     model.pass_time(30_000, &|_| {});
     // Each pod is tried every ten seconds, in a few steps.
     let start = model.now;
@@ -411,13 +411,13 @@ fn pods_that_compete_for_nodes_back_off_when_bindings_are_rejected() {
     assert!(model.now - start > 5000);
     model.admission = admission("none");
     model.pass_time(30_000, &|_| {});
-    assert_eq!(model.ready(), 4);
+    assert_eq!(model.ready_pods(), 4);
 }
 
 #[test]
 fn a_claim_gets_another_node_when_the_volume_there_is_taken() {
     for seed in 0..20 {
-        let mut model = Model::new(seed);
+        let mut model = ClusterModel::new(seed);
         model.add_class("kubernetes.io/no-provisioner", "WaitForFirstConsumer");
         for node in model.cluster.ids(Resource::Node) {
             let field = json!({ "key": "metadata.name", "operator": "In", "values": [*node.name] });
@@ -432,20 +432,20 @@ fn a_claim_gets_another_node_when_the_volume_there_is_taken() {
         }
         let templates = json!([{ "metadata": { "name": "disk" }, "spec": claim() }]);
         let spec = json!({ "replicas": 4, "podManagementPolicy": "Parallel", "volumeClaimTemplates": templates });
-        model.workload(Resource::StatefulSet, spec);
+        model.add_workload(Resource::StatefulSet, spec);
         model.settle(&|_| {});
-        assert_eq!(model.ready(), 4, "seed {seed}");
+        assert_eq!(model.ready_pods(), 4, "seed {seed}");
     }
 }
 
 #[test]
-fn a_copied_annotation_provisions_only_what_the_class_would() {
+fn a_copied_provisioner_annotation_does_not_override_the_storage_class() {
     for (provisioner, mode, by) in [
         ("kubernetes.io/no-provisioner", "Immediate", None),
         ("copied.example.com", "WaitForFirstConsumer", None),
         ("own.example.com", "Immediate", Some("own.example.com")),
     ] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         model.add_class(provisioner, mode);
         let id = model.add(Resource::Claim, "copy", &claim());
         model.edit(&id, |claim| {

@@ -41,7 +41,7 @@ thread_local! {
 }
 
 /// A request as admission sees it.
-struct Request<'a> {
+struct AdmissionRequest<'a> {
     verb: Verb,
     resource: Resource,
     object: &'a mut Value,
@@ -52,9 +52,9 @@ struct Request<'a> {
 }
 
 /// A mock admission plugin. It may mutate the request, and returns whether the request is allowed.
-type Admission = fn(&mut Request<'_>) -> bool;
+type Admission = fn(&mut AdmissionRequest<'_>) -> bool;
 
-struct Model {
+struct ClusterModel {
     cluster: Cluster,
     rng: Rng,
     now: Millis,
@@ -77,7 +77,7 @@ struct Model {
     journal: Option<Vec<(Id, Option<Value>)>>,
 }
 
-impl Model {
+impl ClusterModel {
     fn new(seed: u64) -> Self {
         let mut model = Self {
             cluster: Cluster::default(),
@@ -105,7 +105,7 @@ impl Model {
         model
     }
 
-    fn workload(&mut self, resource: Resource, mut spec: Value) -> Id {
+    fn add_workload(&mut self, resource: Resource, mut spec: Value) -> Id {
         spec["selector"]["matchLabels"]["app"] = "a".into();
         spec["template"]["metadata"]["labels"] = spec["selector"]["matchLabels"].clone();
         spec["template"]
@@ -119,11 +119,11 @@ impl Model {
     }
 
     fn create(&mut self, resource: Resource, mut object: Value) {
-        let id = self.prepare(resource, &mut object);
+        let id = self.fill_server_fields(resource, &mut object);
         self.store(&id, object);
     }
 
-    fn prepare(&mut self, resource: Resource, object: &mut Value) -> Id {
+    fn fill_server_fields(&mut self, resource: Resource, object: &mut Value) -> Id {
         let metadata = &mut object["metadata"];
         metadata
             .set_absent("name", format!("{}{}", metadata.text("generateName"), self.rng.u32(..)));
@@ -165,10 +165,10 @@ impl Model {
             }
             journal.extend((!stays).then(|| (id.clone(), None)));
         }
-        self.observe(id, stays.then_some(object));
+        self.update_cluster(id, stays.then_some(object));
     }
 
-    fn observe(&mut self, id: &Id, object: Option<Value>) {
+    fn update_cluster(&mut self, id: &Id, object: Option<Value>) {
         let source = object.map(|object| -> Source {
             Box::new(move || {
                 PARSED.set(PARSED.get() + 1);
@@ -234,12 +234,12 @@ impl Model {
     fn write(&mut self, write: &mut Write, is_dry_run: bool) -> Result<Value, Refusal> {
         let (verb, resource, mut object) = (write.verb, write.resource, write.object.take());
         let (stamp, pods) = (self.revision, self.cluster.list(Resource::Pod, "").count());
-        let mut request = Request { verb, resource, object: &mut object, is_dry_run, stamp, pods };
+        let mut request = AdmissionRequest { verb, resource, object: &mut object, is_dry_run, stamp, pods };
         if !(self.admission)(&mut request) {
             return Err(Refusal::Rejected("denied".to_owned()));
         }
         if verb == Verb::Create {
-            let id = self.prepare(resource, &mut object);
+            let id = self.fill_server_fields(resource, &mut object);
             if self.cluster.value(&id).is_some() {
                 return Err(Refusal::Rejected("exists".to_owned()));
             }
@@ -286,7 +286,7 @@ impl Model {
         let mut keys = self.due.iter().chain(self.running.keys());
         let key = keys.nth(self.rng.usize(..choices)).unwrap().clone();
         let Some(mut run) = self.running.remove(&key) else {
-            self.begin(key);
+            self.begin_run(key);
             return true;
         };
         let Some(mut step) = run.next_step() else {
@@ -311,7 +311,7 @@ impl Model {
         true
     }
 
-    fn begin(&mut self, key: Key) {
+    fn begin_run(&mut self, key: Key) {
         self.due.remove(&key);
         self.timers.remove(&key);
         let memory = self.memories.get(&key).cloned().unwrap_or_default();
@@ -356,20 +356,20 @@ impl Model {
         assert_eq!(self.revision, revision, "a settled cluster is written to");
     }
 
-    fn pods(&self, test: impl Fn(&Object) -> bool) -> i64 {
+    fn count_pods(&self, test: impl Fn(&Object) -> bool) -> i64 {
         count(self.cluster.list(Resource::Pod, ""), test)
     }
 
     /// `SOURCE: MESSAGE` of each event with this reason, sorted.
-    fn said(&self, reason: &str) -> Vec<String> {
+    fn event_messages(&self, reason: &str) -> Vec<String> {
         let events = self.events.values().filter(|event| event["reason"] == reason);
         let lines =
             events.map(|it| format!("{}: {}", it["source"].text("component"), it.text("message")));
         BTreeSet::from_iter(lines).into_iter().collect()
     }
 
-    fn ready(&self) -> i64 {
-        self.pods(|pod| pod.is_active() && pod.is_ready())
+    fn ready_pods(&self) -> i64 {
+        self.count_pods(|pod| pod.is_active() && pod.is_ready())
     }
 
     fn status(&self, id: &Id) -> &Value {

@@ -3,10 +3,10 @@
 use api::json::Fields;
 use serde_json::json;
 
-use super::Model;
+use super::ClusterModel;
 use crate::{Id, Resource, conditions, state, time};
 
-impl Model {
+impl ClusterModel {
     fn write_readiness(&mut self, id: &Id, status: &str) {
         let (ready, now) = (json!({ "type": "Ready", "status": status }), time::format(self.now));
         self.edit(id, |it| conditions::set(&mut it["status"], ready, &now));
@@ -14,7 +14,7 @@ impl Model {
 
     /// Adds two pods to `node-0`. Only the second has the state annotation, which is set to
     /// `ready`.
-    fn add_plain_and_steered(&mut self) -> [Id; 2] {
+    fn add_plain_and_annotated_pods(&mut self) -> [Id; 2] {
         let spec = json!({ "nodeName": "node-0", "containers": [{ "name": "c" }] });
         let pods = ["plain", "steered"].map(|name| self.add(Resource::Pod, name, &spec));
         self.edit(&pods[1], |pod| {
@@ -25,9 +25,9 @@ impl Model {
 }
 
 #[test]
-fn a_budget_counts_the_pods_of_a_node_only_while_that_is_ready() {
-    for mut model in (0..5).map(Model::new) {
-        model.add_plain_and_steered();
+fn a_disruption_budget_counts_only_pods_on_ready_nodes() {
+    for mut model in (0..5).map(ClusterModel::new) {
+        model.add_plain_and_annotated_pods();
         let spec = json!({ "nodeName": "node-1", "containers": [{ "name": "c" }] });
         model.add(Resource::Pod, "elsewhere", &spec);
         let spec = json!({ "minAvailable": 1, "selector": {} });
@@ -35,29 +35,29 @@ fn a_budget_counts_the_pods_of_a_node_only_while_that_is_ready() {
         for (status, ready) in [("False", 1), ("True", 3), ("Unknown", 1), ("True", 3)] {
             model.write_readiness(&Resource::Node.id("", "node-0"), status);
             model.settle(&|_| ());
-            assert_eq!(model.ready(), ready, "{status}");
+            assert_eq!(model.ready_pods(), ready, "{status}");
             assert_eq!(model.status(&budget)["disruptionsAllowed"], ready - 1, "{status}");
         }
-        assert_eq!(model.said("NodeNotReady"), ["node-controller: Node is not ready"]);
+        assert_eq!(model.event_messages("NodeNotReady"), ["node-controller: Node is not ready"]);
     }
 }
 
 #[test]
-fn the_mark_of_a_real_controller_manager_stays_until_the_node_is_ready() {
-    let (mut model, node) = (Model::new(0), Resource::Node.id("", "node-0"));
-    let pods = model.add_plain_and_steered();
+fn pods_set_unready_by_a_real_controller_manager_stay_so_until_the_node_is_ready() {
+    let (mut model, node) = (ClusterModel::new(0), Resource::Node.id("", "node-0"));
+    let pods = model.add_plain_and_annotated_pods();
     model.settle(&|_| ());
     model.write_readiness(&node, "False");
     for pod in &pods {
         model.write_readiness(pod, "False");
     }
-    model.settle(&|model| assert_eq!(model.ready(), 0));
+    model.settle(&|model| assert_eq!(model.ready_pods(), 0));
     model.write_readiness(&node, "True");
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 2);
+    assert_eq!(model.ready_pods(), 2);
 
     // On a ready node, this condition counts as written by a test, and stays.
     model.write_readiness(&pods[0], "False");
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 1);
+    assert_eq!(model.ready_pods(), 1);
 }

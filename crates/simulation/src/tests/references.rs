@@ -3,7 +3,7 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::Model;
+use super::ClusterModel;
 use crate::references::ReferenceKind::{
     self, AttributesClass, Capacity, CsiDriver, CsiNode, PodGroup,
 };
@@ -12,8 +12,8 @@ use crate::{Id, Resource, internal};
 const HOST: &str = "kubernetes.io/hostname";
 const DRIVER: &str = "disk.example.com";
 
-fn with_class(provisioner: &str) -> Model {
-    let mut model = Model::new(0);
+fn model_with_storage_class(provisioner: &str) -> ClusterModel {
+    let mut model = ClusterModel::new(0);
     model.add_class(provisioner, "WaitForFirstConsumer");
     model
 }
@@ -29,7 +29,7 @@ fn csi_node(driver: &str, count: u32) -> Value {
     json!({ "spec": { "drivers": [{ "name": driver, "allocatable": { "count": count } }] } })
 }
 
-impl Model {
+impl ClusterModel {
     fn put_reference(&mut self, kind: ReferenceKind, name: &str, value: Value) {
         let namespace = if matches!(kind, Capacity | PodGroup) { "n" } else { "" };
         self.cluster.references.set(kind, namespace, name, Some(value));
@@ -47,7 +47,7 @@ impl Model {
             }
             volumes.push(json!({ "name": name, "persistentVolumeClaim": { "claimName": name } }));
         }
-        self.pod(name, json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }))
+        self.add_pod(name, json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }))
     }
 
     fn add_free_volume(&mut self, name: &str) {
@@ -58,38 +58,38 @@ impl Model {
 
     fn ready_when_settled(&mut self) -> i64 {
         self.settle(&|_| ());
-        self.ready()
+        self.ready_pods()
     }
 }
 
 #[test]
 fn a_node_takes_no_more_volumes_than_its_csi_node_allows() {
-    let mut model = with_class(DRIVER);
+    let mut model = model_with_storage_class(DRIVER);
     model.put_reference(CsiNode, "node-0", csi_node(DRIVER, 2));
     let first = model.pod_with_claims("first", &["a", "b"]);
     model.pod_with_claims("sharing", &["a"]);
     assert_eq!(model.ready_when_settled(), 2);
     let pod = model.pod_with_claims("last", &["c"]);
-    model.assert_waits(&pod, "1 node(s) exceed max volume count");
+    model.assert_unschedulable(&pod, "1 node(s) exceed max volume count");
     model.delete(&first, true);
     assert_eq!(model.ready_when_settled(), 2);
 }
 
 #[test]
-fn a_driver_is_missing_only_if_it_opts_in_and_a_csi_node_says_so() {
+fn a_missing_csi_driver_blocks_scheduling_only_if_it_opts_in_and_csi_nodes_show_it() {
     for (opts_in, node, listed, fits) in [
         (false, "node-0", "other", true),
         (true, "node-0", "other", false),
         (true, "node-1", "other", true),
         (true, "node-1", DRIVER, false),
     ] {
-        let mut model = with_class(DRIVER);
+        let mut model = model_with_storage_class(DRIVER);
         let spec = json!({ "preventPodSchedulingIfMissing": opts_in });
         model.put_reference(CsiDriver, DRIVER, json!({ "spec": spec }));
         model.put_reference(CsiNode, node, csi_node(listed, 0));
         let pod = model.pod_with_claims("p", &["a"]);
         if !fits {
-            model.assert_waits(&pod, "1 disk.example.com CSI driver is not installed on the node");
+            model.assert_unschedulable(&pod, "1 disk.example.com CSI driver is not installed on the node");
             model.put_reference(CsiNode, "node-0", csi_node(DRIVER, 1));
         }
         assert_eq!(model.ready_when_settled(), 1, "{opts_in} {node} {listed}");
@@ -97,8 +97,8 @@ fn a_driver_is_missing_only_if_it_opts_in_and_a_csi_node_says_so() {
 }
 
 #[test]
-fn a_driver_that_reports_nothing_serves_every_node() {
-    let mut model = with_class(DRIVER);
+fn a_csi_driver_without_csi_nodes_or_capacities_does_not_block_scheduling() {
+    let mut model = model_with_storage_class(DRIVER);
     let spec = json!({ "preventPodSchedulingIfMissing": true, "storageCapacity": true });
     model.put_reference(CsiDriver, DRIVER, json!({ "spec": spec }));
     model.pod_with_claims("p", &["a"]);
@@ -116,13 +116,13 @@ fn only_a_new_volume_needs_storage_capacity() {
         (true, json!({ "nodeTopology": elsewhere, "capacity": "2Gi" }), false),
         (true, json!({ "capacity": "2Gi" }), false),
     ] {
-        let mut model = with_class(DRIVER);
+        let mut model = model_with_storage_class(DRIVER);
         model.put_reference(CsiDriver, DRIVER, json!({ "spec": { "storageCapacity": opts_in } }));
         pool.set("storageClassName", "class");
         model.put_reference(Capacity, "pool", pool.clone());
         let pod = model.pod_with_claims("p", &["a"]);
         if !fits {
-            model.assert_waits(&pod, "1 node(s) did not have enough free storage");
+            model.assert_unschedulable(&pod, "1 node(s) did not have enough free storage");
             model.add_free_volume("v");
         }
         assert_eq!(model.ready_when_settled(), 1, "{pool}");
@@ -131,10 +131,10 @@ fn only_a_new_volume_needs_storage_capacity() {
 
 #[test]
 fn two_claims_of_a_pod_need_two_free_volumes() {
-    let mut model = with_class("kubernetes.io/no-provisioner");
+    let mut model = model_with_storage_class("kubernetes.io/no-provisioner");
     model.add_free_volume("v");
     let pod = model.pod_with_claims("p", &["a", "b"]);
-    model.assert_waits(&pod, "1 node(s) didn't find available persistent volumes to bind");
+    model.assert_unschedulable(&pod, "1 node(s) didn't find available persistent volumes to bind");
     assert_eq!(model.status(&Resource::Volume.id("", "v"))["phase"], "Available");
     model.add_free_volume("w");
     assert_eq!(model.ready_when_settled(), 1);
@@ -142,7 +142,7 @@ fn two_claims_of_a_pod_need_two_free_volumes() {
 
 #[test]
 fn a_claim_waits_for_an_attributes_class_of_its_driver() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     model.add_class(DRIVER, "Immediate");
     model.cluster.references.reset(AttributesClass);
     let mut spec = claim();
@@ -153,7 +153,7 @@ fn a_claim_waits_for_an_attributes_class_of_its_driver() {
         ("is for driver other which does not match driver name disk.example.com", DRIVER),
     ] {
         model.settle(&|_| ());
-        assert!(model.said("ProvisioningFailed").iter().any(|it| it.ends_with(why)), "{why}");
+        assert!(model.event_messages("ProvisioningFailed").iter().any(|it| it.ends_with(why)), "{why}");
         assert_eq!(model.cluster.ids(Resource::Volume), []);
         model.put_reference(AttributesClass, "gold", json!({ "driverName": next_driver }));
     }
@@ -165,15 +165,15 @@ fn a_claim_waits_for_an_attributes_class_of_its_driver() {
 fn a_pod_waits_for_its_group_and_the_rest_of_its_gang() {
     let member = |group: &str| json!({ "schedulingGroup": { "podGroupName": group } });
     let group = |policy: Value| json!({ "spec": { "schedulingPolicy": policy } });
-    let mut model = Model::new(0);
-    model.pod("before-groups-are-served", member("other"));
+    let mut model = ClusterModel::new(0);
+    model.add_pod("before-groups-are-served", member("other"));
     assert_eq!(model.ready_when_settled(), 1);
     model.put_reference(PodGroup, "pair", group(json!({ "gang": { "minCount": 2 } })));
-    let waiting = [model.pod("a", member("pair")), model.pod("b", member("later"))];
+    let waiting = [model.add_pod("a", member("pair")), model.add_pod("b", member("later"))];
     assert_eq!(model.ready_when_settled(), 1);
     assert!(waiting.iter().all(|pod| !model.status(pod).has("conditions")));
     model.put_reference(PodGroup, "later", group(json!({ "basic": {} })));
     assert_eq!(model.ready_when_settled(), 2);
-    model.pod("c", member("pair"));
+    model.add_pod("c", member("pair"));
     assert_eq!(model.ready_when_settled(), 4);
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::Model;
+use super::ClusterModel;
 use crate::{Id, conditions, resize};
 
 fn containers(cpu: &str) -> Value {
@@ -10,7 +10,7 @@ fn containers(cpu: &str) -> Value {
 }
 
 /// Requests `cpu`. Returns why the resize is pending, and the CPUs that the pod has.
-fn resize_to(model: &mut Model, pod: &Id, cpu: &str) -> Value {
+fn resize_to(model: &mut ClusterModel, pod: &Id, cpu: &str) -> Value {
     model.edit(pod, |it| it["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu.into());
     // Run a fixed number of steps: `settle` would fail, because a pending resize is retried
     // forever.
@@ -21,10 +21,10 @@ fn resize_to(model: &mut Model, pod: &Id, cpu: &str) -> Value {
 }
 
 /// Two pods that each request 12 of the node's 32 CPUs.
-fn two_pods() -> (Model, [Id; 2]) {
-    let mut model = Model::new(0);
+fn two_pods() -> (ClusterModel, [Id; 2]) {
+    let mut model = ClusterModel::new(0);
     let spec = json!({ "nodeName": "node-0", "containers": containers("12") });
-    let pods = ["a", "b"].map(|name| model.pod(name, spec.clone()));
+    let pods = ["a", "b"].map(|name| model.add_pod(name, spec.clone()));
     model.settle(&|_| ());
     (model, pods)
 }
@@ -38,7 +38,7 @@ fn an_infeasible_resize_stays_pending_until_it_is_reduced() {
 }
 
 #[test]
-fn a_pod_keeps_its_room_while_its_resize_is_pending() {
+fn a_pod_keeps_its_old_allocation_while_its_resize_is_pending() {
     let (mut model, [first, second]) = two_pods();
     assert_eq!(resize_to(&mut model, &first, "24"), json!(["Deferred", "12"]));
     assert_eq!(resize_to(&mut model, &second, "24"), json!(["Deferred", "12"]));

@@ -3,14 +3,14 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::{Model, PARSED};
+use super::{ClusterModel, PARSED};
 use crate::cluster::Index;
 use crate::internal::{Memory, Run};
 use crate::placement::REQUIRED;
 use crate::{CONTROLLERS, Id, Resource, Verb, bounds, is_simulated_address, new_node};
 
-impl Model {
-    fn service(&mut self) -> Id {
+impl ClusterModel {
+    fn add_service(&mut self) -> Id {
         let spec = json!({ "selector": { "app": "a" }, "ports": [{ "port": 80 }] });
         let metadata = json!({ "namespace": "n", "name": "a" });
         self.create(Resource::Service, json!({ "metadata": metadata, "spec": spec }));
@@ -18,8 +18,8 @@ impl Model {
     }
 
     /// The node that a new pod would be bound to.
-    fn choice(&mut self, spec: &Value) -> Option<String> {
-        let id = self.pod("new", spec.clone());
+    fn chosen_node(&mut self, spec: &Value) -> Option<String> {
+        let id = self.add_pod("new", spec.clone());
         let (_, written) = self.first_write("default-scheduler", &id).unwrap();
         written["target"]["name"].as_str().map(str::to_owned)
     }
@@ -38,12 +38,12 @@ fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
         (Resource::DaemonSet, json!({})),
         (Resource::Job, job),
     ] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         model.cluster.rules = "ready".parse().unwrap();
-        model.workload(resource, spec);
-        model.service();
+        model.add_workload(resource, spec);
+        model.add_service();
         model.settle(&|_| ());
-        assert!(model.ready() >= 4);
+        assert!(model.ready_pods() >= 4);
         // Parse all other objects now, so that any parse counted below must be of a pod.
         for resource in Resource::all().filter(|it| *it != Resource::Pod) {
             assert!(model.cluster.list(resource, "").all(|it| it.value().is_object()));
@@ -55,20 +55,20 @@ fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
             }
         }
         assert_eq!(PARSED.get(), before, "{resource:?}");
-        assert_eq!(model.pods(|pod| pod.value().is_object()), model.ready());
+        assert_eq!(model.count_pods(|pod| pod.value().is_object()), model.ready_pods());
         assert!(PARSED.get() > before, "the pods of a {resource:?} were not dropped");
     }
 }
 
 #[test]
-fn workloads_and_services_at_rest_are_not_kept_parsed() {
+fn the_parsed_json_of_idle_workloads_and_services_is_dropped() {
     let job = json!({ "template": { "spec": { "restartPolicy": "Never" } } });
     for (resource, spec) in [(Resource::Deployment, json!({})), (Resource::Job, job)] {
-        let mut model = Model::new(0);
-        let mut ids = vec![model.workload(resource, spec), model.service()];
+        let mut model = ClusterModel::new(0);
+        let mut ids = vec![model.add_workload(resource, spec), model.add_service()];
         model.settle(&|_| ());
         ids.extend(model.cluster.ids(Resource::ReplicaSet));
-        (0..4).for_each(|name| drop(model.pod(&name.to_string(), json!({}))));
+        (0..4).for_each(|name| drop(model.add_pod(&name.to_string(), json!({}))));
         let before = PARSED.get();
         assert!(ids.iter().all(|id| model.cluster.value(id).is_some()));
         assert_eq!(PARSED.get() - before, ids.len());
@@ -77,8 +77,8 @@ fn workloads_and_services_at_rest_are_not_kept_parsed() {
 
 #[test]
 fn the_latest_version_stays_parsed_when_the_earlier_ones_are_dropped() {
-    let mut model = Model::new(0);
-    let id = model.pod("a", json!({}));
+    let mut model = ClusterModel::new(0);
+    let id = model.add_pod("a", json!({}));
     for number in 0..4 {
         model.edit(&id, |pod| pod["status"].set("message", number.to_string()));
     }
@@ -91,7 +91,7 @@ fn the_latest_version_stays_parsed_when_the_earlier_ones_are_dropped() {
 #[test]
 fn a_hundred_pods_take_three_batches_in_a_large_cluster() {
     let batches = |pods| {
-        let held = std::iter::successors(Some(0), |held| Some(held + bounds::batch(pods, *held)));
+        let held = std::iter::successors(Some(0), |held| Some(held + bounds::create_batch_size(pods, *held)));
         held.take_while(|held| *held < 100).count()
     };
     assert_eq!([100, 1000].map(batches), [7, 3]);
@@ -99,12 +99,12 @@ fn a_hundred_pods_take_three_batches_in_a_large_cluster() {
 
 #[test]
 fn a_change_of_one_pod_rewrites_one_endpoint_slice() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     let on_node = || json!({ "nodeName": "node-0" });
-    let pods: Vec<_> = (100..350).map(|name| model.pod(&name.to_string(), on_node())).collect();
+    let pods: Vec<_> = (100..350).map(|name| model.add_pod(&name.to_string(), on_node())).collect();
     model.settle(&|_| ());
-    model.service();
-    let slices = |model: &mut Model| {
+    model.add_service();
+    let slices = |model: &mut ClusterModel| {
         model.settle(&|_| ());
         let slices = model.cluster.list(Resource::EndpointSlice, "");
         Vec::from_iter(slices.map(|slice| slice.value().items("endpoints").to_vec()))
@@ -112,7 +112,7 @@ fn a_change_of_one_pod_rewrites_one_endpoint_slice() {
     let all = slices(&mut model);
     model.delete(&pods[0], false);
     let fewer = slices(&mut model);
-    model.pod("0", on_node());
+    model.add_pod("0", on_node());
     let more = slices(&mut model);
     for (before, after, endpoints) in [(&all, &fewer, 249), (&fewer, &more, 250)] {
         assert_eq!(after.iter().filter(|slice| !before.contains(slice)).count(), 1);
@@ -121,21 +121,21 @@ fn a_change_of_one_pod_rewrites_one_endpoint_slice() {
 }
 
 #[test]
-fn the_scheduler_forgets_its_verdicts_when_nodes_or_their_pods_change() {
-    let mut model = Model::new(0);
+fn the_scheduler_cache_is_invalidated_when_nodes_or_their_pods_change() {
+    let mut model = ClusterModel::new(0);
     let term = json!({ "matchExpressions": [{ "key": "pool", "operator": "Exists" }] });
     let whole_node = json!([{ "name": "c", "resources": { "requests": { "cpu": "32" } } }]);
     let affinity = json!({ "nodeAffinity": { REQUIRED: { "nodeSelectorTerms": [term] } } });
     let spec = json!({ "affinity": affinity, "containers": whole_node });
-    assert_eq!(model.choice(&spec), None);
+    assert_eq!(model.chosen_node(&spec), None);
     model.label_node("node-2", "pool", "a");
-    assert_eq!(model.choice(&spec).unwrap(), "node-2");
+    assert_eq!(model.chosen_node(&spec).unwrap(), "node-2");
 
-    let other = model.pod("other", json!({ "nodeName": "node-2", "containers": whole_node }));
-    assert_eq!(model.choice(&spec), None);
-    assert_eq!(model.choice(&json!({ "affinity": affinity })).unwrap(), "node-2");
+    let other = model.add_pod("other", json!({ "nodeName": "node-2", "containers": whole_node }));
+    assert_eq!(model.chosen_node(&spec), None);
+    assert_eq!(model.chosen_node(&json!({ "affinity": affinity })).unwrap(), "node-2");
     model.delete(&other, false);
-    assert_eq!(model.choice(&spec).unwrap(), "node-2");
+    assert_eq!(model.chosen_node(&spec).unwrap(), "node-2");
 
     // The new node reuses the slot of a node that was cached as unsuitable, and must not inherit
     // that.
@@ -143,13 +143,13 @@ fn the_scheduler_forgets_its_verdicts_when_nodes_or_their_pods_change() {
     let mut node = new_node(10, "v1", model.now);
     node["metadata"]["labels"].set("pool", "b");
     model.create(Resource::Node, node);
-    assert_eq!(model.choice(&spec).unwrap(), "node-10");
+    assert_eq!(model.chosen_node(&spec).unwrap(), "node-10");
 }
 
 #[test]
 fn anti_affinity_holds_for_single_nodes_and_for_zones() {
     for (key, placed) in [("kubernetes.io/hostname", 24), ("zone", 3)] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         (4..24).for_each(|index| model.create(Resource::Node, new_node(index, "v1", model.now)));
         for index in 0..24 {
             model.label_node(&format!("node-{index}"), "zone", &(index % 3).to_string());
@@ -157,26 +157,26 @@ fn anti_affinity_holds_for_single_nodes_and_for_zones() {
         let term =
             json!({ "topologyKey": key, "labelSelector": { "matchLabels": { "app": "a" } } });
         let spec = json!({ "affinity": { "podAntiAffinity": { REQUIRED: [term] } } });
-        model.workload(
+        model.add_workload(
             Resource::ReplicaSet,
             json!({ "replicas": 26, "template": { "spec": spec } }),
         );
         model.settle(&|_| ());
-        assert_eq!(model.ready(), placed);
-        assert_eq!(model.choice(&json!({})), None, "the terms of the other pods count too");
+        assert_eq!(model.ready_pods(), placed);
+        assert_eq!(model.chosen_node(&json!({})), None, "the terms of the other pods count too");
     }
 }
 
 #[test]
-fn only_the_terms_that_select_a_pod_rule_out_the_zones_of_their_pods() {
-    let mut model = Model::new(0);
+fn anti_affinity_of_existing_pods_blocks_a_zone_only_if_it_selects_the_new_pod() {
+    let mut model = ClusterModel::new(0);
     let term = |key: &str, app: &str| json!({ "topologyKey": key, "labelSelector": { "matchLabels": { "app": app } } });
     for (index, app) in ["a", "a", "other", "a"].into_iter().enumerate() {
         let node = format!("node-{index}");
         model.label_node(&node, "zone", &index.to_string());
         let terms = [term("rack", "a"), term("zone", "none"), term("zone", app)];
         let affinity = json!({ "podAntiAffinity": { REQUIRED: terms } });
-        model.pod(&node, json!({ "nodeName": node, "affinity": affinity }));
+        model.add_pod(&node, json!({ "nodeName": node, "affinity": affinity }));
     }
     // Add an empty node to each zone, so that checking only a node's own pods would give a wrong
     // result.
@@ -185,14 +185,14 @@ fn only_the_terms_that_select_a_pod_rule_out_the_zones_of_their_pods() {
         model.label_node(&format!("node-{index}"), "zone", &(index % 4).to_string());
     }
     assert!(model.cluster.topology_keys().eq(["rack", "zone"]));
-    assert_eq!(model.cluster.terms_from(String::new()).count(), 4);
-    assert_eq!(model.choice(&json!({})).unwrap(), "node-6");
+    assert_eq!(model.cluster.anti_affinity_terms_from(String::new()).count(), 4);
+    assert_eq!(model.chosen_node(&json!({})).unwrap(), "node-6");
 }
 
 #[test]
 fn selectors_that_share_a_label_are_indexed_by_another() {
     for shared in ["app", "zone"] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         for name in 0..20 {
             let selector = json!({ shared: "web", "instance": name.to_string() });
             let metadata = json!({ "namespace": "n", "name": name.to_string() });
@@ -206,14 +206,14 @@ fn selectors_that_share_a_label_are_indexed_by_another() {
 
 #[test]
 fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     let (waiting, bound) =
-        (model.pod("a", json!({})), model.pod("b", json!({ "nodeName": "node-0" })));
+        (model.add_pod("a", json!({})), model.add_pod("b", json!({ "nodeName": "node-0" })));
     for (pods, has_flag, prefix, events) in
         [(0, false, "198.1", 4), (1200, false, "240.", 0), (0, true, "240.", 4)]
     {
         model.cluster.has_all_pod_events = has_flag;
-        (0..pods).for_each(|name| drop(model.pod(&name.to_string(), json!({}))));
+        (0..pods).for_each(|name| drop(model.add_pod(&name.to_string(), json!({}))));
         let [binding, start] =
             [("default-scheduler", &waiting), ("kubelet", &bound)].map(|(account, id)| {
                 let controller = CONTROLLERS.iter().find(|it| it.account == account).unwrap();
@@ -229,8 +229,8 @@ fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
 
 #[test]
 fn an_owner_runs_again_if_its_new_pod_is_gone_before_it_is_seen() {
-    let mut model = Model::new(0);
-    let set = model.workload(Resource::ReplicaSet, json!({ "replicas": 2 }));
+    let mut model = ClusterModel::new(0);
+    let set = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 2 }));
     model.settle(&|_| ());
     model.edit(&set, |set| set["spec"].set("replicas", 3));
     let controller = CONTROLLERS.iter().find(|it| it.resource == Resource::ReplicaSet).unwrap();
@@ -244,19 +244,19 @@ fn an_owner_runs_again_if_its_new_pod_is_gone_before_it_is_seen() {
 }
 
 #[test]
-fn a_pod_is_scheduled_once_the_namespace_that_repels_it_loses_its_label() {
-    let mut model = Model::new(0);
+fn relabeling_a_namespace_unblocks_a_pod_whose_anti_affinity_selected_it() {
+    let mut model = ClusterModel::new(0);
     model.create(
         Resource::Namespace,
         json!({ "metadata": { "name": "n", "labels": { "team": "a" } } }),
     );
-    model.pod("first", json!({ "nodeName": "node-0" }));
+    model.add_pod("first", json!({ "nodeName": "node-0" }));
     let team = json!({ "matchLabels": { "team": "a" } });
     let term = json!({ "topologyKey": "kubernetes.io/os", "labelSelector": {}, "namespaceSelector": team });
-    model.pod("second", json!({ "affinity": { "podAntiAffinity": { REQUIRED: [term] } } }));
+    model.add_pod("second", json!({ "affinity": { "podAntiAffinity": { REQUIRED: [term] } } }));
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 1);
+    assert_eq!(model.ready_pods(), 1);
     model.edit(&Resource::Namespace.id("", "n"), |it| it["metadata"]["labels"].set("team", "b"));
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 2);
+    assert_eq!(model.ready_pods(), 2);
 }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::Model;
+use super::ClusterModel;
 use crate::credentials::{ACCOUNT_NAME, Signed, Signer, TOKEN_TYPE};
 use crate::cron_job::ACTIVE_MAX;
-use crate::timetable::Timetable;
+use crate::timetable::CronSchedule;
 use crate::{Id, Millis, Resource, Verb, conditions, time};
 
 const MINUTE: Millis = 60_000;
 
-impl Model {
+impl ClusterModel {
     fn cron_job(&mut self, mut spec: Value, outcome: &str) -> Id {
         self.cluster.rules = outcome.parse().unwrap();
         let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c" }] });
@@ -26,7 +26,7 @@ impl Model {
     }
 
     /// The scheduled time of each Job, in minutes since the model's start.
-    fn minutes(&self) -> Vec<i64> {
+    fn job_start_minutes(&self) -> Vec<i64> {
         let jobs = self.cluster.list(Resource::Job, "");
         jobs.map(|job| job.name()[2..].parse::<i64>().unwrap() - 30_000_000).collect()
     }
@@ -38,20 +38,20 @@ fn schedules_have_the_times_that_kubernetes_gives_them() {
         let parts: Vec<_> = line.split('|').collect();
         let times: Vec<_> =
             parts[2].split(' ').map(|it| time::parse(&it.into()).unwrap()).collect();
-        let timetable = Timetable::of(&json!({ "schedule": parts[0], "timeZone": parts[1] }));
+        let timetable = CronSchedule::of(&json!({ "schedule": parts[0], "timeZone": parts[1] }));
         assert_eq!(timetable.is_some(), times.len() > 1, "{line}");
         let Some(timetable) = timetable else { continue };
-        assert_eq!(timetable.around(times[0], times[0]).unwrap().1, times[1], "{line}");
+        assert_eq!(timetable.previous_and_next(times[0], times[0]).unwrap().1, times[1], "{line}");
         for pair in times[1..].windows(2) {
             for now in [pair[0], pair[1] - 1] {
-                assert_eq!(timetable.around(times[0], now), Some((pair[0], pair[1])), "{line}");
+                assert_eq!(timetable.previous_and_next(times[0], now), Some((pair[0], pair[1])), "{line}");
             }
         }
     }
 }
 
 #[test]
-fn a_cron_job_keeps_its_policy_its_history_and_its_bound() {
+fn a_cron_job_obeys_its_concurrency_policy_history_limit_and_active_job_limit() {
     for (schedule, policy, outcome, minutes) in [
         ("*/2 * * * *", "Allow", "exit 0", vec![6, 8, 10]),
         ("@every 1s", "Allow", "exit 0", vec![8, 9, 10]),
@@ -60,30 +60,30 @@ fn a_cron_job_keeps_its_policy_its_history_and_its_bound() {
         ("* * * * *", "Replace", "ready", vec![10]),
         ("* * 30 2 *", "Allow", "exit 0", vec![]),
     ] {
-        let mut model = Model::new(1);
+        let mut model = ClusterModel::new(1);
         model.cron_job(json!({ "schedule": schedule, "concurrencyPolicy": policy }), outcome);
         model.wait(5 * MINUTE);
         model.restart();
         model.wait(5 * MINUTE + 5000);
-        assert_eq!(model.minutes(), minutes, "{schedule} {policy}");
+        assert_eq!(model.job_start_minutes(), minutes, "{schedule} {policy}");
     }
 }
 
 #[test]
 fn the_pods_of_a_cron_job_are_bounded_like_those_of_one_job() {
     for (outcome, pods, minutes) in [("exit 0", 60, vec![3, 4]), ("ready", 100, vec![1])] {
-        let mut model = Model::new(1);
+        let mut model = ClusterModel::new(1);
         let spec = json!({ "schedule": "* * * * *", "successfulJobsHistoryLimit": 1000 });
         let id = model.cron_job(spec, outcome);
         model.edit(&id, |it| it["spec"]["jobTemplate"]["spec"]["parallelism"] = pods.into());
         model.wait(4 * MINUTE + 30_000);
-        assert_eq!(model.minutes(), minutes, "{outcome}");
+        assert_eq!(model.job_start_minutes(), minutes, "{outcome}");
     }
 }
 
 #[test]
 fn replaced_jobs_that_finalizers_keep_count_as_active() {
-    let mut model = Model::new(1);
+    let mut model = ClusterModel::new(1);
     model.admission = |request| {
         if (request.verb, request.resource) == (Verb::Create, Resource::Job) {
             request.object["metadata"]["finalizers"] = json!(["example.com/keep"]);
@@ -92,13 +92,13 @@ fn replaced_jobs_that_finalizers_keep_count_as_active() {
     };
     model.cron_job(json!({ "schedule": "* * * * *", "concurrencyPolicy": "Replace" }), "ready");
     model.wait(10 * MINUTE);
-    assert_eq!(model.minutes().len(), ACTIVE_MAX);
+    assert_eq!(model.job_start_minutes().len(), ACTIVE_MAX);
 }
 
 #[test]
 fn a_cron_job_leaves_out_the_runs_that_exceed_the_rate_of_creation() {
     for (last_run, minutes) in [(50_000, vec![1]), (55_000, vec![])] {
-        let mut model = Model::new(1);
+        let mut model = ClusterModel::new(1);
         let id = model.cron_job(json!({ "schedule": "* * * * *" }), "ready");
         let last_run = time::format(model.now + last_run);
         model.edit(&id, |cron_job| {
@@ -106,13 +106,13 @@ fn a_cron_job_leaves_out_the_runs_that_exceed_the_rate_of_creation() {
             cron_job["status"]["lastScheduleTime"] = last_run;
         });
         model.wait(MINUTE + 30_000);
-        assert_eq!(model.minutes(), minutes);
+        assert_eq!(model.job_start_minutes(), minutes);
     }
 }
 
 #[test]
 fn years_of_missed_runs_give_one_job_even_if_it_is_rejected_at_first() {
-    let mut model = Model::new(2);
+    let mut model = ClusterModel::new(2);
     let id = model.cron_job(json!({ "schedule": "* * * * *" }), "exit 0");
     model.now += 50_000_000 * MINUTE;
     model.admission = |request| request.resource != Resource::Job;
@@ -120,23 +120,23 @@ fn years_of_missed_runs_give_one_job_even_if_it_is_rejected_at_first() {
     assert_eq!(model.status(&id)["lastScheduleTime"], Value::Null);
     model.admission = |_| true;
     model.wait(20_000);
-    assert_eq!(model.minutes(), [50_000_000]);
+    assert_eq!(model.job_start_minutes(), [50_000_000]);
 }
 
 #[test]
 fn a_timed_state_outlasts_a_restart_and_its_crash_loop_slows_down() {
-    let mut model = Model::new(3);
+    let mut model = ClusterModel::new(3);
     model.cluster.rules = "shell-commands".parse().unwrap();
     let spec = json!({ "containers": [{ "name": "c", "command": ["sleep", "10"] }] });
     let id = model.add(Resource::Pod, "a", &spec);
     let restarts =
-        |model: &Model| model.status(&id)["containerStatuses"][0]["restartCount"].as_i64().unwrap();
+        |model: &ClusterModel| model.status(&id)["containerStatuses"][0]["restartCount"].as_i64().unwrap();
     model.wait(10_000);
-    assert_eq!((model.ready(), restarts(&model)), (1, 0));
+    assert_eq!((model.ready_pods(), restarts(&model)), (1, 0));
     model.cluster.rules = Default::default();
     model.restart();
     model.wait(2000);
-    assert_eq!((model.ready(), restarts(&model)), (1, 1));
+    assert_eq!((model.ready_pods(), restarts(&model)), (1, 1));
     model.wait(60 * MINUTE);
     let before = restarts(&model);
     model.wait(10 * 311_000);
@@ -144,12 +144,12 @@ fn a_timed_state_outlasts_a_restart_and_its_crash_loop_slows_down() {
 }
 
 #[test]
-fn a_job_that_expires_at_its_end_stays_long_enough_to_be_seen() {
-    let mut model = Model::new(5);
+fn a_job_with_a_zero_ttl_is_kept_for_a_few_seconds() {
+    let mut model = ClusterModel::new(5);
     let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c" }] });
     let spec = json!({ "ttlSecondsAfterFinished": 0, "selector": {}, "template": { "spec": pod } });
     let id = model.add(Resource::Job, "a", &spec);
-    let is_kept = |model: &Model| model.cluster.list(Resource::Job, "").any(|job| !job.is_deleted);
+    let is_kept = |model: &ClusterModel| model.cluster.list(Resource::Job, "").any(|job| !job.is_deleted);
     model.wait(4000);
     assert!(is_kept(&model));
     assert_eq!(model.status(&id)["succeeded"], 1);
@@ -158,19 +158,19 @@ fn a_job_that_expires_at_its_end_stays_long_enough_to_be_seen() {
 }
 
 #[test]
-fn autoscalers_do_not_fight() {
-    (0..20).map(Model::new).for_each(scale_with_two_autoscalers);
+fn an_autoscaler_does_not_fight_another_autoscaler_or_a_manual_scale() {
+    (0..20).map(ClusterModel::new).for_each(scale_with_two_autoscalers);
 }
 
-fn scale_with_two_autoscalers(mut model: Model) {
-    let id = model.workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
+fn scale_with_two_autoscalers(mut model: ClusterModel) {
+    let id = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
     let target = json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "a" });
     let [_, second] = [("two", 2), ("four", 4)].map(|(name, size)| {
         let spec = json!({ "scaleTargetRef": target, "minReplicas": size, "maxReplicas": size });
         model.add(Resource::Autoscaler, name, &spec)
     });
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 1);
+    assert_eq!(model.ready_pods(), 1);
     // Disable conflicts: a failed status write would lose `lastScaleTime`, and the autoscaler would
     // then scale again without waiting.
     model.has_conflicts = false;
@@ -179,19 +179,19 @@ fn scale_with_two_autoscalers(mut model: Model) {
     model.wait(100);
     model.admission = |_| true;
     model.wait(1000);
-    assert_eq!(model.ready(), 2, "a rejected correction is not one that was undone");
+    assert_eq!(model.ready_pods(), 2, "a rejected correction is not one that was undone");
     model.edit(&id, |set| set["spec"]["replicas"] = 3.into());
     model.wait(10_000);
-    assert_eq!(model.ready(), 3);
+    assert_eq!(model.ready_pods(), 3);
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 2);
+    assert_eq!(model.ready_pods(), 2);
 }
 
 #[test]
 fn an_autoscaler_orders_its_conditions_and_names_its_first_metric() {
     for kind in ["Resource", "ContainerResource", "Pods", "Object", "External"] {
-        let mut model = Model::new(1);
-        model.workload(Resource::Deployment, json!({ "replicas": 1 }));
+        let mut model = ClusterModel::new(1);
+        model.add_workload(Resource::Deployment, json!({ "replicas": 1 }));
         let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "a" });
         let metrics = json!([{ "type": kind }, { "type": "Pods" }]);
         let spec = json!({ "scaleTargetRef": target, "minReplicas": 2, "maxReplicas": 3, "metrics": metrics });
@@ -210,7 +210,7 @@ fn an_autoscaler_orders_its_conditions_and_names_its_first_metric() {
 #[test]
 fn a_slow_pod_stops_in_its_time_or_is_killed_after_its_grace_period() {
     for (takes, seconds, phase) in [("10s", 10, "Succeeded"), ("1h", 30, "Failed")] {
-        let mut model = Model::new(3);
+        let mut model = ClusterModel::new(3);
         model.cluster.rules = format!("default stops in {takes}").parse().unwrap();
         let id = model.add(Resource::Pod, "a", &json!({ "containers": [{ "name": "c" }] }));
         model.edit(&id, |pod| pod["metadata"]["finalizers"] = json!(["example.com/keep"]));
@@ -220,16 +220,16 @@ fn a_slow_pod_stops_in_its_time_or_is_killed_after_its_grace_period() {
         model.restart();
         model.wait(seconds * 1000);
         assert_eq!(model.status(&id)["phase"], "Running");
-        assert_eq!(model.said("Killing"), ["kubelet: Stopping container c"]);
+        assert_eq!(model.event_messages("Killing"), ["kubelet: Stopping container c"]);
         model.wait(2000);
         assert_eq!(model.status(&id)["phase"], phase);
     }
 }
 
 #[derive(Debug)]
-struct Unsigned;
+struct FakeSigner;
 
-impl Signer for Unsigned {
+impl Signer for FakeSigner {
     fn root_ca(&self) -> &str {
         "ca"
     }
@@ -245,8 +245,8 @@ impl Signer for Unsigned {
 
 #[test]
 fn a_new_token_secret_waits_a_moment_for_its_account() {
-    let mut model = Model::new(5);
-    model.cluster.signer.0 = Some(Arc::new(Unsigned));
+    let mut model = ClusterModel::new(5);
+    model.cluster.signer.0 = Some(Arc::new(FakeSigner));
     for name in ["late", "never"] {
         let metadata =
             json!({ "namespace": "n", "name": name, "annotations": { ACCOUNT_NAME: name } });
@@ -260,10 +260,10 @@ fn a_new_token_secret_waits_a_moment_for_its_account() {
 }
 
 #[test]
-fn a_request_that_has_waited_for_a_day_is_not_signed() {
+fn a_day_old_certificate_request_is_not_signed() {
     for (hours, is_signed) in [(23, true), (24, false)] {
-        let mut model = Model::new(5);
-        model.cluster.signer.0 = Some(Arc::new(Unsigned));
+        let mut model = ClusterModel::new(5);
+        model.cluster.signer.0 = Some(Arc::new(FakeSigner));
         let signer = "kubernetes.io/kube-apiserver-client";
         let spec = json!({ "signerName": signer, "usages": ["client auth"] });
         let id = model.add(Resource::CertificateRequest, "a", &spec);
@@ -272,6 +272,6 @@ fn a_request_that_has_waited_for_a_day_is_not_signed() {
         model.now += hours * 60 * MINUTE;
         model.settle(&|_| ());
         assert_eq!(model.status(&id)["certificate"].is_string(), is_signed);
-        assert_eq!(conditions::holds(model.status(&id), "Failed"), !is_signed);
+        assert_eq!(conditions::is_true(model.status(&id), "Failed"), !is_signed);
     }
 }

@@ -3,14 +3,14 @@
 
 use serde_json::{Value, json};
 
-use super::Model;
+use super::ClusterModel;
 use crate::placement::REQUIRED;
 use crate::reclaim::PROVISIONED_BY;
 use crate::volume::{SELECTED_NODE, new_local_path_class, new_storage_class};
 use crate::{Id, Resource};
 
-fn with_class(seed: u64) -> Model {
-    let mut model = Model::new(seed);
+fn model_with_storage_class(seed: u64) -> ClusterModel {
+    let mut model = ClusterModel::new(seed);
     model.create(Resource::StorageClass, new_local_path_class(&[]).unwrap());
     model
 }
@@ -22,9 +22,9 @@ fn claim(mode: &str) -> Value {
     })
 }
 
-impl Model {
+impl ClusterModel {
     /// Adds a pod that mounts the claim `data`, and needs host port 80 on the node `host`.
-    fn add_user(&mut self, name: &str, host: &str) -> Id {
+    fn add_pod_using_claim(&mut self, name: &str, host: &str) -> Id {
         let spec = json!({
             "nodeSelector": { "kubernetes.io/hostname": host },
             "containers": [{ "name": "c", "ports": [{ "containerPort": 80, "hostPort": 80 }] }],
@@ -36,37 +36,37 @@ impl Model {
 
 #[test]
 fn a_claim_waits_for_a_pod_and_its_volume_stays_on_that_node() {
-    let mut model = with_class(0);
+    let mut model = model_with_storage_class(0);
     let id = model.add(Resource::Claim, "data", &claim("ReadWriteOncePod"));
     model.settle(&|_| ());
     let waits =
         "persistentvolume-controller: waiting for first consumer to be created before binding";
-    assert_eq!(model.said("WaitForFirstConsumer"), [waits]);
-    model.add_user("lost", "absent");
+    assert_eq!(model.event_messages("WaitForFirstConsumer"), [waits]);
+    model.add_pod_using_claim("lost", "absent");
     model.settle(&|_| ());
     let waits = "persistentvolume-controller: waiting for pod lost to be scheduled";
-    assert_eq!(model.said("WaitForPodScheduled"), [waits]);
+    assert_eq!(model.event_messages("WaitForPodScheduled"), [waits]);
     assert_eq!(model.cluster.ids(Resource::Volume), []);
 
-    let first = model.add_user("first", "node-2");
+    let first = model.add_pod_using_claim("first", "node-2");
     model.settle(&|_| ());
-    assert_eq!((model.ready(), &model.status(&id)["phase"]), (1, &json!("Bound")));
+    assert_eq!((model.ready_pods(), &model.status(&id)["phase"]), (1, &json!("Bound")));
     assert_eq!(model.cluster.object(&id).unwrap().annotation(SELECTED_NODE), Some("node-2"));
-    assert!(model.said("ExternalProvisioning")[0].contains("'rancher.io/local-path'"));
+    assert!(model.event_messages("ExternalProvisioning")[0].contains("'rancher.io/local-path'"));
     for reason in ["Provisioning", "ProvisioningSucceeded"] {
-        assert!(model.said(reason)[0].starts_with("rancher.io/local-path_"));
+        assert!(model.event_messages(reason)[0].starts_with("rancher.io/local-path_"));
     }
 
     model.delete(&first, true);
-    let second = model.add_user("second", "node-1");
+    let second = model.add_pod_using_claim("second", "node-1");
     model.settle(&|_| ());
     let why = model.status(&second)["conditions"][0]["message"].as_str().unwrap();
     assert!(why.contains("1 node(s) didn't match PersistentVolume's node affinity"), "{why}");
 }
 
 #[test]
-fn pods_that_repel_each_other_get_their_volumes_on_different_nodes() {
-    for mut model in (0..30).map(with_class) {
+fn pods_with_anti_affinity_get_their_volumes_on_different_nodes() {
+    for mut model in (0..30).map(model_with_storage_class) {
         // Disable binding conflicts. As in Kubernetes, a failed binding would let another pod take
         // the node that has this pod's volume.
         model.fails_bindings = false;
@@ -77,26 +77,26 @@ fn pods_that_repel_each_other_get_their_volumes_on_different_nodes() {
             "template": { "spec": { "affinity": { "podAntiAffinity": { REQUIRED: [term] } } } },
             "volumeClaimTemplates": [{ "metadata": { "name": "d" }, "spec": claim("ReadWriteOnce") }],
         });
-        model.workload(Resource::StatefulSet, spec);
+        model.add_workload(Resource::StatefulSet, spec);
         model.settle(&|_| ());
-        assert_eq!(model.ready(), 4);
+        assert_eq!(model.ready_pods(), 4);
     }
 }
 
 #[test]
-fn a_shared_claim_is_refused_and_its_pod_keeps_its_room_until_it_goes() {
-    let mut model = with_class(0);
+fn a_read_write_many_claim_is_refused_and_its_pod_keeps_the_node_reserved_until_deleted() {
+    let mut model = model_with_storage_class(0);
     model.add(Resource::Claim, "data", &claim("ReadWriteMany"));
-    let waiting = model.add_user("waiting", "node-0");
+    let waiting = model.add_pod_using_claim("waiting", "node-0");
     model.settle(&|_| ());
-    assert!(model.said("ProvisioningFailed")[0].contains("NodePath only supports ReadWriteOnce"));
-    let other = model.add_user("other", "node-0");
+    assert!(model.event_messages("ProvisioningFailed")[0].contains("NodePath only supports ReadWriteOnce"));
+    let other = model.add_pod_using_claim("other", "node-0");
     model.edit(&other, |pod| pod["spec"]["volumes"] = json!([]));
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 0);
+    assert_eq!(model.ready_pods(), 0);
     model.delete(&waiting, true);
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 1);
+    assert_eq!(model.ready_pods(), 1);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn a_released_volume_is_deleted_only_if_something_can_delete_it() {
         ("hostPath", "/data", "", Some("Failed"), "but received provided /data"),
         ("hostPath", "/tmp/x", "", None, ""),
     ] {
-        let mut model = Model::new(0);
+        let mut model = ClusterModel::new(0);
         let metadata = json!({ "name": "v", "annotations": { PROVISIONED_BY: provisioner } });
         let spec = json!({
             source: { "path": path }, "persistentVolumeReclaimPolicy": "Delete",
@@ -126,27 +126,27 @@ fn a_released_volume_is_deleted_only_if_something_can_delete_it() {
 
 #[test]
 fn a_block_claim_is_refused_before_provisioning_begins() {
-    let mut model = with_class(0);
+    let mut model = model_with_storage_class(0);
     let mut spec = claim("ReadWriteOnce");
     spec["volumeMode"] = json!("Block");
     model.add(Resource::Claim, "data", &spec);
-    model.add_user("a", "node-0");
+    model.add_pod_using_claim("a", "node-0");
     model.settle(&|_| ());
     let why = "rancher.io/local-path does not support block volume provisioning";
     assert_eq!(
-        model.said("ProvisioningFailed"),
+        model.event_messages("ProvisioningFailed"),
         [format!("rancher.io/local-path_simulated: {why}")]
     );
-    assert_eq!((model.said("Provisioning"), model.cluster.ids(Resource::Volume)), (vec![], vec![]));
+    assert_eq!((model.event_messages("Provisioning"), model.cluster.ids(Resource::Volume)), (vec![], vec![]));
 }
 
 #[test]
 fn a_pod_is_unschedulable_until_the_volume_that_its_claim_names_exists() {
-    let mut model = with_class(0);
+    let mut model = model_with_storage_class(0);
     let mut spec = claim("ReadWriteOnce");
     spec["volumeName"] = json!("later");
     let data = model.add(Resource::Claim, "data", &spec);
-    let pod = model.add_user("a", "node-0");
+    let pod = model.add_pod_using_claim("a", "node-0");
     model.settle(&|_| ());
     let why = model.status(&pod)["conditions"][0]["message"].as_str().unwrap();
     assert!(why.contains("pod has unbound immediate PersistentVolumeClaims"), "{why}");
@@ -154,12 +154,12 @@ fn a_pod_is_unschedulable_until_the_volume_that_its_claim_names_exists() {
     spec["capacity"] = json!({ "storage": "1Gi" });
     model.create(Resource::Volume, json!({ "metadata": { "name": "later" }, "spec": spec }));
     model.settle(&|_| ());
-    assert_eq!(model.ready(), 1);
+    assert_eq!(model.ready_pods(), 1);
 }
 
 #[test]
 fn a_claim_gets_only_a_volume_of_its_attributes_class() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     model.create(Resource::StorageClass, new_storage_class(&[]).unwrap());
     let spec = json!({
         "storageClassName": "standard", "accessModes": ["ReadWriteOnce"],
@@ -181,12 +181,12 @@ fn a_claim_gets_only_a_volume_of_its_attributes_class() {
 
 #[test]
 fn a_local_path_volume_does_not_serve_a_claim_with_an_attributes_class() {
-    let mut model = with_class(0);
+    let mut model = model_with_storage_class(0);
     let mut spec = claim("ReadWriteOnce");
     spec["volumeAttributesClassName"] = json!("gold");
     let id = model.add(Resource::Claim, "data", &spec);
-    model.add_user("first", "node-2");
+    model.add_pod_using_claim("first", "node-2");
     model.wait(5000);
     assert_ne!(model.status(&id)["phase"], "Bound");
-    assert_eq!((model.cluster.ids(Resource::Volume).len(), model.ready()), (1, 0));
+    assert_eq!((model.cluster.ids(Resource::Volume).len(), model.ready_pods()), (1, 0));
 }

@@ -3,13 +3,13 @@
 use api::json::Fields;
 use serde_json::json;
 
-use super::{Model, PARSED};
+use super::{ClusterModel, PARSED};
 use crate::{Resource, conditions, new_node};
 
 #[test]
-fn free_room_goes_to_the_highest_priority_and_then_to_the_oldest_pod() {
+fn pending_pods_are_scheduled_by_priority_and_then_by_age() {
     for seed in 0..4 {
-        let mut model = Model::new(seed);
+        let mut model = ClusterModel::new(seed);
         model.has_conflicts = false;
         let containers = json!([{ "name": "c", "resources": { "requests": { "cpu": "20" } } }]);
         let selector = json!({ "kubernetes.io/hostname": "node-1" });
@@ -30,10 +30,10 @@ fn free_room_goes_to_the_highest_priority_and_then_to_the_oldest_pod() {
 
 #[test]
 fn joining_nodes_cause_few_writes_and_one_event_for_each_waiting_pod() {
-    let mut model = Model::new(0);
+    let mut model = ClusterModel::new(0);
     model.has_conflicts = false;
     let pods = ["a", "b", "c", "d", "e", "f"]
-        .map(|name| model.pod(name, json!({ "nodeSelector": { "pool": "gpu" } })));
+        .map(|name| model.add_pod(name, json!({ "nodeSelector": { "pool": "gpu" } })));
     model.settle(&|_| ());
     model.journal = Some(Vec::new());
     for index in 4..34 {
@@ -54,5 +54,5 @@ fn joining_nodes_cause_few_writes_and_one_event_for_each_waiting_pod() {
     // A pod that fits does not wait for its back-off.
     model.edit(&Resource::Node.id("", "node-0"), |it| it["metadata"]["labels"].set("pool", "gpu"));
     model.wait(1);
-    assert_eq!(model.ready(), 6);
+    assert_eq!(model.ready_pods(), 6);
 }
