@@ -2,7 +2,8 @@
 //! a third of an idle watch's memory.
 //!
 //! hyper sends the response until the watch first has to wait. Once all of that is flushed, hyper's
-//! connection is dropped, and the remaining chunks are written here. A new one serves the next request.
+//! connection is dropped, and the remaining chunks are written here. A new one serves the next
+//! request.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;

@@ -1,7 +1,7 @@
 //! Delays the close of an HTTP/1 connection whose client may still be sending a rejected body.
 //!
-//! Closing a socket with unread data resets it. A client that sends its whole request before it reads
-//! would then see a failed write, and never the response. See RFC 9112, section 9.6.
+//! Closing a socket with unread data resets it. A client that sends its whole request before it
+//! reads would then see a failed write, and never the response. See RFC 9112, section 9.6.
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt as _, copy, sink};

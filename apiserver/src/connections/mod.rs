@@ -1,8 +1,8 @@
 //! Connections: accepting, TLS, HTTP and timeouts.
 //!
-//! [`TlsListener`] owns the socket and the accept loop, `serve` runs one connection, and [`ServerTls`] holds
-//! the serving certificate and client CAs. Requests are not interpreted here: the handler gets each
-//! with its [`ConnectionInfo`].
+//! [`TlsListener`] owns the socket and the accept loop, `serve` runs one connection, and
+//! [`ServerTls`] holds the serving certificate and client CAs. Requests are not interpreted here:
+//! the handler gets each with its [`ConnectionInfo`].
 
 mod chunks;
 pub(crate) mod classified_headers;

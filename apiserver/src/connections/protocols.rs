@@ -1,4 +1,5 @@
-//! Runs hyper's HTTP/1 or HTTP/2 on a connection. Their errors are the client's concern, and are not logged.
+//! Runs hyper's HTTP/1 or HTTP/2 on a connection. Their errors are the client's concern, and are
+//! not logged.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};

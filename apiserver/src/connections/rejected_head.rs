@@ -1,8 +1,8 @@
 //! Tells an HTTP/1 client that its URL or its headers are too long, or that its URL has a character
 //! that must be escaped.
 //!
-//! hyper rejects such a request by itself, with an empty body that kubectl prints as an empty error.
-//! It has no hook for that response, so this stream replaces it as it is written.
+//! hyper rejects such a request by itself, with an empty body that kubectl prints as an empty
+//! error. It has no hook for that response, so this stream replaces it as it is written.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;

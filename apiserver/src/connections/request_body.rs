@@ -5,10 +5,10 @@
 //! remains, the response has `Connection: close`. Otherwise clients would send their next request
 //! on a connection that closes unexpectedly.
 //!
-//! On HTTP/2, dropping a body resets its stream. h2 remembers only 50 such streams, takes a late DATA
-//! frame on any other for a protocol error, and closes the connection after 1,024 errors. That limit
-//! stops floods of provoked resets, so it stays. Instead a task discards the body, while the response
-//! leaves at once. The limit on open streams bounds these tasks.
+//! On HTTP/2, dropping a body resets its stream. h2 remembers only 50 such streams, takes a late
+//! DATA frame on any other for a protocol error, and closes the connection after 1,024 errors. That
+//! limit stops floods of provoked resets, so it stays. Instead a task discards the body, while the
+//! response leaves at once. The limit on open streams bounds these tasks.
 
 use std::pin::Pin;
 use std::sync::Arc;

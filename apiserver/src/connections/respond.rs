@@ -113,7 +113,8 @@ async fn respond(
     if !is_http_2 && rest.may_remain() {
         lingering.expect_more_data();
     }
-    // HTTP/2 streams end individually, so a response need not wait for the body, but needs a stall timeout.
+    // HTTP/2 streams end individually, so a response need not wait for the body, but needs a stall
+    // timeout.
     let is_reusable = is_http_2 || rest.read().await;
     if is_http_2 {
         response = stall_timeout::track(response, connection);

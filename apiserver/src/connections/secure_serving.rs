@@ -1,4 +1,5 @@
-//! The server's TLS settings, which are made from flags and certificates, and reloaded when the files change.
+//! The server's TLS settings, which are made from flags and certificates, and reloaded when the
+//! files change.
 
 use std::sync::Arc;
 use std::time::Duration;

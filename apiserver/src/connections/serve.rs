@@ -111,8 +111,8 @@ pub(super) async fn serve<IO>(
     }
 }
 
-/// Completes when the certificate becomes invalid during a request, so that a watch does not outlive
-/// its identity. An idle connection stays open, and its next request gets 401.
+/// Completes when the certificate becomes invalid during a request, so that a watch does not
+/// outlive its identity. An idle connection stays open, and its next request gets 401.
 async fn until_certificate_revoked(
     chain: Option<Box<ClientChain>>,
     mut tls: watch::Receiver<ServerTls>,

@@ -40,9 +40,9 @@ const NOW: i64 = 1_780_000_000;
 const LARGE_BYTES: usize = 8 << 20;
 
 /// Responds with the protocol and client identity, or the headers if any are sensitive. `/wait`
-/// never responds, `/watch` never ends, `/large` returns [`LARGE_BYTES`], `/patient` does so without
-/// a write timeout, `/read` returns the body size, `/close` closes the connection, and `/upgrade`
-/// upgrades it and waits for one byte.
+/// never responds, `/watch` never ends, `/large` returns [`LARGE_BYTES`], `/patient` does so
+/// without a write timeout, `/read` returns the body size, `/close` closes the connection, and
+/// `/upgrade` upgrades it and waits for one byte.
 #[derive(Clone)]
 struct EchoHandler {
     waiting: Arc<Semaphore>,

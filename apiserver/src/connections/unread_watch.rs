@@ -1,7 +1,9 @@
-//! Frees the events of a watch whose client has stopped reading it, but still uses its HTTP/2 connection.
+//! Frees the events of a watch whose client has stopped reading it, but still uses its HTTP/2
+//! connection.
 //!
-//! Such a body is not polled, so it cannot notice its own timeout. Closing the connection would also break
-//! the client's other requests. So only the body is dropped, and the stream is reset if the client reads on.
+//! Such a body is not polled, so it cannot notice its own timeout. Closing the connection would
+//! also break the client's other requests. So only the body is dropped, and the stream is reset if
+//! the client reads on.
 
 use std::io;
 use std::pin::Pin;

@@ -11,7 +11,8 @@ use tokio::time::{Sleep, sleep};
 
 use super::limits;
 
-/// Lifts the write timeout of an HTTP/1 connection, until its next request. Clones share their state.
+/// Lifts the write timeout of an HTTP/1 connection, until its next request. Clones share their
+/// state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct WriteTimeoutWaiver(Arc<AtomicBool>);
 

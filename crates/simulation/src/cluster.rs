@@ -48,7 +48,8 @@ pub(crate) enum Index {
     Placed(Arc<str>),
     /// Placed pods with required anti-affinity, by the topology key and the hash of each term.
     Repelling(String, u64),
-    /// Placed pods that are not being deleted, by the hash of their controller's UID and their node.
+    /// Placed pods that are not being deleted, by the hash of their controller's UID and their
+    /// node.
     Siblings(u64),
     /// Unschedulable pods by the hash of their [`AffinityAndSpreadRules`].
     AwaitingPeers(u64),

@@ -1,4 +1,5 @@
-//! The ResourceClaims and templates that pods wait for. No device is allocated, so only their names are kept.
+//! The ResourceClaims and templates that pods wait for. No device is allocated, so only their names
+//! are kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 

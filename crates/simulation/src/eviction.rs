@@ -1,4 +1,5 @@
-//! Deletes the pods that do not tolerate a `NoExecute` taint of their node, and keeps the condition `DisruptionTarget`.
+//! Deletes the pods that do not tolerate a `NoExecute` taint of their node, and keeps the condition
+//! `DisruptionTarget`.
 
 use api::json::Fields;
 use features::Gate;

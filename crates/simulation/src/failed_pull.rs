@@ -1,4 +1,5 @@
-//! The state `image-error`: a container waits with `ErrImagePull`, and then with `ImagePullBackOff`.
+//! The state `image-error`: a container waits with `ErrImagePull`, and then with
+//! `ImagePullBackOff`.
 
 use api::json::Fields;
 use serde_json::{Value, json};

@@ -222,7 +222,8 @@ fn shortlist_nodes<'a>(cluster: &'a Cluster, demands: &NodeConstraints<'_>) -> O
     Some(nodes)
 }
 
-/// The nodes whose labels, taints and size suit a pod, emptiest first. The others are added to `unsuitable`.
+/// The nodes whose labels, taints and size suit a pod, emptiest first. The others are added to
+/// `unsuitable`.
 fn suitable_nodes<'a>(
     cluster: &'a Cluster,
     pod: &Object,

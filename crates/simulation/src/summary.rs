@@ -1,5 +1,6 @@
-//! The fields that controllers read from many objects in one pass. They stay in memory when an object's JSON
-//! is dropped, so a pass over the pods of an owner, a Service or a node parses none of them.
+//! The fields that controllers read from many objects in one pass. They stay in memory when an
+//! object's JSON is dropped, so a pass over the pods of an owner, a Service or a node parses none
+//! of them.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
