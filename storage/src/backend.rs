@@ -269,8 +269,9 @@ pub enum Error {
 pub struct Status {
     /// The current revision.
     pub revision: Revision,
-    /// The revision up to which history is compacted. If the old versions after it are too large, the
-    /// store drops some of them too, and [`Error::Compacted`] names the oldest revision that is left.
+    /// The revision up to which history is compacted. If the old versions after it are too large,
+    /// the store drops some of them too, and [`Error::Compacted`] names the oldest revision that is
+    /// left.
     pub compacted: Revision,
     /// The number of keys.
     pub keys: usize,

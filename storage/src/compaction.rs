@@ -39,7 +39,7 @@ pub fn compact_each(
 /// Compacts once. Returns the current revision, or `None` if compaction must stop.
 async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revision> {
     let backend = backend.upgrade()?;
-    if let Err(error) = mark(&*backend, up_to).await {
+    if let Err(error) = write_compaction_mark(&*backend, up_to).await {
         // Carry on: a full store can still be compacted, and for a broken store `compact` fails
         // below.
         tracing::debug!(%error, "the compaction mark could not be written");
@@ -59,7 +59,7 @@ async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revisio
 }
 
 /// Records the compacted revision in the store, which creates a new revision.
-pub(crate) async fn mark(backend: &dyn Backend, up_to: Revision) -> Result<(), Error> {
+pub(crate) async fn write_compaction_mark(backend: &dyn Backend, up_to: Revision) -> Result<(), Error> {
     let key = Key::new(MARK_KEY);
     let value = up_to.to_string().into();
     let change = match backend.get(&key, At::Latest).await?.value {

@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_read_whole_or_not_at_all() {
+    fn a_truncated_compressed_value_fails_to_decompress() {
         let value = "<row/>".repeat(10);
         let stored = compress(value.as_bytes()).unwrap();
         assert_eq!(decompress("/a", stored.clone()).unwrap(), value);

@@ -15,7 +15,7 @@ use crate::backend::{
 ///
 /// If a test fails.
 pub(crate) async fn run(mut open: impl AsyncFnMut() -> Arc<dyn Backend>) {
-    changes_are_made_only_in_the_expected_state(&*open().await).await;
+    changes_fail_unless_their_precondition_holds(&*open().await).await;
     revisions_grow_by_one(&*open().await).await;
     the_past_can_be_read_until_it_is_compacted(&*open().await).await;
     pages_come_in_order(&*open().await).await;
@@ -26,7 +26,7 @@ pub(crate) async fn run(mut open: impl AsyncFnMut() -> Arc<dyn Backend>) {
     deletions_have_revisions_of_their_own(&*open().await).await;
     compactions_keep_what_is_current(&*open().await).await;
     unread_watches_end_without_blocking_others(open().await).await;
-    watches_end_with_the_store(open().await).await;
+    watches_end_when_the_store_is_dropped(open().await).await;
     concurrent_writers_never_lose_a_change(open().await).await;
     every_watch_sees_one_order_under_concurrent_writers(open().await).await;
     a_cancelled_change_is_atomic(&*open().await).await;
@@ -51,7 +51,7 @@ pub(crate) fn delete(key: &str, expected: Revision) -> Change {
     Change::Delete { key: Key::new(key), expected }
 }
 
-async fn changes_are_made_only_in_the_expected_state(store: &dyn Backend) {
+async fn changes_fail_unless_their_precondition_holds(store: &dyn Backend) {
     let created = store.commit(create("/a", "1")).await.unwrap();
     assert!(matches!(store.commit(create("/a", "2")).await, Err(Error::KeyExists(_))));
     let wrong = Revision(created.revision.0 + 5);
@@ -200,7 +200,7 @@ async fn unread_watches_end_without_blocking_others(store: Arc<dyn Backend>) {
     assert_eq!(slow.next().await.unwrap_err(), WatchEnd::TooSlow);
 }
 
-async fn watches_end_with_the_store(store: Arc<dyn Backend>) {
+async fn watches_end_when_the_store_is_dropped(store: Arc<dyn Backend>) {
     let mut watch = store.watch("/", Revision::FIRST).unwrap();
     store.commit(create("/a", "1")).await.unwrap();
     drop(store);

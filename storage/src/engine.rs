@@ -97,7 +97,7 @@ impl StoreEngine {
 
     /// Creates an engine for an in-memory copy of etcd. Watch buffers get a byte limit here,
     /// because other replicas keep writing however far this replica's watchers lag.
-    pub(crate) fn following(index: Index) -> Self {
+    pub(crate) fn for_etcd_mirror(index: Index) -> Self {
         let watch_bytes_max = HISTORY_BYTES_MAX as usize;
         Self { watch_bytes_max, ..Self::new(index, Options::default()) }
     }
@@ -116,7 +116,7 @@ impl StoreEngine {
         let mut rest = Some(page.clone());
         while let Some(part) = rest {
             let index = self.index.read();
-            rest = match index.range_step(prefix, &part, read_step(&index), &mut read) {
+            rest = match index.range_step(prefix, &part, reads_per_lock(&index), &mut read) {
                 // The revision that was the latest when this read began has been compacted
                 // meanwhile.
                 Err(Error::Compacted { .. }) if at == At::Latest => {
@@ -191,20 +191,20 @@ impl StoreEngine {
         let (committed, event) = index.apply(change)?;
         // Notify under the index's lock, so that a new watch misses nothing and sees nothing twice.
         self.notify(&Arc::new(event));
-        self.bound_history(index);
+        self.enforce_history_limit(index);
         Ok(committed)
     }
 
     /// Applies a change that etcd has committed, and notifies the watchers.
-    pub(crate) fn follow(&self, revision: Revision, key: Key, value: Option<bytes::Bytes>) {
+    pub(crate) fn apply_at_revision(&self, revision: Revision, key: Key, value: Option<bytes::Bytes>) {
         let mut index = self.index.write();
-        self.notify(&Arc::new(index.follow(revision, key, value)));
-        self.bound_history(index);
+        self.notify(&Arc::new(index.apply_at_revision(revision, key, value)));
+        self.enforce_history_limit(index);
     }
 
     /// Drops the oldest versions if the history has become too large. Open watches are unaffected,
     /// because the events were already sent to them.
-    fn bound_history(&self, index: RwLockWriteGuard<'_, Index>) {
+    fn enforce_history_limit(&self, index: RwLockWriteGuard<'_, Index>) {
         let bytes_max = self.history_bytes_max.load(Ordering::Relaxed);
         let mut fits = index.history_bytes() <= bytes_max;
         drop(index);
@@ -262,7 +262,7 @@ impl StoreEngine {
         let _index = loop {
             let index = self.index.read();
             self.check_not_suspended()?;
-            match index.events_step(prefix, after, read_step(&index), &mut backlog)? {
+            match index.events_step(prefix, after, reads_per_lock(&index), &mut backlog)? {
                 Some(reached) => after = reached,
                 None => break index,
             }
@@ -299,7 +299,7 @@ impl StoreEngine {
     }
 
     /// Makes the store writable again.
-    pub(crate) fn heal(&self) {
+    pub(crate) fn clear_failure(&self) {
         self.failure.clear();
     }
 
@@ -327,7 +327,7 @@ impl StoreEngine {
 
     /// Whether the index is at `revision` and contains exactly `entries`. The caller must keep it
     /// from changing.
-    pub(crate) fn holds(&self, revision: Revision, entries: &[KeyValue]) -> bool {
+    pub(crate) fn has_exact_contents(&self, revision: Revision, entries: &[KeyValue]) -> bool {
         let status = self.status();
         let is_known = |entry: &KeyValue| self.latest(&entry.key).as_ref() == Some(entry);
         status.revision == revision && status.keys == entries.len() && entries.iter().all(is_known)
@@ -336,7 +336,7 @@ impl StoreEngine {
     /// Whether `entries` can be a later state of the index: every entry that was created by the
     /// index's revision is either unchanged or modified after that revision. The caller must keep
     /// the index from changing.
-    pub(crate) fn may_lead_to(&self, entries: &[KeyValue]) -> bool {
+    pub(crate) fn could_evolve_into(&self, entries: &[KeyValue]) -> bool {
         let revision = self.revision();
         entries.iter().filter(|entry| entry.created <= revision).all(|entry| {
             self.latest(&entry.key).is_some_and(|known| {
@@ -354,14 +354,14 @@ impl StoreEngine {
     }
 
     pub(crate) fn failing(&self) -> BoxFuture<'static, ()> {
-        self.failure.begun()
+        self.failure.wait_until_set()
     }
 
     pub(crate) fn status(&self) -> Status {
         let index = self.index.read();
         Status {
             revision: index.revision(),
-            compacted: index.expired(),
+            compacted: index.last_explicit_compaction(),
             keys: index.keys(),
             bytes: index.bytes(),
             failure: self.failure(),
@@ -372,7 +372,7 @@ impl StoreEngine {
 
 /// Returns how many keys or changes to read before unlocking the index. The number is lower if old
 /// versions are stored as diffs, because rebuilding them takes time.
-fn read_step(index: &Index) -> usize {
+fn reads_per_lock(index: &Index) -> usize {
     if index.packs_history { STEP.get().div_ceil(8) } else { STEP.get() }
 }
 

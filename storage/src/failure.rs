@@ -21,7 +21,7 @@ impl ReadOnlyCause {
     }
 
     /// Completes once there is a failure, or the store is dropped.
-    pub(crate) fn begun(&self) -> BoxFuture<'static, ()> {
+    pub(crate) fn wait_until_set(&self) -> BoxFuture<'static, ()> {
         let mut failure = self.0.subscribe();
         Box::pin(async move { drop(failure.wait_for(Option::is_some).await) })
     }

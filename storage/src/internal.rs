@@ -1,6 +1,7 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 //!
-//! Futures are boxed here, so that the etcd client is not compiled again in the crates that await them.
+//! Futures are boxed here, so that the etcd client is not compiled again in the crates that await
+//! them.
 
 use crate::backend::BoxFuture;
 pub use crate::cache::past::{PastList, StoredList};
@@ -57,5 +58,5 @@ pub fn open_etcd(settings: &Settings) -> BoxFuture<'_, Result<Etcd, OpenError>> 
 pub fn memory_with(stored: crate::Snapshot<Vec<crate::KeyValue>>) -> crate::memory::Memory {
     let options = crate::Options { total_bytes_max: u64::MAX, ..crate::Options::default() };
     let index = crate::mvcc::Index::restore(stored.revision, stored.value);
-    crate::memory::Memory::holding(index, options)
+    crate::memory::Memory::from_index(index, options)
 }

@@ -31,10 +31,10 @@ impl Memory {
     /// An empty store with the given limits.
     #[must_use]
     pub fn with_options(options: Options) -> Self {
-        Self::holding(Index::default(), options)
+        Self::from_index(Index::default(), options)
     }
 
-    pub(crate) fn holding(mut index: Index, options: Options) -> Self {
+    pub(crate) fn from_index(mut index: Index, options: Options) -> Self {
         index.packs_history = true;
         Self { engine: Arc::new(StoreEngine::new(index, options)), writing: Mutex::new(()) }
     }

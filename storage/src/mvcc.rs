@@ -24,7 +24,7 @@ struct KeyVersion {
 }
 
 impl KeyVersion {
-    fn live(&self, key: &Key) -> Option<KeyValue> {
+    fn to_key_value(&self, key: &Key) -> Option<KeyValue> {
         let value = self.value.as_ref()?.value();
         Some(KeyValue { key: key.clone(), value, created: self.created, modified: self.revision })
     }
@@ -103,7 +103,7 @@ impl Index {
 
     /// The revision of the last explicit compaction, ignoring history dropped to fit the size
     /// limit.
-    pub(crate) fn expired(&self) -> Revision {
+    pub(crate) fn last_explicit_compaction(&self) -> Revision {
         self.expired
     }
 
@@ -161,7 +161,7 @@ impl Index {
     }
 
     /// Applies a change that etcd has committed at a later revision. A deletion has no value.
-    pub(crate) fn follow(&mut self, revision: Revision, key: Key, value: Option<Bytes>) -> Event {
+    pub(crate) fn apply_at_revision(&mut self, revision: Revision, key: Key, value: Option<Bytes>) -> Event {
         let previous = self.latest(&key);
         self.record(revision, key, value, previous).1
     }
@@ -193,7 +193,7 @@ impl Index {
             && let Some(next) = &version.value
             && let Some(KeyVersion { value: Some(last), .. }) = versions.back()
         {
-            last.pack(next);
+            last.replace_with_diff(next);
         }
         versions.push_back(version);
         self.log.push_back(LoggedChange { revision, key: key.clone(), frees: outdated > 0 });
@@ -332,7 +332,7 @@ impl Index {
                 self.expired = self.expired.max(up_to);
                 return Ok(true);
             }
-            self.forget_oldest();
+            self.compact_oldest_change();
         }
         Ok(false)
     }
@@ -343,14 +343,14 @@ impl Index {
             if self.history_bytes <= bytes_max || self.log.is_empty() {
                 return true;
             }
-            self.forget_oldest();
+            self.compact_oldest_change();
         }
         false
     }
 
     /// Compacts the oldest change: drops the version that it replaced and, for a deletion, the
     /// tombstone too.
-    fn forget_oldest(&mut self) {
+    fn compact_oldest_change(&mut self) {
         let Some(LoggedChange { revision, key, frees }) = self.log.pop_front() else { return };
         self.compacted = revision;
         if !frees {
@@ -410,7 +410,7 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
 
 fn live_at(key: &Key, versions: &VecDeque<KeyVersion>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
-    versions[at].live(key)
+    versions[at].to_key_value(key)
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ impl<T> EventSender<T> {
     /// any size.
     pub(crate) fn try_send(&mut self, event: T, bytes: usize) -> bool {
         if bytes >= WEIGHED_BYTES_MIN {
-            self.forget_received();
+            self.discount_received_events();
             if self.large_bytes >= self.bytes_max {
                 return false;
             }
@@ -51,17 +51,17 @@ impl<T> EventSender<T> {
 
     /// How full the channel is, from 0 to 1, by events or by bytes.
     pub(crate) fn fullness(&mut self) -> f64 {
-        self.forget_received();
-        self.share(self.unread(), self.large_bytes)
+        self.discount_received_events();
+        self.fraction_of_capacity(self.unread(), self.large_bytes)
     }
 
     /// The fraction of the channel that `events` events with a total of `bytes` fill.
-    pub(crate) fn share(&self, events: usize, bytes: usize) -> f64 {
+    pub(crate) fn fraction_of_capacity(&self, events: usize, bytes: usize) -> f64 {
         let by_events = events as f64 / self.sender.max_capacity() as f64;
         by_events.max(bytes as f64 / self.bytes_max as f64).min(1.0)
     }
 
-    fn forget_received(&mut self) {
+    fn discount_received_events(&mut self) {
         let received = self.sent - self.unread();
         while let Some((_, bytes)) = self.large.pop_front_if(|(number, _)| *number < received) {
             self.large_bytes -= bytes;

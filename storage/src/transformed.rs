@@ -100,19 +100,19 @@ impl Transformed {
         }
     }
 
-    fn check_following(&self) -> Result<(), Error> {
+    fn check_not_stalled(&self) -> Result<(), Error> {
         self.reader.stalled.get().map_or(Ok(()), |why| Err(Error::ReadOnly(why)))
     }
 
-    fn stored(&self, mut change: Change) -> Result<Change, Error> {
-        self.check_following()?;
+    fn to_stored_form(&self, mut change: Change) -> Result<Change, Error> {
+        self.check_not_stalled()?;
         if let Change::Create { key, value } | Change::Update { key, value, .. } = &mut change {
             *value = self.reader.transformer.store(key, value).map_err(Error::Corrupt)?;
         }
         Ok(change)
     }
 
-    fn outcome(&self, committed: Result<Committed, Error>) -> Result<Committed, Error> {
+    fn decode_commit_result(&self, committed: Result<Committed, Error>) -> Result<Committed, Error> {
         match committed {
             Ok(Committed { revision, previous }) => {
                 Ok(Committed { revision, previous: self.reader.read_previous(previous.as_ref()) })
@@ -190,8 +190,8 @@ impl Backend for Transformed {
     }
 
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing = self.stored(change).map(|change| self.inner.commit(change));
-        Box::pin(async move { self.outcome(committing?.await) })
+        let committing = self.to_stored_form(change).map(|change| self.inner.commit(change));
+        Box::pin(async move { self.decode_commit_result(committing?.await) })
     }
 
     fn commit_fenced(
@@ -199,8 +199,8 @@ impl Backend for Transformed {
         change: Change,
         fence: Fence,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing = self.stored(change).map(|change| self.inner.commit_fenced(change, fence));
-        Box::pin(async move { self.outcome(committing?.await) })
+        let committing = self.to_stored_form(change).map(|change| self.inner.commit_fenced(change, fence));
+        Box::pin(async move { self.decode_commit_result(committing?.await) })
     }
 
     fn commit_guarded(
@@ -210,8 +210,8 @@ impl Backend for Transformed {
         guard: Guard,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
         let committing =
-            self.stored(change).map(|change| self.inner.commit_guarded(change, fence, guard));
-        Box::pin(async move { self.outcome(committing?.await) })
+            self.to_stored_form(change).map(|change| self.inner.commit_guarded(change, fence, guard));
+        Box::pin(async move { self.decode_commit_result(committing?.await) })
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
@@ -259,7 +259,7 @@ impl Backend for Transformed {
 
     fn failing(&self) -> BoxFuture<'static, ()> {
         let either =
-            futures_util::future::select(self.inner.failing(), self.reader.stalled.begun());
+            futures_util::future::select(self.inner.failing(), self.reader.stalled.wait_until_set());
         Box::pin(async move { drop(either.await) })
     }
 
@@ -268,7 +268,7 @@ impl Backend for Transformed {
     }
 
     fn catch_up(&self) -> BoxFuture<'_, Result<(), Error>> {
-        match self.check_following() {
+        match self.check_not_stalled() {
             Ok(()) => self.inner.catch_up(),
             Err(error) => Box::pin(std::future::ready(Err(error))),
         }
@@ -341,7 +341,7 @@ mod tests {
         let (created, modified) = Default::default();
         let fenced = KeyValue { key: Key::new("/a"), value: Bytes::new(), created, modified };
         let conflict = Err(Error::Conflict(Box::new(fenced)));
-        assert_eq!(store.outcome(conflict.clone()), conflict);
+        assert_eq!(store.decode_commit_result(conflict.clone()), conflict);
     }
 
     #[test]
@@ -350,7 +350,7 @@ mod tests {
             Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
         let (created, modified) = Default::default();
         let found = KeyValue { key: Key::new("/a"), value: "-1".into(), created, modified };
-        let outcome = store.outcome(Err(Error::Conflict(Box::new(found))));
+        let outcome = store.decode_commit_result(Err(Error::Conflict(Box::new(found))));
         assert!(matches!(outcome, Err(Error::ReadOnly(_))), "{outcome:?}");
     }
 

@@ -1,8 +1,8 @@
 //! Repeatedly kills a writing process, and checks the store that it leaves.
 //!
 //! The child is this test binary, started with [`CHILD`] as its only test. Its writers work on keys
-//! of their own and print each change once it is acknowledged. `STORAGE_CRASH_ROUNDS` sets how often
-//! it is killed.
+//! of their own and print each change once it is acknowledged. `STORAGE_CRASH_ROUNDS` sets how
+//! often it is killed.
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test")]
 
@@ -49,7 +49,7 @@ fn step_of(value: &[u8]) -> u64 {
     step
 }
 
-fn deletes(step: u64) -> bool {
+fn is_deletion_step(step: u64) -> bool {
     step.is_multiple_of(5)
 }
 
@@ -58,7 +58,7 @@ fn change(key: Key, step: u64, current: Option<&KeyValue>) -> Change {
     let value = value(step).into();
     match current.map(|current| current.modified) {
         None => Change::Create { key, value },
-        Some(expected) if deletes(step) => Change::Delete { key, expected },
+        Some(expected) if is_deletion_step(step) => Change::Delete { key, expected },
         Some(expected) => Change::Update { key, value, expected },
     }
 }
@@ -119,7 +119,7 @@ struct AcknowledgedState {
 
 impl AcknowledgedState {
     /// The state of a store that was just opened, all of which counts as acknowledged.
-    fn all_of(revision: Revision, entries: &[KeyValue]) -> Self {
+    fn from_store_contents(revision: Revision, entries: &[KeyValue]) -> Self {
         let state = |entry: &KeyValue| Some((entry.modified.0, step_of(&entry.value)));
         Self {
             revision: revision.0,
@@ -153,7 +153,7 @@ impl AcknowledgedState {
                 let state = |of: &Self| of.keys.get(&key).copied().flatten();
                 let found = state(found);
                 let acknowledged = state(self);
-                let in_flight = step == *next && is_outcome(*next, acknowledged, found);
+                let in_flight = step == *next && is_result_of_step(*next, acknowledged, found);
                 assert!(
                     found == acknowledged || in_flight,
                     "{key:?}: found {found:?}, acknowledged {acknowledged:?}, next is {next}",
@@ -164,16 +164,16 @@ impl AcknowledgedState {
 }
 
 /// Whether a step leads from the state `before` to `after`.
-fn is_outcome(step: u64, before: KeyState, after: KeyState) -> bool {
+fn is_result_of_step(step: u64, before: KeyState, after: KeyState) -> bool {
     match (before, after) {
         (before, Some((revision, found))) => {
             found == step && before.is_none_or(|(older, _)| older < revision)
         }
-        (before, None) => before.is_some() && deletes(step),
+        (before, None) => before.is_some() && is_deletion_step(step),
     }
 }
 
-fn start(directory: &Path) -> Child {
+fn spawn_writer_process(directory: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", CHILD, "--ignored", "--nocapture"])
         .env(DIRECTORY, directory)
@@ -184,7 +184,7 @@ fn start(directory: &Path) -> Child {
 
 /// Kills a child after it has acknowledged `changes` changes, and reads the rest of its output.
 fn write_and_kill(directory: &Path, changes: usize, acknowledged: &mut AcknowledgedState) {
-    let mut child = start(directory);
+    let mut child = spawn_writer_process(directory);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let mut heard = 0;
     while heard < changes {
@@ -203,13 +203,13 @@ fn write_and_kill(directory: &Path, changes: usize, acknowledged: &mut Acknowled
 async fn acknowledged_changes_survive_kills_during_writes() {
     let rounds = std::env::var(ROUNDS).map_or(ROUNDS_DEFAULT, |rounds| rounds.parse().unwrap());
     let directory = tempfile::tempdir().unwrap();
-    let mut acknowledged = AcknowledgedState::all_of(Revision::FIRST, &[]);
+    let mut acknowledged = AcknowledgedState::from_store_contents(Revision::FIRST, &[]);
     for round in 0..rounds {
         let changes = 20 + usize::try_from(round * 37 % 150).unwrap();
         write_and_kill(directory.path(), changes, &mut acknowledged);
         let store = open(directory.path());
         let read = store.range("/", At::Latest, Page::default()).await.unwrap();
-        let found = AcknowledgedState::all_of(read.revision, &read.value);
+        let found = AcknowledgedState::from_store_contents(read.revision, &read.value);
         acknowledged.check(&found);
         acknowledged = found;
     }

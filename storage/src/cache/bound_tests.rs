@@ -61,7 +61,7 @@ impl CachedStore {
         revision
     }
 
-    fn assert_past_is_bounded(&self) {
+    fn assert_history_memory_is_bounded(&self) {
         let decoded = Arc::strong_count(&self.decoder.0) - 1 - self.caches.len();
         let live: usize = self.caches.iter().map(|cache| cache.size().0).sum();
         // Allow one extra object per cache: the oldest event also holds the version it replaced.
@@ -71,7 +71,7 @@ impl CachedStore {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone() {
+async fn busy_resources_share_one_history_limit_and_a_quiet_resource_keeps_its_history() {
     let cached = CachedStore::with(11).await;
     let quiet = &cached.caches[0];
     let hot = &cached.caches[1];
@@ -84,7 +84,7 @@ async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone
         for resource in 2..11 {
             cached.put(&format!("/{resource}/a")).await;
         }
-        cached.assert_past_is_bounded();
+        cached.assert_history_memory_is_bounded();
     }
     assert!(matches!(hot.subscribe(second), Err(ReadError::TooOld { .. })));
     assert!(matches!(hot.list_exact(second).await, Err(ReadError::TooOld { .. })));
@@ -95,19 +95,19 @@ async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone
 }
 
 #[tokio::test(start_paused = true)]
-async fn lists_between_overwrites_of_all_objects_keep_a_bounded_number_of_them() {
+async fn list_snapshots_stay_within_the_memory_limit_when_all_objects_are_overwritten() {
     let cached = CachedStore::with(1).await;
     for _ in 0..9 {
         for object in 0..100 {
             cached.put(&format!("/0/{object}")).await;
         }
         assert_eq!(cached.caches[0].peek_list().entries.len(), 100);
-        cached.assert_past_is_bounded();
+        cached.assert_history_memory_is_bounded();
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_paged_list_outlives_a_hot_loop_on_one_of_its_objects() {
+async fn a_paged_list_stays_readable_after_many_updates_of_one_object() {
     let cached = CachedStore::with(1).await;
     let listed = cached.put("/0/a").await;
     assert_eq!(cached.caches[0].peek_list().revision, listed);

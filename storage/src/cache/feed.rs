@@ -15,7 +15,7 @@ use tuning::Tunable;
 
 use super::fill::{decode_all, read_all};
 use super::routes::CachesByPrefix;
-use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES, EVENT_OVERHEAD_BYTES, share};
+use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES, EVENT_OVERHEAD_BYTES, history_size_cap};
 use super::state::CacheState;
 use super::timeline::RevisionTimeline;
 use super::{Cache, Decoder};
@@ -63,10 +63,10 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // count before the change was sent to all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
-        let batch = state.history.next_batch();
+        let batch = state.history.next_batch_to_pack();
         drop(state);
         if let Some(batch) = batch {
-            self.pack(&batch);
+            self.replace_events_with_diffs(&batch);
         }
     }
 
@@ -303,9 +303,9 @@ impl Feed {
             };
             match next {
                 Ok(first) => {
-                    let (group, bytes) = take_group(first, changes);
-                    self.dispatch(&group);
-                    self.bound_histories(bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES);
+                    let (group, bytes) = take_buffered_changes(first, changes);
+                    self.apply_to_caches(&group);
+                    self.enforce_history_memory_limit(bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES);
                     // Yield, so that watchers on this thread can drain their buffers before they
                     // overflow.
                     if bytes >= GROUP_BYTES_MAX.get() {
@@ -352,13 +352,13 @@ impl Feed {
             caches.iter().zip(stored).for_each(|(cache, stored)| cache.replace(&stored, revision));
         });
         self.changes = Some(changes);
-        self.announce(revision);
+        self.publish_progress(revision);
         Ok(())
     }
 
     /// Applies changes to their caches in order. Consecutive changes for the same cache are sent to
     /// its watchers as one batch.
-    fn dispatch(&mut self, events: &[Arc<Event>]) {
+    fn apply_to_caches(&mut self, events: &[Arc<Event>]) {
         let caches = &self.caches;
         let fresh_since = self.fresh_since();
         let runs = events.chunk_by(|a, b| {
@@ -366,7 +366,7 @@ impl Feed {
         });
         for run in runs {
             caches.of(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
-            self.announce(run[run.len() - 1].revision());
+            self.publish_progress(run[run.len() - 1].revision());
         }
         // Prune only when `fresh_since` has advanced. That happens at most once a second, and on an
         // idle server once per compaction.
@@ -377,14 +377,14 @@ impl Feed {
 
     /// After every `CHECKED_BYTES` of new changes, shrinks the caches' histories to fit their
     /// shared memory limit.
-    fn bound_histories(&mut self, added_bytes: u64) {
+    fn enforce_history_memory_limit(&mut self, added_bytes: u64) {
         self.unchecked_bytes += added_bytes;
         if self.unchecked_bytes < CHECKED_BYTES {
             return;
         }
         self.unchecked_bytes = 0;
         let sizes = self.caches.all().map(|cache| cache.past_bytes()).collect();
-        if let Some(share) = share(sizes, ALL_HISTORY_BYTES_MAX) {
+        if let Some(share) = history_size_cap(sizes, ALL_HISTORY_BYTES_MAX) {
             self.caches.all().for_each(|cache| cache.shrink_past(share));
         }
     }
@@ -393,15 +393,15 @@ impl Feed {
         self.timeline.lock().fresh_since(tokio::time::Instant::now().into_std())
     }
 
-    fn announce(&self, revision: Revision) {
+    fn publish_progress(&self, revision: Revision) {
         let now = tokio::time::Instant::now().into_std();
-        self.timeline.lock().note(now, revision);
+        self.timeline.lock().record_revision(now, revision);
         self.progress.send_replace(revision);
     }
 }
 
 /// Returns `first` and the changes that are already buffered after it, with their total size.
-fn take_group(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
+fn take_buffered_changes(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
     let mut bytes = first.bytes();
     let mut group = vec![first];
     while group.len() < GROUP_MAX.get()

@@ -79,15 +79,15 @@ impl<D: Decoder> Cache<D> {
         };
         delay_in_tests().await;
         let state = CacheState::new(decode_all(&self.decoder, &stored), revision);
-        self.unless_refilled(|| *self.state.lock() = state);
-        while let Some(mut events) = self.take_deferred() {
+        self.run_unless_refilled(|| *self.state.lock() = state);
+        while let Some(mut events) = self.take_deferred_changes() {
             events.retain(|event| event.revision() > revision);
             run_blocking(true, || {
                 for event in events.chunks(1) {
                     self.events.fetch_add(1, Ordering::Relaxed);
                     let changes = self.decode_changes(event);
                     let fresh_since = self.fresh_since();
-                    self.unless_refilled(|| self.state.lock().apply(changes, fresh_since));
+                    self.run_unless_refilled(|| self.state.lock().apply(changes, fresh_since));
                 }
             });
         }
@@ -96,7 +96,7 @@ impl<D: Decoder> Cache<D> {
 
     /// Runs `change`, unless the feed has refilled the cache meanwhile and so given it a newer
     /// state.
-    fn unless_refilled(&self, change: impl FnOnce()) {
+    fn run_unless_refilled(&self, change: impl FnOnce()) {
         let deferred = self.deferred.lock();
         if deferred.is_some() {
             change();
@@ -105,7 +105,7 @@ impl<D: Decoder> Cache<D> {
 
     /// Takes the changes that arrived during the fill. If there are none, the fill ends, and the
     /// feed applies later changes directly.
-    fn take_deferred(&self) -> Option<Vec<Arc<Event>>> {
+    fn take_deferred_changes(&self) -> Option<Vec<Arc<Event>>> {
         let mut deferred = self.deferred.lock();
         let events = deferred.take().filter(|events| !events.is_empty())?;
         *deferred = Some(Vec::new());

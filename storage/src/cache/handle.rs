@@ -176,7 +176,7 @@ impl<D: Decoder> Cache<D> {
         prefix: &str,
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
-        let rollback = self.state_since(revision).below_at(prefix, revision)?;
+        let rollback = self.lock_with_events_decoded_since(revision).rollback_for_prefix(prefix, revision)?;
         Some(rollback.list().entries.to_vec())
     }
 
@@ -220,14 +220,14 @@ impl<D: Decoder> Cache<D> {
         // diffs.
         let mut lookup = self.state.lock().list_at(revision);
         if matches!(lookup, ListLookup::TooOld) {
-            lookup = self.state_since(revision).list_at(revision);
+            lookup = self.lock_with_events_decoded_since(revision).list_at(revision);
         }
         let entries = match lookup {
             ListLookup::Cached(entries) => entries,
             ListLookup::Rollback(rollback) => {
                 let list = rollback.list();
                 let entries = Arc::clone(&list.entries);
-                self.state.lock().keep(list);
+                self.state.lock().cache_snapshot(list);
                 entries
             }
             ListLookup::TooOld => {
@@ -244,7 +244,7 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
-        self.state_since(after).subscribe(EventFilter::Internal, after, self.progress())
+        self.lock_with_events_decoded_since(after).subscribe(EventFilter::Internal, after, self.progress())
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
@@ -283,7 +283,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         freshness: Freshness,
     ) -> Result<List<D::Object>, ReadError> {
         self.wait_until(freshness).await?;
-        Ok(if self.is_all(filter) { self.peek_list() } else { self.select(filter, |_| ()).0 })
+        Ok(if self.filter_matches_everything(filter) { self.peek_list() } else { self.select(filter, |_| ()).0 })
     }
 
     /// Returns the objects that match, and the result of calling `also` on the same locked state.
@@ -310,17 +310,17 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         filter: Filter,
         after: Revision,
     ) -> Result<Subscription<D::Object>, ReadError> {
-        self.state_since(after).subscribe(self.wanted(filter), after, self.progress())
+        self.lock_with_events_decoded_since(after).subscribe(self.event_filter_for(filter), after, self.progress())
     }
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.
     #[must_use]
     #[expect(clippy::needless_pass_by_value, reason = "a released signature")]
     pub fn subscribe_matching_with_state(&self, filter: Filter) -> Subscription<D::Object> {
-        if self.is_all(&filter) {
+        if self.filter_matches_everything(&filter) {
             return self.state.lock().subscribe_with_state(EventFilter::All, self.progress());
         }
-        let wanted = self.wanted(filter.clone());
+        let wanted = self.event_filter_for(filter.clone());
         let (list, events) = self.select(&filter, |state| state.add_watcher(wanted));
         Subscription::from_state(list, events)
     }
@@ -331,15 +331,15 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         self.state.lock().peers(filter)
     }
 
-    fn wanted(&self, filter: Filter) -> EventFilter<D::Object> {
-        if self.is_all(&filter) {
+    fn event_filter_for(&self, filter: Filter) -> EventFilter<D::Object> {
+        if self.filter_matches_everything(&filter) {
             EventFilter::All
         } else {
             EventFilter::Matching(filter, D::Object::attribute)
         }
     }
 
-    fn is_all(&self, filter: &Filter) -> bool {
+    fn filter_matches_everything(&self, filter: &Filter) -> bool {
         filter.values.is_empty() && self.prefix.starts_with(&filter.prefix)
     }
 }

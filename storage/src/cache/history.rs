@@ -47,7 +47,7 @@ pub(super) struct EventHistory<T> {
     /// The changes, oldest first.
     records: VecDeque<HistoryEntry<T>>,
     bytes: u64,
-    /// The revision of the last change that [`Self::next_batch`] has returned.
+    /// The revision of the last change that [`Self::next_batch_to_pack`] has returned.
     offered: Revision,
 }
 
@@ -86,7 +86,7 @@ impl<T> EventHistory<T> {
     }
 
     /// The last change at or before a revision.
-    pub(super) fn last_up_to(&self, revision: Revision) -> Option<Revision> {
+    pub(super) fn last_revision_up_to(&self, revision: Revision) -> Option<Revision> {
         Some(self.records[self.count_up_to(revision).checked_sub(1)?].revision)
     }
 
@@ -95,11 +95,11 @@ impl<T> EventHistory<T> {
         &self,
         revision: Revision,
     ) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
-        let is_decoded = self.packed_after(revision).next().is_none();
+        let is_decoded = self.undecoded_changes_after(revision).next().is_none();
         is_decoded.then_some(self.after(revision).filter_map(HistoryEntry::decoded))
     }
 
-    pub(super) fn packed_after(
+    pub(super) fn undecoded_changes_after(
         &self,
         revision: Revision,
     ) -> impl Iterator<Item = &Arc<SharedChange>> {
@@ -111,7 +111,7 @@ impl<T> EventHistory<T> {
 
     /// Returns the next batch of changes that are old enough to drop their decoded form. Each
     /// change is returned only once.
-    pub(super) fn next_batch(&mut self) -> Option<Vec<Arc<Event<T>>>> {
+    pub(super) fn next_batch_to_pack(&mut self) -> Option<Vec<Arc<Event<T>>>> {
         let waiting = self.after(self.offered);
         if waiting.len() < DECODED_MIN.get() + BATCH.get() {
             return None;
@@ -124,7 +124,7 @@ impl<T> EventHistory<T> {
 
     /// Switches the changes at the given revisions to the given `EventForm`. Skips changes that are
     /// no longer in the history.
-    pub(super) fn set_forms(&mut self, forms: Vec<(Revision, EventForm<T>)>) {
+    pub(super) fn replace_event_forms(&mut self, forms: Vec<(Revision, EventForm<T>)>) {
         for (revision, form) in forms {
             if let Ok(at) = self.records.binary_search_by_key(&revision, |record| record.revision) {
                 self.records[at].form = form;

@@ -53,7 +53,7 @@ impl<T> AttributeIndexes<T> {
     }
 
     /// Whether an index can be added for an attribute: it has none, and the limit allows another.
-    pub(super) fn can_add(&self, attribute: &Attribute) -> bool {
+    pub(super) fn can_add_index(&self, attribute: &Attribute) -> bool {
         let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
         !self.0.contains_key(attribute)
             && (!is_label(&attribute)

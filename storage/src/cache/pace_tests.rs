@@ -88,7 +88,7 @@ async fn delete_all(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watcher_that_keeps_reading_survives() {
+async fn a_bulk_deletion_does_not_overflow_a_watcher_that_keeps_reading() {
     for case in
         [SMALL, LARGE, PacingCase { deleters: 64, ..SMALL }, PacingCase { deleters: 32, ..LARGE }]
     {

@@ -1,8 +1,8 @@
 //! Saves memory by "packing" the older events of a history: each decoded event is replaced by a
 //! reference to the store's own copy, which is usually a small diff.
 //!
-//! The first reader who needs such an event decodes it again, outside the cache's lock. It then stays
-//! decoded, so many watches that resume at once share that work.
+//! The first reader who needs such an event decodes it again, outside the cache's lock. It then
+//! stays decoded, so many watches that resume at once share that work.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const BYTES_MIN: Tunable = Tunable::new(512);
 const BYTES_MAX: usize = 32 << 10;
 
 impl<D: Decoder> Cache<D> {
-    pub(super) fn pack(&self, events: &[Arc<Event<D::Object>>]) {
+    pub(super) fn replace_events_with_diffs(&self, events: &[Arc<Event<D::Object>>]) {
         let sizes = BYTES_MIN.get()..=BYTES_MAX;
         let forms =
             events.iter().filter(|event| sizes.contains(&event.bytes())).filter_map(|event| {
@@ -33,15 +33,15 @@ impl<D: Decoder> Cache<D> {
         let forms = forms.collect();
         let mut state = self.state.lock();
         if !state.building.is_locked() {
-            state.history.set_forms(forms);
+            state.history.replace_event_forms(forms);
         }
     }
 
     /// Locks the state, after decoding any events since `revision` that are kept only as diffs.
     /// Decodes nothing if `revision` is older than the history.
-    pub(super) fn state_since(&self, revision: Revision) -> MutexGuard<'_, CacheState<D::Object>> {
+    pub(super) fn lock_with_events_decoded_since(&self, revision: Revision) -> MutexGuard<'_, CacheState<D::Object>> {
         let state = self.state.lock();
-        if !state.must_unpack(revision) {
+        if !state.has_undecoded_events_after(revision) {
             return state;
         }
         let building = Arc::clone(&state.building);
@@ -49,15 +49,15 @@ impl<D: Decoder> Cache<D> {
         let (_only_builder, forms) = run_blocking(true, || {
             let only_builder = building.lock();
             let packed: Vec<_> =
-                self.state.lock().history.packed_after(revision).cloned().collect();
-            (only_builder, self.unpack(&packed))
+                self.state.lock().history.undecoded_changes_after(revision).cloned().collect();
+            (only_builder, self.decode_shared_changes(&packed))
         });
         let mut state = self.state.lock();
-        state.history.set_forms(forms);
+        state.history.replace_event_forms(forms);
         state
     }
 
-    fn unpack(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, EventForm<D::Object>)> {
+    fn decode_shared_changes(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, EventForm<D::Object>)> {
         // Decode each version once: the new value of one change is the old value of the key's next
         // change.
         let mut entries = BTreeMap::new();
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn old_events_are_freed_and_come_back_the_same_even_after_a_compaction() {
+    async fn old_events_are_freed_and_rebuilt_unchanged_even_after_a_compaction() {
         let store = Arc::new(Memory::new());
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let cache = set.cache("/", BytesDecoder).await.unwrap();

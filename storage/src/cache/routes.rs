@@ -29,20 +29,20 @@ impl<C: ?Sized> CachesByPrefix<C> {
 
     /// The caches whose prefix the key begins with.
     pub(super) fn of(&self, key: &str) -> impl Iterator<Item = Arc<C>> {
-        let prefixes = std::iter::successors(self.longest(key.as_bytes()), |(prefix, _)| {
-            self.longest(prefix.split_last()?.1)
+        let prefixes = std::iter::successors(self.longest_matching_prefix(key.as_bytes()), |(prefix, _)| {
+            self.longest_matching_prefix(prefix.split_last()?.1)
         });
         prefixes.flat_map(|(_, caches)| caches).filter_map(Weak::upgrade)
     }
 
     /// Whether both keys belong to the same caches.
     pub(super) fn have_same_caches(&self, one: &str, other: &str) -> bool {
-        let prefix = |key: &str| self.longest(key.as_bytes()).map(|(prefix, _)| prefix);
+        let prefix = |key: &str| self.longest_matching_prefix(key.as_bytes()).map(|(prefix, _)| prefix);
         prefix(one) == prefix(other)
     }
 
     /// The longest prefix that the key begins with, and its caches.
-    fn longest(&self, mut key: &[u8]) -> Option<(&[u8], &[Weak<C>])> {
+    fn longest_matching_prefix(&self, mut key: &[u8]) -> Option<(&[u8], &[Weak<C>])> {
         loop {
             let mut up_to_key = self.0.range::<[u8], _>((Bound::Unbounded, Bound::Included(key)));
             let (prefix, caches) = up_to_key.next_back()?;

@@ -21,7 +21,7 @@ pub(super) fn select<T, R>(
     also: impl FnOnce(&mut CacheState<T>) -> R,
 ) -> (SortedEntries<T>, R) {
     let mut locked = state.lock();
-    if locked.lacks_index(filter) {
+    if locked.should_build_index(filter) {
         let building = Arc::clone(&locked.building);
         MutexGuard::unlocked(&mut locked, || {
             run_blocking(true, || {
@@ -41,7 +41,7 @@ pub(super) fn select<T, R>(
 
 fn build_indexes<T>(state: &Mutex<CacheState<T>>, filter: &Filter, read: AttributeReader<T>) {
     for (attribute, _) in &filter.values {
-        let Some(list) = state.lock().list_to_index(attribute) else { continue };
+        let Some(list) = state.lock().objects_for_new_index(attribute) else { continue };
         let index = AttributeIndex::build(attribute, read, &list.entries);
         state.lock().add_index(attribute, index, list.revision);
     }

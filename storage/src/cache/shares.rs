@@ -17,7 +17,7 @@ pub(super) const EVENT_OVERHEAD_BYTES: u64 = 1 << 10;
 /// The size to which the largest histories must shrink so that all fit into `room`; `None` if they
 /// fit already. Histories below that size are left alone, so a busy resource cannot evict the
 /// history of a quiet resource.
-pub(super) fn share(mut sizes: Vec<u64>, mut room: u64) -> Option<u64> {
+pub(super) fn history_size_cap(mut sizes: Vec<u64>, mut room: u64) -> Option<u64> {
     sizes.sort_unstable();
     for (size, left) in sizes.iter().zip((1..=sizes.len() as u64).rev()) {
         if *size > room / left {
@@ -33,10 +33,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_largest_histories_divide_what_the_others_leave() {
-        assert_eq!(share(vec![], 100), None);
-        assert_eq!(share(vec![90, 4, 6], 100), None);
-        assert_eq!(share(vec![91, 4, 6], 100), Some(90));
-        assert_eq!(share(vec![60, 4, 6, 50], 100), Some(45));
+    fn only_the_largest_histories_are_capped_to_fit_the_limit() {
+        assert_eq!(history_size_cap(vec![], 100), None);
+        assert_eq!(history_size_cap(vec![90, 4, 6], 100), None);
+        assert_eq!(history_size_cap(vec![91, 4, 6], 100), Some(90));
+        assert_eq!(history_size_cap(vec![60, 4, 6, 50], 100), Some(45));
     }
 }

@@ -42,7 +42,7 @@ impl<T> ListSnapshots<T> {
         found.map(|list| &list.entries)
     }
 
-    pub(super) fn keep(&mut self, list: ListSnapshot<T>) {
+    pub(super) fn cache_snapshot(&mut self, list: ListSnapshot<T>) {
         if self.0.len() == LISTS_MAX.get() {
             self.0.pop_front();
         }
@@ -63,12 +63,12 @@ impl<T> ListSnapshots<T> {
     }
 
     /// Evicts the snapshot that has been cached the longest.
-    pub(super) fn forget_first(&mut self) {
+    pub(super) fn evict_oldest(&mut self) {
         self.0.pop_front();
     }
 
     /// Drops the snapshots that ended at or before a revision.
-    pub(super) fn forget(&mut self, before: Revision) {
+    pub(super) fn drop_expired(&mut self, before: Revision) {
         self.0.retain(|list| list.until > before);
     }
 }

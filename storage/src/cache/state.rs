@@ -134,13 +134,13 @@ impl<T> CacheState<T> {
         fresh_since: Revision,
     ) {
         let events: Vec<_> =
-            changes.into_iter().map(|(kind, current)| self.change(kind, current)).collect();
+            changes.into_iter().map(|(kind, current)| self.apply_change(kind, current)).collect();
         self.watchers.send(&events);
         events.into_iter().for_each(|event| self.history.push(event));
-        self.forget(fresh_since);
+        self.drop_expired(fresh_since);
     }
 
-    fn change(&mut self, kind: EventKind, current: Arc<Entry<T>>) -> Arc<Event<T>> {
+    fn apply_change(&mut self, kind: EventKind, current: Arc<Entry<T>>) -> Arc<Event<T>> {
         let previous = match kind {
             EventKind::Put => self.objects.insert(current.key.clone(), Arc::clone(&current)),
             EventKind::Delete => self.objects.remove(&current.key),
@@ -153,7 +153,7 @@ impl<T> CacheState<T> {
         self.indexes.update(&current.key, previous.as_ref().map(|entry| &entry.object), after);
         let until = current.modified;
         if let Some(entries) = self.listed.take() {
-            self.snapshots.keep(ListSnapshot {
+            self.snapshots.cache_snapshot(ListSnapshot {
                 entries,
                 from: self.newest,
                 until,
@@ -167,11 +167,11 @@ impl<T> CacheState<T> {
 
     /// Frees old history and closed watchers, even if the cache no longer changes.
     pub(super) fn prune(&mut self, fresh_since: Revision) {
-        self.forget(fresh_since);
-        self.watchers.sweep();
+        self.drop_expired(fresh_since);
+        self.watchers.remove_closed_watchers();
     }
 
-    fn forget(&mut self, fresh_since: Revision) {
+    fn drop_expired(&mut self, fresh_since: Revision) {
         while let Some(first) = self.history.first() {
             let old = first <= fresh_since;
             let kept = if old { HISTORY_EVENTS_KEPT } else { HISTORY_EVENTS_MAX };
@@ -179,12 +179,12 @@ impl<T> CacheState<T> {
             if self.history.len() <= kept && fits {
                 break;
             }
-            self.forget_first_event();
+            self.drop_oldest_event();
         }
-        self.snapshots.forget(fresh_since);
+        self.snapshots.drop_expired(fresh_since);
     }
 
-    fn forget_first_event(&mut self) {
+    fn drop_oldest_event(&mut self) {
         self.oldest = self.history.pop_first().unwrap_or(self.oldest);
     }
 
@@ -199,9 +199,9 @@ impl<T> CacheState<T> {
     pub(super) fn shrink_past(&mut self, bytes_max: u64) {
         while self.past_bytes() > bytes_max {
             if self.snapshots.outdated_bytes() > self.past_bytes() / 2 {
-                self.snapshots.forget_first();
+                self.snapshots.evict_oldest();
             } else if self.history.len() > 1 {
-                self.forget_first_event();
+                self.drop_oldest_event();
             } else {
                 break;
             }
@@ -233,7 +233,7 @@ impl<T> CacheState<T> {
 
     /// The objects below `prefix` and the events to undo to reach `revision`; `None` if the history
     /// does not reach back that far.
-    pub(super) fn below_at(&self, prefix: &str, revision: Revision) -> Option<ListRollback<T>> {
+    pub(super) fn rollback_for_prefix(&self, prefix: &str, revision: Revision) -> Option<ListRollback<T>> {
         let since = self.events_after(revision)?;
         Some(ListRollback {
             now: self.below(prefix).cloned().collect(),
@@ -257,21 +257,21 @@ impl<T> CacheState<T> {
 
     /// Whether some events after `revision` must be decoded before they can be read. Returns false
     /// if `revision` is older than the history.
-    pub(super) fn must_unpack(&self, revision: Revision) -> bool {
-        revision >= self.oldest && self.history.packed_after(revision).next().is_some()
+    pub(super) fn has_undecoded_events_after(&self, revision: Revision) -> bool {
+        revision >= self.oldest && self.history.undecoded_changes_after(revision).next().is_some()
     }
 
     /// Whether to build an index for `filter`: one of its attributes can still get an index, and
     /// its prefix has too many objects to scan.
-    pub(super) fn lacks_index(&self, filter: &Filter) -> bool {
-        filter.values.iter().any(|(attribute, _)| self.indexes.can_add(attribute))
+    pub(super) fn should_build_index(&self, filter: &Filter) -> bool {
+        filter.values.iter().any(|(attribute, _)| self.indexes.can_add_index(attribute))
             && self.below(&filter.prefix).nth(SCANNED_MAX.get()).is_some()
     }
 
     /// The objects to build an attribute's index from; `None` if the index exists or the limit
     /// allows no more.
-    pub(super) fn list_to_index(&self, attribute: &Attribute) -> Option<List<T>> {
-        if !self.indexes.can_add(attribute) {
+    pub(super) fn objects_for_new_index(&self, attribute: &Attribute) -> Option<List<T>> {
+        if !self.indexes.can_add_index(attribute) {
             return None;
         }
         Some(List { entries: self.objects.values().cloned().collect(), revision: self.newest })
@@ -318,15 +318,15 @@ impl<T> CacheState<T> {
         }
         let Some(since) = self.events_after(revision) else { return ListLookup::TooOld };
         let undo: Vec<_> = since.cloned().collect();
-        let from = self.history.last_up_to(revision).unwrap_or(self.oldest);
+        let from = self.history.last_revision_up_to(revision).unwrap_or(self.oldest);
         let until = undo.first().map_or(self.newest, |event| event.revision());
         ListLookup::Rollback(ListRollback { now: self.entries(), undo, from, until })
     }
 
     /// Caches a snapshot for the next page of a paginated list.
-    pub(super) fn keep(&mut self, list: ListSnapshot<T>) {
+    pub(super) fn cache_snapshot(&mut self, list: ListSnapshot<T>) {
         if self.snapshots.at(list.from).is_none() {
-            self.snapshots.keep(list);
+            self.snapshots.cache_snapshot(list);
         }
     }
 
@@ -366,7 +366,7 @@ impl<T> CacheState<T> {
     }
 
     pub(super) fn has_lagging_watcher(&mut self) -> bool {
-        self.watchers.slow.take_warning()
+        self.watchers.slow.take_lag_warning()
     }
 
     pub(super) fn deletion_slot(&mut self, key: &str, now: Instant) -> Option<Instant> {

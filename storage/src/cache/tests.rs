@@ -16,7 +16,7 @@ impl Decoder for TextDecoder {
     }
 }
 
-async fn cached() -> (Arc<Memory>, Arc<Cache<TextDecoder>>) {
+async fn store_with_cache() -> (Arc<Memory>, Arc<Cache<TextDecoder>>) {
     let store = Arc::new(Memory::new());
     store.commit(create("/x/a", "1")).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
@@ -25,13 +25,13 @@ async fn cached() -> (Arc<Memory>, Arc<Cache<TextDecoder>>) {
     (store, cache)
 }
 
-fn texts(list: &List<String>) -> Vec<&str> {
+fn listed_values(list: &List<String>) -> Vec<&str> {
     list.entries.iter().map(|entry| entry.object.as_str()).collect()
 }
 
 #[tokio::test]
 async fn a_consistent_list_sees_every_acknowledged_change() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     for number in 0..100 {
         store.commit(create(&format!("/x/n{number:02}"), "n")).await.unwrap();
         let list = cache.list(Freshness::Consistent).await.unwrap();
@@ -41,22 +41,22 @@ async fn a_consistent_list_sees_every_acknowledged_change() {
 }
 
 #[tokio::test]
-async fn lists_of_the_past_are_rolled_back_from_the_present() {
-    let (store, cache) = cached().await;
+async fn a_list_at_an_old_revision_undoes_later_changes() {
+    let (store, cache) = store_with_cache().await;
     let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
     let third = store.commit(update("/x/a", "3", Revision(2))).await.unwrap().revision;
     store.commit(delete("/x/b", second)).await.unwrap();
     let list = cache.list_exact(second).await.unwrap();
-    assert_eq!(texts(&list), ["1", "2"]);
+    assert_eq!(listed_values(&list), ["1", "2"]);
     let list = cache.list_exact(third).await.unwrap();
-    assert_eq!(texts(&list), ["3", "2"]);
+    assert_eq!(listed_values(&list), ["3", "2"]);
     let list = cache.list(Freshness::Consistent).await.unwrap();
-    assert_eq!(texts(&list), ["3"]);
+    assert_eq!(listed_values(&list), ["3"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_future_revision_is_awaited_and_then_rejected() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let error = cache.list(Freshness::NotOlderThan(Revision(99))).await.unwrap_err();
     assert_eq!(error, ReadError::TooLarge { requested: Revision(99), current: Revision(2) });
     let waiting = tokio::spawn({
@@ -73,7 +73,7 @@ async fn a_future_revision_is_awaited_and_then_rejected() {
 
 #[tokio::test]
 async fn a_watch_from_a_revision_has_exactly_what_came_after_it() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
     let third = store.commit(update("/x/b", "3", second)).await.unwrap().revision;
     cache.wait_for(third).await.unwrap();
@@ -88,14 +88,14 @@ async fn a_watch_from_a_revision_has_exactly_what_came_after_it() {
 
 #[tokio::test]
 async fn a_watch_from_before_the_history_is_too_old() {
-    let (_store, cache) = cached().await;
+    let (_store, cache) = store_with_cache().await;
     let error = cache.subscribe(Revision(1)).unwrap_err();
     assert_eq!(error, ReadError::TooOld { requested: Revision(1), oldest: Revision(2) });
 }
 
 #[tokio::test]
 async fn a_watcher_that_does_not_read_is_ended_and_others_go_on() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let mut slow = cache.subscribe_with_state();
     let mut revision = Revision(2);
     let mut quick = cache.subscribe_with_state();
@@ -112,7 +112,7 @@ async fn a_watcher_that_does_not_read_is_ended_and_others_go_on() {
 
 #[tokio::test]
 async fn progress_advances_with_changes_under_other_prefixes() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let other = store.commit(create("/y/a", "1")).await.unwrap().revision;
     cache.wait_for(other).await.unwrap();
     assert_eq!(cache.progress(), other);
@@ -120,8 +120,8 @@ async fn progress_advances_with_changes_under_other_prefixes() {
 }
 
 #[tokio::test]
-async fn watches_end_with_the_store() {
-    let (store, cache) = cached().await;
+async fn watches_end_when_the_store_is_dropped() {
+    let (store, cache) = store_with_cache().await;
     let mut watch = cache.subscribe_with_state();
     drop(store);
     drop(cache);
@@ -129,8 +129,8 @@ async fn watches_end_with_the_store() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_state_of_the_past_stays_readable_for_75_seconds_after_its_compaction() {
-    let (store, cache) = cached().await;
+async fn a_compacted_revision_stays_readable_for_75_seconds() {
+    let (store, cache) = store_with_cache().await;
     let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
     let third = store.commit(create("/y/other", "3")).await.unwrap().revision;
     let last = store.commit(update("/x/b", "4", second)).await.unwrap().revision;
@@ -138,19 +138,19 @@ async fn a_state_of_the_past_stays_readable_for_75_seconds_after_its_compaction(
     store.compact(last).await.unwrap();
     tokio::time::advance(FRESH_FOR).await;
     for revision in [second, third] {
-        assert_eq!(texts(&cache.list_exact(revision).await.unwrap()), ["1", "2"]);
+        assert_eq!(listed_values(&cache.list_exact(revision).await.unwrap()), ["1", "2"]);
     }
     tokio::time::advance(Duration::from_secs(2)).await;
     for revision in [second, third] {
         let error = cache.list_exact(revision).await.unwrap_err();
         assert_eq!(error, ReadError::TooOld { requested: revision, oldest: last });
     }
-    assert_eq!(texts(&cache.list_exact(last).await.unwrap()), ["1", "4"]);
+    assert_eq!(listed_values(&cache.list_exact(last).await.unwrap()), ["1", "4"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_unchanged_list_expires_too_once_its_revision_is_compacted() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let other = store.commit(create("/y/other", "2")).await.unwrap().revision;
     store.compact(other).await.unwrap();
     cache.wait_for(other).await.unwrap();
@@ -160,13 +160,13 @@ async fn an_unchanged_list_expires_too_once_its_revision_is_compacted() {
 
 #[tokio::test(start_paused = true)]
 async fn without_a_compaction_the_past_stays_readable_however_old() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
     store.commit(delete("/x/b", second)).await.unwrap();
     tokio::time::advance(10 * FRESH_FOR).await;
-    assert_eq!(texts(&cache.list_exact(second).await.unwrap()), ["1", "2"]);
+    assert_eq!(listed_values(&cache.list_exact(second).await.unwrap()), ["1", "2"]);
     // This revision predates the cache, so it is read from the backend.
-    assert!(texts(&cache.list_exact(Revision(1)).await.unwrap()).is_empty());
+    assert!(listed_values(&cache.list_exact(Revision(1)).await.unwrap()).is_empty());
 }
 
 struct CountingDecoder(Arc<AtomicUsize>);
@@ -180,7 +180,7 @@ impl Decoder for CountingDecoder {
 }
 
 #[tokio::test]
-async fn lists_of_now_and_of_the_past_decode_nothing() {
+async fn current_and_historical_lists_reuse_decoded_objects() {
     const OBJECTS: usize = 10_000;
     let store = Arc::new(Memory::new());
     for number in 0..OBJECTS {
@@ -233,7 +233,7 @@ async fn a_page_from_before_the_history_decodes_only_its_own_changed_objects() {
 #[tokio::test]
 async fn a_thousand_watchers_share_each_event() {
     const WATCHERS: usize = 1000;
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let mut watches: Vec<_> = (0..WATCHERS).map(|_| cache.subscribe_with_state()).collect();
     let mut revision = Revision(2);
     for _ in 0..100 {
@@ -251,7 +251,7 @@ async fn a_thousand_watchers_share_each_event() {
 }
 
 /// A cache whose feed starts only after the backend's watch buffer has overflowed.
-async fn flooded(compact: bool) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscription<String>) {
+async fn cache_after_watch_overflow(compact: bool) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscription<String>) {
     let store = Arc::new(Memory::new());
     let mut revision = store.commit(create("/x/a", "1")).await.unwrap().revision;
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
@@ -271,18 +271,18 @@ async fn flooded(compact: bool) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscr
 
 #[tokio::test]
 async fn a_feed_that_is_too_slow_goes_on_from_the_history_of_the_store() {
-    let (_store, cache, mut watch) = flooded(false).await;
+    let (_store, cache, mut watch) = cache_after_watch_overflow(false).await;
     let list = cache.list(Freshness::Consistent).await.unwrap();
-    assert_eq!(texts(&list), ["new"]);
+    assert_eq!(listed_values(&list), ["new"]);
     let first = watch.events.recv().await.unwrap();
     assert_eq!(first.revision(), Revision(3));
 }
 
 #[tokio::test]
 async fn a_feed_that_lost_changes_refills_and_ends_the_watches() {
-    let (store, cache, mut watch) = flooded(true).await;
+    let (store, cache, mut watch) = cache_after_watch_overflow(true).await;
     let list = cache.list(Freshness::Consistent).await.unwrap();
-    assert_eq!(texts(&list), ["new"]);
+    assert_eq!(listed_values(&list), ["new"]);
     assert_eq!(cache.size(), (1, 3));
     while watch.events.recv().await.is_some() {}
     let seen = Revision(3);
@@ -293,7 +293,7 @@ async fn a_feed_that_lost_changes_refills_and_ends_the_watches() {
 }
 
 #[tokio::test]
-async fn the_feed_ends_with_the_store() {
+async fn the_feed_ends_when_the_store_is_dropped() {
     let store = Arc::new(Memory::new());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let cache = set.cache("/x/", TextDecoder).await.unwrap();
@@ -304,7 +304,7 @@ async fn the_feed_ends_with_the_store() {
 }
 
 #[tokio::test]
-async fn a_late_cache_gets_the_stored_state_and_later_changes() {
+async fn a_cache_added_to_a_running_feed_gets_the_stored_state_and_later_changes() {
     let store = Arc::new(Memory::new());
     store.commit(create("/x/a", "1")).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
@@ -314,21 +314,21 @@ async fn a_late_cache_gets_the_stored_state_and_later_changes() {
     for number in 0..50 {
         store.commit(create(&format!("/x/n{number:02}"), "n")).await.unwrap();
         let cache = caches.cache("/x/", TextDecoder).await.unwrap();
-        let last = store.commit(update("/x/a", "again", modified(&store).await)).await.unwrap();
+        let last = store.commit(update("/x/a", "again", revision_of_first_key(&store).await)).await.unwrap();
         let list = cache.list(Freshness::Consistent).await.unwrap();
         assert_eq!(list.entries.len(), number + 2);
-        assert_eq!(texts(&list)[0], "again");
+        assert_eq!(listed_values(&list)[0], "again");
         assert_eq!(list.revision, last.revision);
     }
 }
 
-async fn modified(store: &Memory) -> Revision {
+async fn revision_of_first_key(store: &Memory) -> Revision {
     let read = store.get(&Key::new("/x/a"), crate::At::Latest).await.unwrap();
     read.value.unwrap().modified
 }
 
 #[tokio::test]
-async fn a_late_cache_has_no_history() {
+async fn a_cache_added_to_a_running_feed_has_no_history() {
     let store = Arc::new(Memory::new());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();
@@ -343,7 +343,7 @@ async fn a_late_cache_has_no_history() {
 
 #[tokio::test]
 async fn end_watches_delivers_buffered_events_first() {
-    let (store, cache) = cached().await;
+    let (store, cache) = store_with_cache().await;
     let mut watch = cache.subscribe_with_state();
     let created = store.commit(create("/x/b", "2")).await.unwrap().revision;
     cache.wait_for(created).await.unwrap();
@@ -362,7 +362,7 @@ async fn no_cache_joins_a_feed_that_ended() {
 }
 
 #[tokio::test]
-async fn changes_that_wait_together_reach_exactly_their_caches_in_order() {
+async fn batched_changes_reach_only_the_matching_caches_in_order() {
     let store = Arc::new(Memory::new());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let mut watches = Vec::new();
@@ -403,7 +403,7 @@ impl Decoder for BlockingDecoder {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_cache_that_is_being_filled_delays_no_other_and_misses_nothing() {
+async fn filling_a_cache_blocks_no_other_cache_and_misses_no_change() {
     let store = Arc::new(Memory::new());
     store.commit(create("/y/a", &"slow".repeat(100_000))).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
@@ -418,11 +418,11 @@ async fn a_cache_that_is_being_filled_delays_no_other_and_misses_nothing() {
 
     store.commit(create("/y/b", "late")).await.unwrap();
     store.commit(create("/x/a", "1")).await.unwrap();
-    assert_eq!(texts(&other.list(Freshness::Consistent).await.unwrap()), ["1"]);
+    assert_eq!(listed_values(&other.list(Freshness::Consistent).await.unwrap()), ["1"]);
 
     open.send(()).unwrap();
     let filled = filling.await.unwrap();
-    assert_eq!(texts(&filled.peek_list()), ["slow", "late"]);
+    assert_eq!(listed_values(&filled.peek_list()), ["slow", "late"]);
     store.commit(create("/y/c", "last")).await.unwrap();
     assert_eq!(filled.list(Freshness::Consistent).await.unwrap().entries.len(), 3);
 }

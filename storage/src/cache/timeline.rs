@@ -27,7 +27,7 @@ impl RevisionTimeline {
     }
 
     /// Records that a revision was reached.
-    pub(super) fn note(&mut self, now: Instant, revision: Revision) {
+    pub(super) fn record_revision(&mut self, now: Instant, revision: Revision) {
         match self.buckets.back_mut() {
             Some((start, last)) if now.saturating_duration_since(*start) < BUCKET => {
                 *last = revision;
@@ -62,8 +62,8 @@ mod tests {
     fn a_revision_is_fresh_for_75_seconds_after_the_next_one_came() {
         let start = start();
         let mut timeline = RevisionTimeline::new(Revision(1));
-        timeline.note(start, Revision(2));
-        timeline.note(start + Duration::from_secs(10), Revision(3));
+        timeline.record_revision(start, Revision(2));
+        timeline.record_revision(start + Duration::from_secs(10), Revision(3));
         assert_eq!(timeline.fresh_since(start + Duration::from_secs(75)), Revision(1));
         assert_eq!(timeline.fresh_since(start + Duration::from_secs(76)), Revision(2));
         assert_eq!(timeline.fresh_since(start + Duration::from_secs(85)), Revision(2));
@@ -76,7 +76,7 @@ mod tests {
         let start = start();
         let mut timeline = RevisionTimeline::new(Revision(1));
         for number in 0..200_000u64 {
-            timeline.note(start + Duration::from_millis(number), Revision(2 + number));
+            timeline.record_revision(start + Duration::from_millis(number), Revision(2 + number));
         }
         assert!(timeline.buckets.len() <= 77, "{}", timeline.buckets.len());
         let now = start + Duration::from_secs(200);

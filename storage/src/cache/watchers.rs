@@ -35,16 +35,16 @@ pub(super) struct WatcherIndex<T> {
 pub(super) struct SlowClients {
     /// How many watchers were dropped because their buffer was full.
     pub(super) dropped: u64,
-    /// How many more calls of [`Self::take_warning`] report a lagging watcher.
+    /// How many more calls of [`Self::take_lag_warning`] report a lagging watcher.
     warnings: u8,
 }
 
 impl SlowClients {
-    /// How many calls of `take_warning` return true after a watcher has lagged. There are enough
-    /// for each controller that writes to notice the lag.
+    /// How many calls of `take_lag_warning` return true after a watcher has lagged. There are
+    /// enough for each controller that writes to notice the lag.
     const WARNINGS: u8 = 8;
 
-    pub(super) fn take_warning(&mut self) -> bool {
+    pub(super) fn take_lag_warning(&mut self) -> bool {
         let has_warning = self.warnings > 0;
         self.warnings = self.warnings.saturating_sub(1);
         has_warning
@@ -74,7 +74,7 @@ impl<T> CacheWatcher<T> {
         if !is_clients_concern || self.events.is_closed() {
             return None;
         }
-        self.pace.next_slot(self.events.fullness(), self.events.share(1, entry.bytes), now)
+        self.pace.next_deletion_time(self.events.fullness(), self.events.fraction_of_capacity(1, entry.bytes), now)
     }
 }
 
@@ -110,7 +110,7 @@ impl<T> Default for WatcherIndex<T> {
 impl<T> WatcherIndex<T> {
     pub(super) fn add(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
         // Removing closed watchers visits all n watchers, so do it only once per n additions.
-        self.until_sweep = self.until_sweep.checked_sub(1).unwrap_or_else(|| self.sweep());
+        self.until_sweep = self.until_sweep.checked_sub(1).unwrap_or_else(|| self.remove_closed_watchers());
         let peers = match &wanted {
             EventFilter::Matching(Filter { values, .. }, read) if !values.is_empty() => {
                 let (attribute, value) = values[0].clone();
@@ -129,7 +129,7 @@ impl<T> WatcherIndex<T> {
 
     /// Sends events to the matching watchers, and drops those whose buffer is full.
     pub(super) fn send(&mut self, events: &[Arc<Event<T>>]) {
-        offer(&mut self.general, events, &mut self.slow);
+        send_or_drop_watchers(&mut self.general, events, &mut self.slow);
         events.iter().for_each(|event| self.send_by_value(event));
     }
 
@@ -140,7 +140,7 @@ impl<T> WatcherIndex<T> {
             let replaced = if before == after { None } else { before };
             for value in after.into_iter().chain(replaced) {
                 if let Some(watchers) = watchers.get_mut(value) {
-                    offer(watchers, std::slice::from_ref(event), &mut self.slow);
+                    send_or_drop_watchers(watchers, std::slice::from_ref(event), &mut self.slow);
                 }
             }
         }
@@ -164,7 +164,7 @@ impl<T> WatcherIndex<T> {
     }
 
     /// Drops closed watchers, and returns the number that remain.
-    pub(super) fn sweep(&mut self) -> usize {
+    pub(super) fn remove_closed_watchers(&mut self) -> usize {
         let mut left = 0;
         let mut any_left = |watchers: &mut Vec<CacheWatcher<T>>| {
             watchers.retain(|watcher| !watcher.events.is_closed());
@@ -183,7 +183,7 @@ impl<T> WatcherIndex<T> {
 /// Sends each watcher its matching events, and drops it if its buffer is full or closed. One
 /// watcher gets all its events before the next is woken, so that it can write them to its client
 /// together.
-fn offer<T>(watchers: &mut Vec<CacheWatcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
+fn send_or_drop_watchers<T>(watchers: &mut Vec<CacheWatcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
     watchers.retain_mut(|watcher| {
         let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event)).peekable();
         let has_lagged =
@@ -213,7 +213,7 @@ mod tests {
             let _unread = watchers.add(wanted);
             let mut warnings_after = |events| {
                 (0..events).for_each(|_| watchers.send(std::slice::from_ref(&event)));
-                (0..100).filter(|_| watchers.slow.take_warning()).count()
+                (0..100).filter(|_| watchers.slow.take_lag_warning()).count()
             };
             assert_eq!([200, 200, 0].map(&mut warnings_after), [0, expected, 0]);
         }

@@ -7,8 +7,8 @@ use crate::backend::WatchEnd;
 const MEGABYTE: usize = 1 << 20;
 
 /// Puts a value, or deletes the key, at the next revision.
-fn change(engine: &StoreEngine, key: &str, value: Option<&Bytes>) {
-    engine.follow(engine.revision().next(), Key::new(key), value.cloned());
+fn put_or_delete(engine: &StoreEngine, key: &str, value: Option<&Bytes>) {
+    engine.apply_at_revision(engine.revision().next(), Key::new(key), value.cloned());
 }
 
 fn engine() -> StoreEngine {
@@ -25,16 +25,16 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         // Live data does not count towards the history's limit. Create enough keys that trimming
         // needs several steps to get past them.
         for number in 0..3 * STEP.get() {
-            change(&engine, &format!("/live/{number}"), Some(&value));
+            put_or_delete(&engine, &format!("/live/{number}"), Some(&value));
         }
         let live_bytes = engine.status().bytes;
         assert_eq!(engine.oldest(), Revision::FIRST);
         let version_bytes = stored_bytes(&Key::new("/hot/00000"), Some(&value));
         for round in 0..2 * LIMIT / version_bytes {
             let key = format!("/hot/{:05}", if deletes { round } else { 0 });
-            change(&engine, &key, Some(&value));
+            put_or_delete(&engine, &key, Some(&value));
             if deletes {
-                change(&engine, &key, None);
+                put_or_delete(&engine, &key, None);
             }
             assert!(
                 engine.status().bytes <= live_bytes + version_bytes + LIMIT,
@@ -59,10 +59,10 @@ fn an_open_watch_survives_trimming_but_its_backlog_is_bounded_on_etcd() {
     let value = Bytes::from(vec![0; MEGABYTE]);
     let kept = HISTORY_BYTES_MAX as usize / MEGABYTE;
     for (engine, expected) in
-        [(engine(), 3 * kept), (StoreEngine::following(Index::default()), kept)]
+        [(engine(), 3 * kept), (StoreEngine::for_etcd_mirror(Index::default()), kept)]
     {
         let mut watch = engine.watch("", Revision::FIRST).unwrap();
-        (0..3 * kept).for_each(|_| change(&engine, "/a", Some(&value)));
+        (0..3 * kept).for_each(|_| put_or_delete(&engine, "/a", Some(&value)));
         assert!(engine.status().bytes < HISTORY_BYTES_MAX + 2 * MEGABYTE as u64);
         assert_eq!(std::iter::from_fn(|| watch.try_next()).count(), expected);
         let end = watch.next().now_or_never().map(Result::unwrap_err);
@@ -76,9 +76,9 @@ async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
     let value = Bytes::from_static(b"1");
     let count = 4 * STEP.get() + 1;
     let key = |number: usize| format!("/{number:05}");
-    (0..count).for_each(|number| change(&engine, &key(number), Some(&value)));
+    (0..count).for_each(|number| put_or_delete(&engine, &key(number), Some(&value)));
     let full = engine.revision();
-    (1..=2 * STEP.get()).for_each(|number| change(&engine, &key(number), None));
+    (1..=2 * STEP.get()).for_each(|number| put_or_delete(&engine, &key(number), None));
 
     for limit in [None, Some(0), Some(1), Some(STEP.get()), Some(STEP.get() + 1)] {
         for (at, gone) in [(At::Exact(full), 0), (At::Latest, 2 * STEP.get())] {
@@ -91,7 +91,7 @@ async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
         }
     }
     let mut watch = engine.watch("/", Revision::FIRST).unwrap();
-    change(&engine, "/live", Some(&value));
+    put_or_delete(&engine, "/live", Some(&value));
     let revisions = std::iter::from_fn(|| watch.try_next()).map(|event| event.revision().0);
     assert!(revisions.eq(2..=engine.revision().0));
 

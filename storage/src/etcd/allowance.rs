@@ -24,7 +24,7 @@ impl TimeoutBudget {
 
     /// Awaits `work` and deducts the time from the budget. Returns `None` if the budget runs out
     /// first.
-    pub(super) async fn limit<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+    pub(super) async fn run_within_budget<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
         loop {
             let begin = Instant::now();
@@ -39,9 +39,9 @@ impl TimeoutBudget {
 
     /// Awaits `work` and deducts the time from the budget, but keeps waiting if the budget runs
     /// out.
-    pub(super) async fn charge<T>(&mut self, work: impl Future<Output = T>) -> T {
+    pub(super) async fn run_and_deduct_time<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
-        match self.limit(&mut work).await {
+        match self.run_within_budget(&mut work).await {
             Some(outcome) => outcome,
             None => work.await,
         }
@@ -60,9 +60,9 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[tokio::test(start_paused = true)]
-    async fn a_minute_without_a_poll_costs_one_step() {
+    async fn a_minute_without_polling_deducts_only_one_step_from_the_timeout() {
         let mut allowance = TimeoutBudget(2 * SECOND);
-        let mut waiting = pin!(allowance.limit(pending::<()>()));
+        let mut waiting = pin!(allowance.run_within_budget(pending::<()>()));
         assert_eq!((&mut waiting).now_or_never(), None);
         advance(60 * SECOND).await;
         let resumed = Instant::now();
@@ -71,14 +71,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn short_waits_add_up_and_a_charged_one_is_never_cut_off() {
+    async fn waits_share_one_budget_and_run_and_deduct_time_never_times_out() {
         let mut allowance = TimeoutBudget(SECOND);
         for _ in 0..9 {
-            assert_eq!(allowance.limit(sleep(SECOND / 10)).await, Some(()));
+            assert_eq!(allowance.run_within_budget(sleep(SECOND / 10)).await, Some(()));
         }
         assert!(!allowance.is_used_up());
         let begin = Instant::now();
-        allowance.charge(sleep(5 * SECOND)).await;
+        allowance.run_and_deduct_time(sleep(5 * SECOND)).await;
         assert!(allowance.is_used_up() && begin.elapsed() == 5 * SECOND);
     }
 }

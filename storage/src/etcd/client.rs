@@ -122,7 +122,7 @@ impl EtcdConnection {
         let heard = Arc::new(Mutex::new(Instant::now()));
         let opened =
             async { GrpcTransport::open(member.dial(tls, Arc::clone(&heard)).await?).await };
-        let transport = match TimeoutBudget(patience).limit(Box::pin(opened)).await {
+        let transport = match TimeoutBudget(patience).run_within_budget(Box::pin(opened)).await {
             Some(Ok(opened)) => opened,
             Some(Err(error)) => {
                 return Err(CallError::new(member, Status::unavailable(error.to_string())));
@@ -197,9 +197,9 @@ impl EtcdConnection {
         let response = tokio::select! {
             biased;
             response = grpc.unary(require_leader(message), path, ProstCodec::default()) => response,
-            status = self.silent_for(patience) => Err(status),
+            status = self.wait_for_idle_timeout(patience) => Err(status),
         };
-        response.map(tonic::Response::into_inner).map_err(|status| self.failed(status))
+        response.map(tonic::Response::into_inner).map_err(|status| self.handle_call_failure(status))
     }
 
     pub(super) async fn watch(
@@ -210,7 +210,7 @@ impl EtcdConnection {
         let mut grpc = self.grpc(usize::MAX);
         let path = PathAndQuery::from_static(wire::WATCH);
         let opened = grpc.streaming(requests, path, ProstCodec::default()).await;
-        opened.map(tonic::Response::into_inner).map_err(|status| self.failed(status))
+        opened.map(tonic::Response::into_inner).map_err(|status| self.handle_call_failure(status))
     }
 
     fn grpc(&self, bytes_max: usize) -> Grpc<GrpcSender> {
@@ -221,7 +221,7 @@ impl EtcdConnection {
     /// Returns a timeout status once no byte has arrived for `patience`. Like [`TimeoutBudget`], it
     /// counts time in steps, so that etcd is not blamed while this server is stalled and can
     /// neither send nor receive.
-    pub(super) async fn silent_for(&self, patience: Duration) -> Status {
+    pub(super) async fn wait_for_idle_timeout(&self, patience: Duration) -> Status {
         let mut silence = Duration::ZERO;
         while silence < patience {
             let begin = Instant::now();
@@ -232,7 +232,7 @@ impl EtcdConnection {
     }
 
     /// Wraps a call's error, and abandons the connection if another member might succeed.
-    pub(super) fn failed(&self, status: Status) -> CallError {
+    pub(super) fn handle_call_failure(&self, status: Status) -> CallError {
         let failed = CallError::new(&self.member, status);
         if failed.is_member_specific() {
             self.abandoned.send_replace(Some(failed.clone()));

@@ -120,22 +120,22 @@ impl From<CallError> for Error {
 mod tests {
     use super::*;
 
-    fn failed(message: &str) -> CallError {
+    fn call_error(message: &str) -> CallError {
         CallError { member: "a".to_owned(), status: Box::new(Status::unknown(message)) }
     }
 
     #[test]
-    fn a_write_is_in_doubt_unless_etcd_names_a_rejection() {
+    fn the_outcome_of_a_failed_write_is_unknown_unless_etcd_clearly_rejected_it() {
         let too_large = || Some(Error::TooLarge { limit_bytes: ETCD_REQUEST_BYTES_MAX });
         for (message, expected) in [
             ("etcdserver: mvcc: database space exceeded", Some(Error::NoSpace)),
             ("etcdserver: request is too large", too_large()),
             ("grpc: received message larger than max (3 vs. 2)", too_large()),
-            ("etcdserver: no leader", Some(failed("etcdserver: no leader").into())),
+            ("etcdserver: no leader", Some(call_error("etcdserver: no leader").into())),
             ("etcdserver: leader changed", None),
             ("etcdserver: request timed out", None),
         ] {
-            let rejection = match failed(message).into_write_error() {
+            let rejection = match call_error(message).into_write_error() {
                 WriteError::Rejected(error) => Some(error),
                 WriteError::InDoubt(_) => None,
             };
@@ -145,13 +145,13 @@ mod tests {
 
     #[test]
     fn a_future_revision_is_not_a_compacted_one() {
-        assert!(failed("etcdserver: mvcc: required revision has been compacted").is_compacted());
-        assert!(!failed("etcdserver: mvcc: required revision is a future revision").is_compacted());
+        assert!(call_error("etcdserver: mvcc: required revision has been compacted").is_compacted());
+        assert!(!call_error("etcdserver: mvcc: required revision is a future revision").is_compacted());
     }
 
     #[test]
-    fn a_write_in_doubt_is_not_sent_again_whatever_its_cause_says() {
+    fn a_write_with_unknown_outcome_is_never_reported_as_safe_to_retry() {
         assert!(may_be_sent_again(&Error::ReadOnly(format!("down{NOT_MADE}"))));
-        assert!(!may_be_sent_again(&failed(NOT_MADE).into_write_error().into()));
+        assert!(!may_be_sent_again(&call_error(NOT_MADE).into_write_error().into()));
     }
 }

@@ -25,7 +25,7 @@ struct UnloggedFailovers {
 
 impl FailoverLog {
     /// Records a failover from the etcd member `left` to the member `in_use`, to be logged later.
-    pub(super) fn note(&self, left: String, why: String, in_use: String) {
+    pub(super) fn record_failover(&self, left: String, why: String, in_use: String) {
         let mut unlogged = self.unlogged.lock();
         let (last_cause, times) = unlogged.left.entry(left).or_default();
         *last_cause = why;
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn flapping_members_are_named_once_in_each_interval_and_no_failover_is_lost() {
+    async fn failovers_are_logged_once_per_member_and_interval_with_their_count() {
         let failovers = FailoverLog::default();
         let begin = Instant::now();
         let mut lines = Vec::new();
@@ -67,7 +67,7 @@ mod tests {
         });
         let flapping = async {
             for (round, [left, next]) in [["a", "b"], ["b", "a"]].repeat(25).iter().enumerate() {
-                failovers.note((*left).into(), format!("cause-{round}"), (*next).into());
+                failovers.record_failover((*left).into(), format!("cause-{round}"), (*next).into());
                 sleep(Duration::from_millis(100)).await;
             }
             sleep(5 * LOG_INTERVAL).await;

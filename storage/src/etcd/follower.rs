@@ -89,15 +89,15 @@ impl<'a> EtcdFollower<'a> {
     async fn connect(&mut self) -> Result<Arc<EtcdConnection>, Error> {
         let call = self.mirror.calls.begin("connect", None);
         let etcd = call.end(self.mirror.prefix.connect().await)?;
-        let found = self.compare(&etcd).await?;
+        let found = self.compare_histories(&etcd).await?;
         if let Some((left, why)) = self.left.take() {
-            self.mirror.failovers.note(left, why, etcd.member());
+            self.mirror.failovers.record_failover(left, why, etcd.member());
         }
-        self.note(found);
+        self.record_history_match(found);
         Ok(etcd)
     }
 
-    fn note(&mut self, found: HistoryMatch) {
+    fn record_history_match(&mut self, found: HistoryMatch) {
         self.history = self.history.max(found);
         if found == HistoryMatch::Other {
             self.suspend();
@@ -111,13 +111,13 @@ impl<'a> EtcdFollower<'a> {
         }
     }
 
-    async fn compare(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
+    async fn compare_histories(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
         let prefix = &self.mirror.prefix;
         let known = self.position();
         let now = prefix.head(etcd, 0).await?;
         if now.header.cluster_id != known.cluster_id
             || now.header.revision < known.revision
-            || !now.head.may_follow(known.head)
+            || !now.head.equals_or_may_follow(known.head)
         {
             return Ok(HistoryMatch::Other);
         }
@@ -156,11 +156,11 @@ impl<'a> EtcdFollower<'a> {
                 VerifiedConnection { etcd: Arc::clone(etcd), numbering: self.position().numbering };
             drop(self.mirror.link.send_replace(Ok(link)));
             let found = tokio::select! {
-                found = self.follow(etcd) => found,
+                found = self.watch_until_diverged(etcd) => found,
                 failed = etcd.abandoned() => Err(failed),
             };
             match found {
-                Ok(found) => self.note(found),
+                Ok(found) => self.record_history_match(found),
                 Err(failed) => return failed.into(),
             }
             drop(self.mirror.link.send_replace(Err(RELOADING.to_owned())));
@@ -170,21 +170,21 @@ impl<'a> EtcdFollower<'a> {
 
     /// Watches etcd and applies its events to the in-memory copy. Returns when it finds a gap or a
     /// different history.
-    async fn follow(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
+    async fn watch_until_diverged(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
         let (key, range_end) = self.mirror.prefix.layout.bounds();
         let start_revision = self.position().revision + 1;
         let create_request = WatchCreateRequest { key, range_end, start_revision, fragment: true };
         let mut responses = etcd.watch(WatchRequest { create_request }).await?;
         let mut events = Vec::new();
         loop {
-            let response = match responses.message().await.map_err(|status| etcd.failed(status))? {
+            let response = match responses.message().await.map_err(|status| etcd.handle_call_failure(status))? {
                 Some(response) if response.compact_revision > 0 => {
                     return Ok(HistoryMatch::Unknown);
                 }
                 Some(response) if !response.canceled => response,
                 canceled => {
                     let why = canceled.unwrap_or_default().cancel_reason;
-                    return Err(etcd.failed(Status::cancelled(why)));
+                    return Err(etcd.handle_call_failure(Status::cancelled(why)));
                 }
             };
             events.extend(response.events);
@@ -218,7 +218,7 @@ impl<'a> EtcdFollower<'a> {
         }
         let head = head.map(|event| HeadState::from(&event.kv));
         position.is_whole =
-            find(layout.whole()).map_or(position.is_whole, |event| !event.is_delete);
+            find(layout.head_whole_key()).map_or(position.is_whole, |event| !event.is_delete);
         position.revision = events[0].kv.mod_revision;
         let mut data =
             events.iter_mut().filter_map(|event| Some((layout.stored_key(&event.kv.key)?, event)));
@@ -233,7 +233,7 @@ impl<'a> EtcdFollower<'a> {
                 position.head = head.unwrap_or(position.head);
                 position.changed = position.revision;
                 let value = (!event.is_delete).then(|| std::mem::take(&mut event.kv.value).into());
-                self.mirror.engine.follow(
+                self.mirror.engine.apply_at_revision(
                     position.numbering.to_store(position.revision),
                     key,
                     value,
@@ -254,14 +254,14 @@ impl<'a> EtcdFollower<'a> {
         let known = self.position();
         let reached = engine.revision();
         let (position, new_index) = loop {
-            let read = prefix.numbering(etcd, EMPTIED).await;
+            let read = prefix.read_revision_mapping(etcd, EMPTIED).await;
             if !matches!(&read, Err(Error::ReadOnly(_)))
                 && !read.as_ref().is_ok_and(|(numbering, _)| *numbering == known.numbering)
             {
-                self.note(HistoryMatch::Other);
+                self.record_history_match(HistoryMatch::Other);
             }
             let (numbering, header) = read?;
-            let is_raised = numbering.is_above(reached);
+            let is_raised = numbering.starts_above(reached);
             if self.history == HistoryMatch::Other && !is_raised {
                 let base = Revision(reached.max(numbering.to_store(header.revision)).0 + RAISED_BY);
                 tracing::warn!(%base, "etcd was restored: all resourceVersions are raised");
@@ -271,12 +271,12 @@ impl<'a> EtcdFollower<'a> {
             delay_in_tests().await;
             let call = self.mirror.calls.begin("list", None);
             let loaded = call.end(prefix.load(etcd).await)?;
-            let (position, contents) = loaded.ok_or_else(|| prefix.layout.unusable(EMPTIED))?;
+            let (position, contents) = loaded.ok_or_else(|| prefix.layout.unusable_prefix_error(EMPTIED))?;
             if position.numbering != numbering {
                 continue;
             }
-            let continues = position.head.may_follow(known.head)
-                && run_blocking(true, || engine.may_lead_to(&contents.entries));
+            let continues = position.head.equals_or_may_follow(known.head)
+                && run_blocking(true, || engine.could_evolve_into(&contents.entries));
             let is_unchanged = continues
                 && (position.head, position.keys) == (known.head, known.keys)
                 && contents.entries.iter().all(|entry| entry.modified <= reached);
@@ -291,13 +291,13 @@ impl<'a> EtcdFollower<'a> {
                     let index = run_blocking(true, || Index::restore(revision, contents.entries));
                     break (position, Some(index));
                 }
-                _ => self.note(HistoryMatch::Other),
+                _ => self.record_history_match(HistoryMatch::Other),
             }
         };
         let old_index = new_index.map(|index| {
             tracing::warn!("etcd was read again: all watches end");
             // Make the store writable first, because controllers read as soon as their watches end.
-            engine.heal();
+            engine.clear_failure();
             engine.reset(index)
         });
         self.mirror.position.send_replace(position);

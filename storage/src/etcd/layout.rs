@@ -43,7 +43,7 @@ impl KeyLayout {
         self.key("head", "")
     }
 
-    pub(super) fn whole(&self) -> Vec<u8> {
+    pub(super) fn head_whole_key(&self) -> Vec<u8> {
         self.key("head:", "whole")
     }
 
@@ -75,23 +75,23 @@ impl KeyLayout {
         key.strip_prefix(&self.0)?.strip_prefix("data:").map(Key::new)
     }
 
-    pub(super) fn unusable(&self, why: &str) -> Error {
+    pub(super) fn unusable_prefix_error(&self, why: &str) -> Error {
         Error::Corrupt(format!("the etcd prefix {} {why}", self.0))
     }
 
-    pub(super) fn foreign(&self) -> super::OpenError {
+    pub(super) fn foreign_data_error(&self) -> super::OpenError {
         super::OpenError::Foreign(super::ForeignData { prefix: self.0.clone() })
     }
 
     /// Parses the value of `format`.
-    pub(super) fn numbering(&self, format: &wire::KeyValue) -> Result<RevisionMapping, Error> {
+    pub(super) fn read_revision_mapping(&self, format: &wire::KeyValue) -> Result<RevisionMapping, Error> {
         let text = String::from_utf8_lossy(&format.value);
         if text.ends_with(IMPORTING) {
-            return Err(self.unusable("holds an import that is not complete: wait for it, or delete the prefix and import again"));
+            return Err(self.unusable_prefix_error("holds an import that is not complete: wait for it, or delete the prefix and import again"));
         }
         let base = text.strip_prefix(FORMAT).and_then(|base| base.parse().ok());
         let base =
-            base.ok_or_else(|| self.unusable("holds a format that this version does not know"))?;
+            base.ok_or_else(|| self.unusable_prefix_error("holds a format that this version does not know"))?;
         Ok(RevisionMapping { origin: format.create_revision, base, formatted: format.mod_revision })
     }
 }
@@ -112,7 +112,7 @@ pub(super) struct RevisionMapping {
 
 impl RevisionMapping {
     /// Whether this mapping starts above `revision`, so that it cannot reuse any revision up to it.
-    pub(super) fn is_above(self, revision: Revision) -> bool {
+    pub(super) fn starts_above(self, revision: Revision) -> bool {
         self.base > revision.0
     }
 
@@ -148,7 +148,7 @@ impl HeadState {
     }
 
     /// Whether this state equals `earlier`, or could have come after it without a restore of etcd.
-    pub(super) fn may_follow(self, earlier: Self) -> bool {
+    pub(super) fn equals_or_may_follow(self, earlier: Self) -> bool {
         self == earlier || (self.version > earlier.version && self.revision > earlier.revision)
     }
 }

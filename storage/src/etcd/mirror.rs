@@ -93,7 +93,7 @@ impl EtcdMirror {
         let index = Index::restore(contents.revision, contents.entries);
         Self {
             prefix,
-            engine: StoreEngine::following(index),
+            engine: StoreEngine::for_etcd_mirror(index),
             position: watch::Sender::new(position),
             link: watch::Sender::new(Err("etcd is not connected yet".to_owned())),
             waiting: Mutex::default(),
@@ -107,18 +107,18 @@ impl EtcdMirror {
     }
 
     /// Returns the connection to etcd, waiting long enough for a failover to another member.
-    pub(super) async fn link(&self) -> Result<VerifiedConnection, Error> {
-        self.link_within(&mut TimeoutBudget(RETRIES)).await
+    pub(super) async fn verified_connection(&self) -> Result<VerifiedConnection, Error> {
+        self.verified_connection_within(&mut TimeoutBudget(RETRIES)).await
     }
 
-    async fn link_within(
+    async fn verified_connection_within(
         &self,
         allowance: &mut TimeoutBudget,
     ) -> Result<VerifiedConnection, Error> {
         let mut link = self.link.subscribe();
         let usable =
             link.wait_for(|link| link.as_ref().is_ok_and(|link| !link.etcd.is_abandoned()));
-        drop(allowance.limit(usable).await);
+        drop(allowance.run_within_budget(usable).await);
         self.link.borrow().clone().map_err(Error::ReadOnly)
     }
 
@@ -155,24 +155,24 @@ impl EtcdMirror {
         self.check_available()?;
         let asked = Instant::now();
         let numbering = self.position.borrow().numbering;
-        let target = TimeoutBudget(2 * LAG_MAX).limit(self.target()).await;
+        let target = TimeoutBudget(2 * LAG_MAX).run_within_budget(self.request_catch_up_target()).await;
         let target = target.ok_or_else(|| self.timeout_cause())??;
         if target.numbering != numbering {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
         }
-        self.reach(target, asked).await
+        self.catch_up_to(target, asked).await
     }
 
     /// Waits up to `LAG_MAX` for the in-memory copy to reach `target`, then records that the copy
     /// was current at `asked`. `asked` must precede the etcd call that produced `target`.
-    pub(super) async fn reach(&self, target: CatchUpTarget, asked: Instant) -> Result<(), Error> {
-        TimeoutBudget(LAG_MAX).limit(self.reached(target)).await.ok_or_else(late)??;
+    pub(super) async fn catch_up_to(&self, target: CatchUpTarget, asked: Instant) -> Result<(), Error> {
+        TimeoutBudget(LAG_MAX).run_within_budget(self.wait_until_reached(target)).await.ok_or_else(lag_timeout_error)??;
         let mut current_at = self.current_at.lock();
         *current_at = asked.max(*current_at);
         Ok(())
     }
 
-    async fn reached(&self, target: CatchUpTarget) -> Result<(), Error> {
+    async fn wait_until_reached(&self, target: CatchUpTarget) -> Result<(), Error> {
         let is_same = |position: &MirrorPosition| position.numbering == target.numbering;
         let mut position = self.position.subscribe();
         match position.wait_for(|now| !is_same(now) || target.is_reached(now)).await {
@@ -183,25 +183,25 @@ impl EtcdMirror {
 
     /// Asks etcd which revision a consistent read must wait for. Callers that arrive while such a
     /// request is in flight share the next request.
-    async fn target(&self) -> Result<CatchUpTarget, Error> {
+    async fn request_catch_up_target(&self) -> Result<CatchUpTarget, Error> {
         let begun_before = self.reads_begun.load(Ordering::SeqCst);
         self.read_wanted.notify_one();
         let mut last = self.last_read.subscribe();
         last.wait_for(|last| last.0 > begun_before).await.map_err(|_| Error::Closed)?.1.clone()
     }
 
-    /// Runs the reads for [`Self::target`] in the background. If a caller ran one itself, all other
-    /// callers would wait for as long as its future is not polled.
-    pub(super) async fn keep_reading(&self) {
+    /// Runs the reads for [`Self::request_catch_up_target`] in the background. If a caller ran one
+    /// itself, all other callers would wait for as long as its future is not polled.
+    pub(super) async fn serve_catch_up_reads(&self) {
         loop {
             self.read_wanted.notified().await;
             let number = self.reads_begun.fetch_add(1, Ordering::SeqCst) + 1;
             let mut retries = TimeoutBudget(RETRIES);
             let read = async {
                 loop {
-                    let link = self.link_within(&mut retries).await?;
+                    let link = self.verified_connection_within(&mut retries).await?;
                     let call = self.calls.begin("getCurrentResourceVersion", None);
-                    match call.end(retries.charge(Box::pin(self.read_target(&link))).await) {
+                    match call.end(retries.run_and_deduct_time(Box::pin(self.read_target(&link))).await) {
                         Err(failed) if failed.is_member_specific() && !retries.is_used_up() => {}
                         read => return Ok(read?),
                     }
@@ -222,7 +222,7 @@ impl EtcdMirror {
         let read = self.prefix.head(etcd, 0).await?;
         // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
         // connection.
-        if !read.head.may_follow(known.head) || read.header.cluster_id != known.cluster_id {
+        if !read.head.equals_or_may_follow(known.head) || read.header.cluster_id != known.cluster_id {
             return Err(abandon_as_diverged(etcd));
         }
         let mut target = CatchUpTarget::change(*numbering, read.head.revision);
@@ -243,7 +243,7 @@ impl EtcdMirror {
 
     /// Monitors etcd's availability, so that requests and `/readyz` can fail without waiting. A
     /// request that has reached etcd serves as a check.
-    pub(super) async fn keep_checking(&self) {
+    pub(super) async fn monitor_availability(&self) {
         let mut patience = SILENCE_MIN;
         loop {
             self.until_check_is_due().await;
@@ -257,7 +257,7 @@ impl EtcdMirror {
             match (checked, self.engine.failure()) {
                 (Ok(()), Some(_)) if self.engine.check_not_suspended().is_ok() => {
                     tracing::info!("etcd is available again");
-                    self.engine.heal();
+                    self.engine.clear_failure();
                 }
                 (Err(Error::ReadOnly(why)), None) => self.engine.fail(&why),
                 _ => {}
@@ -271,7 +271,7 @@ impl EtcdMirror {
     /// The error for a check that timed out. The check may have waited behind another read, so the
     /// connection's failure is reported if there is one.
     fn timeout_cause(&self) -> Error {
-        self.link.borrow().as_ref().err().cloned().map_or_else(late, Error::ReadOnly)
+        self.link.borrow().as_ref().err().cloned().map_or_else(lag_timeout_error, Error::ReadOnly)
     }
 
     async fn until_check_is_due(&self) {
@@ -286,20 +286,20 @@ impl EtcdMirror {
     /// `patience` is abandoned. `patience` then doubles, because etcd may need long to collect a
     /// backlog of events.
     async fn check(&self, patience: &mut Duration) -> Result<(), Error> {
-        let target = self.target().await?;
+        let target = self.request_catch_up_target().await?;
         loop {
-            let VerifiedConnection { etcd, .. } = self.link().await?;
+            let VerifiedConnection { etcd, .. } = self.verified_connection().await?;
             tokio::select! {
                 biased;
                 // Ignore the error: it means that the copy was reloaded, so it is current too.
-                _ = self.reached(target) => {
+                _ = self.wait_until_reached(target) => {
                     *patience = SILENCE_MIN;
                     return Ok(());
                 }
                 _ = etcd.abandoned() => tokio::task::yield_now().await,
-                status = etcd.silent_for(*patience) => {
+                status = etcd.wait_for_idle_timeout(*patience) => {
                     *patience = SILENCE_MAX.min(*patience * 2);
-                    etcd.failed(status);
+                    etcd.handle_call_failure(status);
                 }
             }
         }
@@ -307,7 +307,7 @@ impl EtcdMirror {
 
     /// Periodically frees the in-memory history that has been compacted in etcd, whether by etcd
     /// itself or by another server.
-    pub(super) async fn keep_trimming(&self) {
+    pub(super) async fn trim_history_periodically(&self) {
         loop {
             let reached = self.engine.revision();
             sleep(TRIM_INTERVAL).await;
@@ -319,7 +319,7 @@ impl EtcdMirror {
 
     /// Frees the history that etcd has compacted, but none after `at_most`.
     pub(super) async fn trim(&self, at_most: Revision) -> Result<(), Error> {
-        let VerifiedConnection { etcd, numbering } = self.link().await?;
+        let VerifiedConnection { etcd, numbering } = self.verified_connection().await?;
         let mut oldest = self.engine.status().compacted;
         let mut newest = at_most;
         // etcd reports only whether a given revision is compacted, so use binary search. Try the
@@ -340,9 +340,9 @@ impl EtcdMirror {
 /// Abandons the connection, so that etcd's history is compared with the in-memory copy on
 /// reconnecting.
 pub(super) fn abandon_as_diverged(etcd: &EtcdConnection) -> CallError {
-    etcd.failed(Status::unavailable("it has another history, which is being read"))
+    etcd.handle_call_failure(Status::unavailable("it has another history, which is being read"))
 }
 
-fn late() -> Error {
+fn lag_timeout_error() -> Error {
     Error::ReadOnly(format!("etcd has not sent its changes within {LAG_MAX:?}"))
 }

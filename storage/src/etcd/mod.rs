@@ -88,9 +88,10 @@ impl Etcd {
     ///
     /// # Errors
     ///
-    /// [`Error::ReadOnly`] if etcd is unavailable; [`Error::Corrupt`] if the prefix holds anything else.
+    /// [`Error::ReadOnly`] if etcd is unavailable; [`Error::Corrupt`] if the prefix holds anything
+    /// else.
     pub async fn open(settings: &Settings) -> Result<Self, Error> {
-        Self::try_open(settings).await.map_err(OpenError::released)
+        Self::try_open(settings).await.map_err(OpenError::into_public_error)
     }
 
     pub(crate) async fn try_open(settings: &Settings) -> Result<Self, OpenError> {
@@ -103,9 +104,9 @@ impl Etcd {
             let following = EtcdFollower::new(&followed).run(etcd);
             tokio::join!(
                 following,
-                followed.keep_reading(),
-                followed.keep_checking(),
-                followed.keep_trimming(),
+                followed.serve_catch_up_reads(),
+                followed.monitor_availability(),
+                followed.trim_history_periodically(),
                 followed.failovers.keep_logging()
             );
         });
@@ -121,7 +122,7 @@ impl Etcd {
     /// have been given to clients before a restore of etcd, so a watch from any of them must fail
     /// as too old.
     async fn skip_foreign_revisions(&self) -> Result<(), Error> {
-        match crate::compaction::mark(self, self.status().compacted).await {
+        match crate::compaction::write_compaction_mark(self, self.status().compacted).await {
             Err(error @ Error::ReadOnly(_)) => Err(error),
             // Other errors are harmless: another replica has made the same write, or etcd is full.
             _ => self.catch_up().await,
@@ -156,7 +157,7 @@ impl Etcd {
         }
     }
 
-    async fn reach(&self, at: At) -> Result<(), Error> {
+    async fn wait_until_readable(&self, at: At) -> Result<(), Error> {
         let engine = &self.mirror.engine;
         match at {
             At::Exact(revision)
@@ -182,7 +183,7 @@ impl Backend for Etcd {
         key: &'a Key,
         at: At,
     ) -> BoxFuture<'a, Result<Snapshot<Option<KeyValue>>, Error>> {
-        Box::pin(async move { self.reach(at).await.and_then(|()| self.mirror.engine.get(key, at)) })
+        Box::pin(async move { self.wait_until_readable(at).await.and_then(|()| self.mirror.engine.get(key, at)) })
     }
 
     fn count_keys<'a>(
@@ -192,7 +193,7 @@ impl Backend for Etcd {
         revision: Revision,
     ) -> BoxFuture<'a, Result<usize, Error>> {
         Box::pin(async move {
-            self.reach(At::Exact(revision)).await?;
+            self.wait_until_readable(At::Exact(revision)).await?;
             self.mirror.engine.count_keys(prefix, from, revision)
         })
     }
@@ -204,7 +205,7 @@ impl Backend for Etcd {
         page: Page,
     ) -> BoxFuture<'a, Result<Snapshot<Vec<KeyValue>>, Error>> {
         Box::pin(async move {
-            self.reach(at).await.and_then(|()| self.mirror.engine.range(prefix, at, &page))
+            self.wait_until_readable(at).await.and_then(|()| self.mirror.engine.range(prefix, at, &page))
         })
     }
 
@@ -242,7 +243,7 @@ impl Backend for Etcd {
         Box::pin(async move {
             self.mirror.engine.compact(up_to).await?;
             let compacted = async {
-                let VerifiedConnection { etcd, numbering } = self.mirror.link().await?;
+                let VerifiedConnection { etcd, numbering } = self.mirror.verified_connection().await?;
                 match etcd.compact(numbering.to_etcd(up_to)).await {
                     Err(failed) if !failed.is_compacted() => Err(Error::from(failed)),
                     _ => Ok(()),

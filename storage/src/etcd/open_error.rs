@@ -38,7 +38,7 @@ impl From<Error> for OpenError {
 
 impl OpenError {
     /// Converts to the less specific error type that the stable public API returns.
-    pub(super) fn released(self) -> Error {
+    pub(super) fn into_public_error(self) -> Error {
         match self {
             Self::Unavailable(why) => Error::ReadOnly(why),
             Self::Foreign(_) => Error::Corrupt(self.to_string()),

@@ -44,12 +44,12 @@ impl RangePager {
     pub(super) fn request(&self) -> Option<RangeRequest> {
         let (end, left) = self.ends.last()?;
         let unguessed = PAGES_UNGUESSED.get() as u64 * self.limit;
-        let guess = self.guess().filter(|guess| *left > unguessed && guess < end);
+        let guess = self.guess_page_end().filter(|guess| *left > unguessed && guess < end);
         let bounds = (self.from.clone(), guess.unwrap_or_else(|| end.clone()));
         Some(RangeRequest { limit: self.limit, ..RangeRequest::between(bounds) })
     }
 
-    fn guess(&self) -> Option<Vec<u8>> {
+    fn guess_page_end(&self) -> Option<Vec<u8>> {
         let mut guess = self.from[..self.depth].to_vec();
         let mut step = self.step;
         loop {
@@ -104,7 +104,7 @@ impl RangePager {
     }
 
     /// Lowers the limit after a page that was too large.
-    pub(super) fn shrink(&mut self) {
+    pub(super) fn reduce_page_size(&mut self) {
         self.limit = (self.limit / 16).max(1);
     }
 }
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     /// Simulates etcd on sorted keys. Returns the number of keys counted and of requests.
-    fn cost(keys: &[Vec<u8>]) -> (usize, usize) {
+    fn simulate_scan(keys: &[Vec<u8>]) -> (usize, usize) {
         let mut pager = RangePager::new((b"/r/".to_vec(), b"/r0".to_vec()));
         let mut read = Vec::new();
         let mut counted = 0;
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cost_is_in_proportion_to_the_keys_however_they_are_named() {
+    fn scan_cost_is_linear_in_the_key_count_for_any_naming_pattern() {
         fn hash(number: usize) -> u32 {
             crc32fast::hash(number.to_string().as_bytes())
         }
@@ -163,7 +163,7 @@ mod tests {
                 .map(|number| format!("/r/data:/pods/{}", naming(number)).into_bytes())
                 .collect();
             keys.sort();
-            let (counted, requests) = cost(&keys);
+            let (counted, requests) = simulate_scan(&keys);
             let what =
                 format!("{count} like {}: {counted} counted, {requests} requests", naming(1));
             assert!(counted < 8 * count && requests < count / 16, "{what}");
@@ -178,7 +178,7 @@ mod tests {
                 0..1500,
             ),
         ) {
-            cost(&names.iter().map(|name| [b"/r/", &name[..]].concat()).collect::<Vec<_>>());
+            simulate_scan(&names.iter().map(|name| [b"/r/", &name[..]].concat()).collect::<Vec<_>>());
         }
     }
 }

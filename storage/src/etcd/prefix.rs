@@ -71,21 +71,21 @@ impl EtcdPrefix {
         let find = |key: Vec<u8>| read.kvs.iter().find(|found| found.key == key);
         Ok(HeadRead {
             head: find(self.layout.head()).map(HeadState::from).unwrap_or_default(),
-            is_whole: find(self.layout.whole()).is_some(),
+            is_whole: find(self.layout.head_whole_key()).is_some(),
             header: read.header,
         })
     }
 
     /// Reads the revision mapping from the key `format`. `absent` is the error message if the key
     /// is missing.
-    pub(super) async fn numbering(
+    pub(super) async fn read_revision_mapping(
         &self,
         etcd: &EtcdConnection,
         absent: &str,
     ) -> Result<(RevisionMapping, ResponseHeader), Error> {
         let read = etcd.read(RangeRequest::of(self.layout.format())).await?;
-        let format = read.kvs.first().ok_or_else(|| self.layout.unusable(absent))?;
-        Ok((self.layout.numbering(format)?, read.header))
+        let format = read.kvs.first().ok_or_else(|| self.layout.unusable_prefix_error(absent))?;
+        Ok((self.layout.read_revision_mapping(format)?, read.header))
     }
 
     async fn is_empty(&self, etcd: &EtcdConnection) -> Result<bool, Error> {
@@ -99,7 +99,7 @@ impl EtcdPrefix {
 
     /// Initializes an empty prefix, and returns whether it did. If several servers try at once,
     /// only one succeeds.
-    async fn claim(&self, etcd: &EtcdConnection, format: Bytes) -> Result<bool, Error> {
+    async fn initialize_if_empty(&self, etcd: &EtcdConnection, format: Bytes) -> Result<bool, Error> {
         Ok(self.is_empty(etcd).await? && self.format(etcd, 0, format).await?)
     }
 
@@ -112,17 +112,17 @@ impl EtcdPrefix {
     ) -> Result<bool, Error> {
         let request = TxnRequest {
             compare: vec![Compare::modified_at(self.layout.format(), expected)],
-            success: self.formatting(format),
+            success: self.initialization_ops(format),
             failure: Vec::new(),
         };
         Ok(etcd.txn(request).await?.succeeded)
     }
 
-    fn formatting(&self, format: Bytes) -> Vec<RequestOp> {
+    fn initialization_ops(&self, format: Bytes) -> Vec<RequestOp> {
         vec![
             RequestOp::put(self.layout.format(), format),
             RequestOp::put(self.layout.head(), HeadState::new_token()),
-            RequestOp::put(self.layout.whole(), Bytes::new()),
+            RequestOp::put(self.layout.head_whole_key(), Bytes::new()),
         ]
     }
 
@@ -136,16 +136,16 @@ impl EtcdPrefix {
         // version.
         let read = etcd.read(RangeRequest::of(layout.format())).await?;
         let Some(format) = read.kvs.first() else { return Ok(None) };
-        layout.numbering(format)?;
+        layout.read_revision_mapping(format)?;
         let header = read.header;
         let (stored, revision) = scan(etcd, layout.bounds(), header.revision).await?;
         let find = |key: Vec<u8>| {
             stored.binary_search_by(|found| found.key.cmp(&key)).ok().map(|at| &stored[at])
         };
         let Some(format) = find(layout.format()) else { return Ok(None) };
-        let numbering = layout.numbering(format)?;
+        let numbering = layout.read_revision_mapping(format)?;
         let Some(head) = find(layout.head()).map(HeadState::from) else { return Ok(None) };
-        let is_whole = find(layout.whole()).is_some();
+        let is_whole = find(layout.head_whole_key()).is_some();
         let entries: Vec<_> = stored
             .into_iter()
             .filter_map(|found| Some(numbering.entry(layout.stored_key(&found.key)?, found)))
@@ -167,8 +167,8 @@ impl EtcdPrefix {
         &self,
         etcd: &EtcdConnection,
     ) -> Result<(MirrorPosition, Contents), OpenError> {
-        self.claim(etcd, format_value(Revision::FIRST, false)).await?;
-        self.load(etcd).await?.ok_or_else(|| self.layout.foreign())
+        self.initialize_if_empty(etcd, format_value(Revision::FIRST, false)).await?;
+        self.load(etcd).await?.ok_or_else(|| self.layout.foreign_data_error())
     }
 }
 
@@ -188,7 +188,7 @@ pub async fn export(settings: &Settings) -> Result<Contents, Error> {
     let etcd = prefix.connect().await?;
     let loaded = prefix.load(&etcd).await?;
     let (_, mut contents) =
-        loaded.ok_or_else(|| prefix.layout.unusable("holds no store of this server"))?;
+        loaded.ok_or_else(|| prefix.layout.unusable_prefix_error("holds no store of this server"))?;
     decompress_all(&mut contents);
     Ok(contents)
 }
@@ -203,22 +203,22 @@ pub async fn export(settings: &Settings) -> Result<Contents, Error> {
 pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision, Error> {
     let prefix = &EtcdPrefix::new(settings)?;
     let etcd = &prefix.connect().await?;
-    if !prefix.claim(etcd, format_value(contents.revision, true)).await? {
+    if !prefix.initialize_if_empty(etcd, format_value(contents.revision, true)).await? {
         return Err(prefix
             .layout
-            .unusable("is not empty: a store is imported into an empty prefix"));
+            .unusable_prefix_error("is not empty: a store is imported into an empty prefix"));
     }
     // One key per transaction, because a store has one change per revision.
     let put = |KeyValue { key, value, .. }: KeyValue| async move {
         import_value(etcd, prefix.layout.data(&key), value).await.map_err(|why| {
-            prefix.layout.unusable(&format!("is left incomplete at {}: {why}", key.as_str()))
+            prefix.layout.unusable_prefix_error(&format!("is left incomplete at {}: {why}", key.as_str()))
         })
     };
     let puts = stream::iter(contents.entries.iter().cloned()).map(put);
     puts.buffer_unordered(IMPORTED_TOGETHER.get()).try_collect::<()>().await?;
-    let success = prefix.formatting(format_value(contents.revision, false));
+    let success = prefix.initialization_ops(format_value(contents.revision, false));
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
-    let (numbering, _) = prefix.numbering(etcd, "was deleted during the import").await?;
+    let (numbering, _) = prefix.read_revision_mapping(etcd, "was deleted during the import").await?;
     Ok(numbering.to_store(completed.header.revision))
 }
 

@@ -48,7 +48,7 @@ impl ConditionalChange {
                 self.expected().map_or(0, |revision| numbering.to_etcd(revision)),
             ),
             Compare::modified_at(layout.format(), numbering.formatted),
-            Compare::put_at_least(layout.head(), known.head.version),
+            Compare::version_at_least(layout.head(), known.head.version),
         ];
         let fence = self.fence.map(|fence| (layout.fence(fence.name), fence.seen));
         let guard = self.guard.as_ref().map(|guard| (layout.data(&guard.key), guard.seen));
@@ -65,17 +65,17 @@ impl ConditionalChange {
         if may_put {
             success.push(RequestOp::put(layout.head(), HeadState::new_token()));
             if !known.is_whole {
-                success.push(RequestOp::put(layout.whole(), Bytes::new()));
+                success.push(RequestOp::put(layout.head_whole_key(), Bytes::new()));
             }
         } else {
-            success.push(RequestOp::delete(layout.whole()));
+            success.push(RequestOp::delete(layout.head_whole_key()));
         }
         let failure = [key, layout.format(), layout.head()].map(RequestOp::get).into();
         TxnRequest { compare, success, failure }
     }
 
     /// Why the transaction failed; `None` if etcd's history has diverged.
-    pub(super) fn rejection(&self, known: &MirrorPosition, response: TxnResponse) -> Option<Error> {
+    pub(super) fn rejection_cause(&self, known: &MirrorPosition, response: TxnResponse) -> Option<Error> {
         let mut reads = response.responses.into_iter().map(|read| read.range?.kvs.pop());
         let stored = reads.next()?;
         let format = reads.next()??;

@@ -242,7 +242,7 @@ impl Compare {
         Self { result: LESS, ..Self::modified_at(key, revision + 1) }
     }
 
-    pub(super) fn put_at_least(key: Vec<u8>, times: u64) -> Self {
+    pub(super) fn version_at_least(key: Vec<u8>, times: u64) -> Self {
         let version = Some(times.saturating_sub(1));
         Self { result: GREATER, target: VERSION, key, version, mod_revision: None }
     }

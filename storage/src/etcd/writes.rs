@@ -60,7 +60,7 @@ impl EtcdMirror {
         loop {
             let sent = async {
                 self.check_available()?;
-                let link = self.link().await?;
+                let link = self.verified_connection().await?;
                 link.etcd.txn(padded_no_op(&self.prefix.layout, bytes)).await
             };
             let outcome = match Box::pin(sent).await {
@@ -88,21 +88,21 @@ impl EtcdMirror {
         let decided_on = self.position.borrow().numbering;
         let mut retries = TimeoutBudget(RETRIES);
         let (VerifiedConnection { etcd, numbering }, known, response) = loop {
-            let link = retries.charge(self.link()).await?;
+            let link = retries.run_and_deduct_time(self.verified_connection()).await?;
             let known = *self.position.borrow();
             if known.numbering != link.numbering || decided_on != link.numbering {
                 return Err(Error::ReadOnly(RELOADING.to_owned()).into());
             }
             let call = self.calls.begin(write.operation(), Some(write.change.key()));
             let sent = Box::pin(link.etcd.txn(write.request(&self.prefix.layout, &known, may_put)));
-            match call.end(retries.charge(sent).await) {
+            match call.end(retries.run_and_deduct_time(sent).await) {
                 // This member has not applied the change, so retry on the next connection.
                 Err(WriteError::Rejected(Error::ReadOnly(_))) if !retries.is_used_up() => {}
                 response => break (link, known, response?),
             }
         };
         if !response.succeeded {
-            let rejection = write.rejection(&known, response);
+            let rejection = write.rejection_cause(&known, response);
             return Err(rejection.unwrap_or_else(|| abandon_as_diverged(&etcd).into()).into());
         }
         // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
@@ -112,7 +112,7 @@ impl EtcdMirror {
         }
         // Ignore a timeout: the change is committed even if the in-memory copy has not received it
         // yet.
-        drop(self.reach(CatchUpTarget::change(numbering, response.header.revision), asked).await);
+        drop(self.catch_up_to(CatchUpTarget::change(numbering, response.header.revision), asked).await);
         Ok(numbering.to_store(response.header.revision))
     }
 
@@ -124,10 +124,10 @@ impl EtcdMirror {
         key: &Key,
         expected: Revision,
     ) -> Result<Revision, Error> {
-        let VerifiedConnection { etcd, numbering } = self.link().await?;
+        let VerifiedConnection { etcd, numbering } = self.verified_connection().await?;
         let layout = &self.prefix.layout;
         let asked = Instant::now();
-        etcd.delete(layout.whole()).await?;
+        etcd.delete(layout.head_whole_key()).await?;
         let stored = etcd.read(wire::RangeRequest::of(layout.data(key))).await?.kvs.pop();
         let stored = numbering.entry(key.clone(), stored.ok_or(Error::KeyNotFound)?);
         if stored.modified != expected {
@@ -135,7 +135,7 @@ impl EtcdMirror {
         }
         let call = self.calls.begin("delete", Some(key));
         let revision = call.end(etcd.delete(layout.data(key)).await)?.ok_or(Error::KeyNotFound)?;
-        drop(self.reach(CatchUpTarget::change(numbering, revision), asked).await);
+        drop(self.catch_up_to(CatchUpTarget::change(numbering, revision), asked).await);
         Ok(numbering.to_store(revision))
     }
 }

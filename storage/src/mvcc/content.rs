@@ -53,7 +53,7 @@ impl VersionValue {
 
     /// The length of the diff, or `None` if the value is stored in full.
     #[cfg(test)]
-    pub(super) fn packed_len(&self) -> Option<usize> {
+    pub(super) fn diff_len(&self) -> Option<usize> {
         match &*self.0.lock() {
             ValueForm::Whole { .. } => None,
             ValueForm::Packed { difference, .. } => Some(difference.len()),
@@ -61,7 +61,7 @@ impl VersionValue {
     }
 
     /// Replaces the value with a diff against `next`, if that at least halves its size.
-    pub(super) fn pack(&self, next: &Self) {
+    pub(super) fn replace_with_diff(&self, next: &Self) {
         let len = self.len();
         if len < PACKED_BYTES_MIN.get() || len.max(next.len()) > PACKED_BYTES_MAX {
             return;

@@ -14,8 +14,8 @@ pub struct SharedChange {
 
 impl SharedChange {
     pub(crate) fn event(&self) -> Event {
-        let previous = self.previous.as_ref().and_then(|version| version.live(&self.key));
-        if let Some(current) = self.current.live(&self.key) {
+        let previous = self.previous.as_ref().and_then(|version| version.to_key_value(&self.key));
+        if let Some(current) = self.current.to_key_value(&self.key) {
             return Event { kind: EventKind::Put, current, previous };
         }
         let current = KeyValue {

@@ -6,7 +6,7 @@ fn create(key: &str, value: &'static str) -> Change {
     Change::Create { key: Key::new(key), value: Bytes::from_static(value.as_bytes()) }
 }
 
-fn texts(snapshot: &Snapshot<Vec<KeyValue>>) -> Vec<(&str, &[u8])> {
+fn keys_and_values(snapshot: &Snapshot<Vec<KeyValue>>) -> Vec<(&str, &[u8])> {
     snapshot.value.iter().map(|kv| (kv.key.as_str(), kv.value.as_ref())).collect()
 }
 
@@ -32,7 +32,7 @@ fn exact_reads_see_the_past_until_it_is_compacted() {
     index.apply(&create("a", "1")).unwrap();
     index.apply(&create("b", "1")).unwrap();
     let at_two = index.range("", At::Exact(Revision(2)), &Page::default()).unwrap();
-    assert_eq!(texts(&at_two), [("a", b"1".as_ref())]);
+    assert_eq!(keys_and_values(&at_two), [("a", b"1".as_ref())]);
     index.compact(Revision(3)).unwrap();
     let error = index.range("", At::Exact(Revision(2)), &Page::default()).unwrap_err();
     assert_eq!(error, Error::Compacted { oldest: Revision(3) });
@@ -46,7 +46,7 @@ fn a_page_honours_its_start_and_limit() {
         index.apply(&create(key, "1")).unwrap();
     }
     let page = Page { from: Some("x/b".to_owned()), limit: Some(1) };
-    assert_eq!(texts(&index.range("x/", At::Latest, &page).unwrap()), [("x/b", b"1".as_ref())]);
+    assert_eq!(keys_and_values(&index.range("x/", At::Latest, &page).unwrap()), [("x/b", b"1".as_ref())]);
     let all = index.range("x/", At::Latest, &Page::default()).unwrap();
     assert_eq!(all.value.len(), 3);
 }
@@ -131,13 +131,13 @@ proptest! {
                 }
                 ModelStep::Trim(bytes_max) => {
                     let before = index.compacted();
-                    let expired = index.expired();
+                    let expired = index.last_explicit_compaction();
                     while !index.trim_step(bytes_max, 2) {}
                     let history = |after| model.bytes_after(after) - model.bytes_after(index.revision());
                     let fits = |after: &Revision| history(*after) <= bytes_max;
                     prop_assert_eq!((before.0..).map(Revision).find(fits), Some(index.compacted()));
                     prop_assert_eq!(index.history_bytes(), history(index.compacted()));
-                    prop_assert_eq!(index.expired(), expired);
+                    prop_assert_eq!(index.last_explicit_compaction(), expired);
                 }
             }
             prop_assert_eq!(index.revision(), Revision(model.states.len() as u64));
@@ -163,7 +163,8 @@ proptest! {
     }
 }
 
-/// A value of a few kilobytes that resembles those with other seeds, but does not compress by itself.
+/// A value of a few kilobytes that resembles those with other seeds, but does not compress by
+/// itself.
 fn similar_value(seed: u8) -> Bytes {
     let words = (0..250 + u32::from(seed) * 4).map(|at| crc32fast::hash(at.to_string().as_bytes()));
     let mut value: Vec<_> = words.flat_map(u32::to_le_bytes).collect();
@@ -172,16 +173,16 @@ fn similar_value(seed: u8) -> Bytes {
 }
 
 fn put_similar(index: &mut Index, key: u8, seed: u8) {
-    index.follow(index.revision().next(), Key::new(&key.to_string()), Some(similar_value(seed)));
+    index.apply_at_revision(index.revision().next(), Key::new(&key.to_string()), Some(similar_value(seed)));
 }
 
 #[test]
-fn most_overwritten_versions_are_packed_to_a_small_difference() {
+fn most_overwritten_versions_are_stored_as_small_diffs() {
     let mut index = Index { packs_history: true, ..Index::default() };
     (100..111).for_each(|seed| put_similar(&mut index, 0, seed));
     let is_small = |version: &KeyVersion| {
         let content = version.value.as_ref().unwrap();
-        content.packed_len().is_some_and(|packed| packed < content.len() / 10)
+        content.diff_len().is_some_and(|packed| packed < content.len() / 10)
     };
     let small = Vec::from_iter(index.keys["0"].iter().map(is_small));
     assert_eq!(small[..8], [true; 8]);
@@ -189,7 +190,7 @@ fn most_overwritten_versions_are_packed_to_a_small_difference() {
 }
 
 #[test]
-fn compactions_do_not_lengthen_a_row_of_packed_versions() {
+fn the_limit_on_a_chain_of_diffs_holds_across_compactions() {
     let mut index = Index { packs_history: true, ..Index::default() };
     let mut held = Vec::new();
     for seed in 100..111 {
@@ -197,13 +198,13 @@ fn compactions_do_not_lengthen_a_row_of_packed_versions() {
         index.compact(index.revision()).unwrap();
         held.extend(index.keys["0"][0].value.clone());
     }
-    assert_eq!(held.iter().map_while(VersionValue::packed_len).count(), 8);
+    assert_eq!(held.iter().map_while(VersionValue::diff_len).count(), 8);
     assert!(held.iter().map(VersionValue::value).eq((100..111).map(similar_value)));
 }
 
 proptest! {
     #[test]
-    fn packing_changes_no_read_event_or_size(steps in proptest::collection::vec(step(), 1..40)) {
+    fn storing_history_as_diffs_does_not_affect_reads_events_or_sizes(steps in proptest::collection::vec(step(), 1..40)) {
         let [plain, packed] = [false, true].map(|packs_history| {
             let mut index = Index { packs_history, ..Index::default() };
             for step in &steps {

@@ -10,11 +10,11 @@ use super::directory::StoreDirectory;
 use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{TestStore, copy_of, copy_over, is_certain};
+use super::rewrite_tests::{TestStore, copy_of, copy_over, opens_without_trial_copy};
 use super::{opening, tools};
 
 #[test]
-fn a_copy_opens_over_any_older_or_newer_one() {
+fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
     let folder = tempdir().unwrap();
     let path = folder.path();
     let mut subject = TestStore::filled(path);
@@ -36,7 +36,7 @@ fn a_copy_opens_over_any_older_or_newer_one() {
         for copy in copies.iter().chain([source]) {
             copy_over(copy.path(), target.path());
         }
-        assert!(is_certain(target.path()));
+        assert!(opens_without_trial_copy(target.path()));
         assert!(tools::read(target.path()).unwrap() == expected);
         assert!(DiskJournal::open(target.path()).unwrap().1 == expected);
     }
@@ -75,7 +75,7 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let mut subject = TestStore::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);
-    assert!(is_certain(copy.path()));
+    assert!(opens_without_trial_copy(copy.path()));
     // Empty the tip file: after a power failure it may be too old to reveal that the log was
     // truncated.
     fs::write(copy.path().join("tip"), "").unwrap();
@@ -83,7 +83,7 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
 }
 
 #[test]
-fn an_unusable_store_stays_as_it_is_and_is_named() {
+fn a_damaged_store_is_left_unchanged_and_the_error_names_its_path() {
     let original = tempdir().unwrap();
     drop(TestStore::filled(original.path()));
     let log = fs::read(original.path().join("db")).unwrap();
@@ -97,7 +97,7 @@ fn an_unusable_store_stays_as_it_is_and_is_named() {
             None => fs::remove_file(path.join("db")).unwrap(),
         }
         let before = files(path);
-        assert!(!is_certain(path));
+        assert!(!opens_without_trial_copy(path));
         assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()));
         for error in [tools::read(path).err(), DiskJournal::open(path).err()] {
             let error = error.unwrap().to_string();
@@ -124,7 +124,7 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
         let mut damaged = log.clone();
         damaged[offset] ^= 0xff;
         fs::write(path.join("db"), damaged).unwrap();
-        assert!(!is_certain(path), "at {offset}");
+        assert!(!opens_without_trial_copy(path), "at {offset}");
         let passed = tools::check(path).ok().filter(|checked| checked.broken.is_empty());
         assert!(passed.is_none_or(|checked| checked.entries == expected), "at {offset}");
     }
@@ -143,15 +143,15 @@ fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
         let path = copy.path();
         let log = fs::read(path.join("db")).unwrap();
         fs::write(path.join("db"), &log[..log.len() - 10]).unwrap();
-        assert!(!is_certain(path), "{bytes} bytes");
+        assert!(!opens_without_trial_copy(path), "{bytes} bytes");
         fs::write(path.join("tip"), earlier_tip).unwrap();
-        assert!(is_certain(path), "{bytes} bytes");
+        assert!(opens_without_trial_copy(path), "{bytes} bytes");
         assert_eq!(DiskJournal::open(path).unwrap().1.entries.len(), 1);
     }
 }
 
 #[test]
-fn a_tip_from_before_a_rewrite_is_no_damage() {
+fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
     let folder = tempdir().unwrap();
     let tip = folder.path().join("tip");
     let mut subject = TestStore::open(folder.path());

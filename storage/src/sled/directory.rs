@@ -11,7 +11,7 @@ use std::os::unix::fs::{
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::errors::at;
+use super::errors::with_path_context;
 use super::journal::Durability;
 use super::source::RecoverySource;
 use crate::os::{DiskSpace, disk_space};
@@ -59,7 +59,7 @@ impl StoreDirectory {
     }
 
     pub(super) fn lock_with(name: &Path, durability: Durability) -> io::Result<Self> {
-        create_private(name, durability)?;
+        create_private_directory(name, durability)?;
         let path = name.canonicalize()?;
         let handle = File::open(&path)?;
         lock(&handle)?;
@@ -73,7 +73,7 @@ impl StoreDirectory {
 
     /// Takes sled's lock on the log file. Versions of this server up to 0.1.6 use only that lock.
     pub(super) fn lock_log(&self) -> io::Result<Option<File>> {
-        let Some(log) = ignore_not_found(File::open(&self.log)).map_err(at(&self.log))? else {
+        let Some(log) = ignore_not_found(File::open(&self.log)).map_err(with_path_context(&self.log))? else {
             return Ok(None);
         };
         lock(&log)?;
@@ -83,7 +83,7 @@ impl StoreDirectory {
     /// Arranges the files so that sled recovers from `source`, by renaming all other snapshots out
     /// of its sight. Also removes leftover temporary copies. The log must be closed.
     pub(super) fn prepare_opening(&self, source: &RecoverySource) -> io::Result<()> {
-        self.check_unmoved()?;
+        self.check_directory_not_moved()?;
         let log = self.lock_log()?;
         // Free disk space first, because even a rename can fail on a full disk.
         for workspace in [Workspace::Rewrite, Workspace::Trial] {
@@ -98,17 +98,17 @@ impl StoreDirectory {
             // Create the log with mode 0600, because a directory that the user made may be readable
             // by others.
             let created = File::options().append(true).create(true).mode(0o600).open(&self.log);
-            created.map_err(at(&self.log))?;
+            created.map_err(with_path_context(&self.log))?;
         }
         if *source == RecoverySource::Rewritten {
-            fs::rename(self.rewritten(), &self.log).map_err(at(&self.log))?;
+            fs::rename(self.legacy_rewritten_log_path(), &self.log).map_err(with_path_context(&self.log))?;
         }
         for snapshot in self.snapshots()? {
             let is_needed =
                 matches!(source, RecoverySource::LogWithSnapshot(needed) if *needed == snapshot);
             if !is_needed && !is_hidden(&snapshot) {
                 fs::rename(&snapshot, snapshot.with_added_extension(HIDDEN))
-                    .map_err(at(&snapshot))?;
+                    .map_err(with_path_context(&snapshot))?;
             }
         }
         log.map_or(Ok(()), |log| log.unlock())
@@ -117,7 +117,7 @@ impl StoreDirectory {
     /// Undoes the renaming of snapshots by `prepare_opening`, after the store failed to open.
     /// Errors are ignored, because the chosen recovery source needs none of these snapshots.
     pub(super) fn restore_snapshots(&self) {
-        for snapshot in self.check_unmoved().and_then(|()| self.snapshots()).unwrap_or_default() {
+        for snapshot in self.check_directory_not_moved().and_then(|()| self.snapshots()).unwrap_or_default() {
             let original = snapshot.with_extension("");
             if is_hidden(&snapshot) && !original.exists() {
                 drop(fs::rename(snapshot, original));
@@ -131,22 +131,22 @@ impl StoreDirectory {
         for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
             remove(snapshot)?;
         }
-        remove(&self.rewritten())?;
+        remove(&self.legacy_rewritten_log_path())?;
         self.sync()
     }
 
     /// Creates a directory for sled, on the log's file system.
     pub(super) fn create_workspace(&self, workspace: Workspace) -> io::Result<PathBuf> {
-        self.check_unmoved()?;
+        self.check_directory_not_moved()?;
         // Ignore a failed removal: leftover files are reported when the store is opened.
         drop(self.remove_workspace(workspace));
-        let paths = self.paths_of(workspace);
+        let paths = self.workspace_paths(workspace);
         let path = paths.iter().find(|path| !path.exists()).unwrap_or(&paths[0]);
         for folder in [path, &path.join(BLOBS)] {
-            DirBuilder::new().mode(0o700).create(folder).map_err(at(folder))?;
+            DirBuilder::new().mode(0o700).create(folder).map_err(with_path_context(folder))?;
             // Give the folder to the log's owner, who must be able to remove it if a run under
             // `sudo` is interrupted.
-            drop(self.give_to_owner(folder));
+            drop(self.chown_to_log_owner(folder));
         }
         Ok(path.clone())
     }
@@ -154,11 +154,11 @@ impl StoreDirectory {
     /// Removes the temporary directory under each of its possible names. Carries on after an error,
     /// and returns the first.
     pub(super) fn remove_workspace(&self, workspace: Workspace) -> io::Result<()> {
-        self.check_unmoved()?;
+        self.check_directory_not_moved()?;
         let remove = |path: PathBuf| {
-            ignore_not_found(fs::remove_dir_all(&path)).map(drop).map_err(at(&path))
+            ignore_not_found(fs::remove_dir_all(&path)).map(drop).map_err(with_path_context(&path))
         };
-        self.paths_of(workspace).map(remove).into_iter().collect()
+        self.workspace_paths(workspace).map(remove).into_iter().collect()
     }
 
     /// Fails if the log is itself a mount point, which a rename cannot replace. Trying to hard-link
@@ -175,11 +175,11 @@ impl StoreDirectory {
 
     /// Moves the log from `workspace` into a store that has no log yet. The log must be complete
     /// and synced.
-    pub(super) fn adopt(&self, workspace: &Path) -> io::Result<()> {
+    pub(super) fn install_first_log(&self, workspace: &Path) -> io::Result<()> {
         // Restrict the log to its owner, because a directory that the user made may be readable by
         // others.
         fs::set_permissions(workspace.join(LOG), fs::Permissions::from_mode(0o600))?;
-        fs::rename(workspace.join(LOG), &self.log).map_err(at(&self.log))?;
+        fs::rename(workspace.join(LOG), &self.log).map_err(with_path_context(&self.log))?;
         // Ignore failed renames: opening the store creates these files if they are missing.
         for name in [SETTINGS, super::tip::NAME] {
             drop(fs::rename(workspace.join(name), self.path.join(name)));
@@ -191,18 +191,18 @@ impl StoreDirectory {
     /// permissions. If this fails, the old log is still in place. Otherwise [`Self::finish_swap`]
     /// must precede any write.
     pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
-        self.check_unmoved()?;
-        let old = self.log.metadata().map_err(at(&self.log))?;
+        self.check_directory_not_moved()?;
+        let old = self.log.metadata().map_err(with_path_context(&self.log))?;
         let new = workspace.join(LOG);
-        drop(self.give_to_owner(&new));
-        let made = new.metadata().map_err(at(&new))?;
+        drop(self.chown_to_log_owner(&new));
+        let made = new.metadata().map_err(with_path_context(&new))?;
         if made.permissions() != old.permissions() {
-            fs::set_permissions(&new, old.permissions()).map_err(at(&new))?;
+            fs::set_permissions(&new, old.permissions()).map_err(with_path_context(&new))?;
         }
         match fs::rename(&new, &self.log) {
             // NFS can report a failure for a rename that it has made.
             Err(_) if self.log.metadata().is_ok_and(|log| log.ino() == made.ino()) => Ok(()),
-            renamed => renamed.map_err(at(&self.log)),
+            renamed => renamed.map_err(with_path_context(&self.log)),
         }
     }
 
@@ -221,7 +221,7 @@ impl StoreDirectory {
 
     /// Gives `path` the same owner and group as the log. Only root may change the owner, so for
     /// other users this sets only the group.
-    fn give_to_owner(&self, path: &Path) -> io::Result<()> {
+    fn chown_to_log_owner(&self, path: &Path) -> io::Result<()> {
         let log = self.log.metadata()?;
         let chown = |user| lchown(path, user, Some(log.gid()));
         chown(Some(log.uid())).or_else(|_| chown(None))
@@ -230,21 +230,21 @@ impl StoreDirectory {
     /// Lists the files that belong to the store, ignoring anything else in its directory.
     pub(super) fn files(&self) -> io::Result<Vec<PathBuf>> {
         let named = [LOG, SETTINGS, super::tip::NAME].map(|name| self.path.join(name));
-        let named = named.into_iter().chain([self.rewritten()]).filter(|file| file.exists());
+        let named = named.into_iter().chain([self.legacy_rewritten_log_path()]).filter(|file| file.exists());
         Ok(named.chain(self.snapshots()?).chain(blob_files(&self.path)?).collect())
     }
 
     /// The size of the store's own files.
     pub(super) fn bytes(&self) -> io::Result<u64> {
-        self.files()?.iter().map(|file| Ok(file.metadata().map_err(at(file))?.len())).sum()
+        self.files()?.iter().map(|file| Ok(file.metadata().map_err(with_path_context(file))?.len())).sum()
     }
 
     /// Copies the files needed to recover from `source` into the directory `target`.
     pub(super) fn copy_to(&self, source: &RecoverySource, target: &Path) -> io::Result<()> {
         let copy = |from: &Path, to: &Path| -> io::Result<()> {
-            if let Some(mut file) = ignore_not_found(File::open(from)).map_err(at(from))? {
-                let mut copy = File::create_new(to).map_err(at(to))?;
-                io::copy(&mut file, &mut copy).map_err(at(from))?;
+            if let Some(mut file) = ignore_not_found(File::open(from)).map_err(with_path_context(from))? {
+                let mut copy = File::create_new(to).map_err(with_path_context(to))?;
+                io::copy(&mut file, &mut copy).map_err(with_path_context(from))?;
             }
             Ok(())
         };
@@ -257,9 +257,9 @@ impl StoreDirectory {
         match source {
             RecoverySource::LogAlone => {}
             RecoverySource::LogWithSnapshot(snapshot) => others.push(snapshot.clone()),
-            RecoverySource::Rewritten => log = self.rewritten(),
+            RecoverySource::Rewritten => log = self.legacy_rewritten_log_path(),
         }
-        fs::create_dir_all(target.join(BLOBS)).map_err(at(target))?;
+        fs::create_dir_all(target.join(BLOBS)).map_err(with_path_context(target))?;
         for file in &others {
             copy(file, &target.join(file.strip_prefix(&self.path).map_err(io::Error::other)?))?;
         }
@@ -280,7 +280,7 @@ impl StoreDirectory {
 
     /// Fails if `path` no longer leads to the locked directory. If the user has moved the
     /// directory, another store may be at that path now.
-    fn check_unmoved(&self) -> io::Result<()> {
+    fn check_directory_not_moved(&self) -> io::Result<()> {
         let locked = self.handle.metadata()?;
         let found = self.path.metadata()?;
         if (locked.dev(), locked.ino()) != (found.dev(), found.ino()) {
@@ -310,7 +310,7 @@ impl StoreDirectory {
 
     /// The candidate paths for a temporary directory. There are several, because another user may
     /// have left a directory there that this user cannot remove.
-    fn paths_of(&self, workspace: Workspace) -> [PathBuf; 3] {
+    fn workspace_paths(&self, workspace: Workspace) -> [PathBuf; 3] {
         let name = match workspace {
             Workspace::Rewrite => "rewrite",
             Workspace::Trial => "trial",
@@ -319,7 +319,7 @@ impl StoreDirectory {
     }
 
     /// The path at which version 0.1.7 staged a rewritten log. See [`RecoverySource::Rewritten`].
-    pub(super) fn rewritten(&self) -> PathBuf {
+    pub(super) fn legacy_rewritten_log_path(&self) -> PathBuf {
         self.log.with_added_extension("rewritten")
     }
 }
@@ -343,7 +343,7 @@ pub(super) fn blob_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(directory).map_err(at(directory))? {
+    for entry in fs::read_dir(directory).map_err(with_path_context(directory))? {
         let entry = entry?;
         if has_name(entry.file_name().as_encoded_bytes()) {
             files.push(entry.path());
@@ -354,7 +354,7 @@ fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<Pat
 }
 
 /// Creates a directory that only its owner can access, because the store holds Secrets.
-fn create_private(directory: &Path, durability: Durability) -> io::Result<()> {
+fn create_private_directory(directory: &Path, durability: Durability) -> io::Result<()> {
     let directory = std::path::absolute(directory)?;
     let missing = directory.ancestors().take_while(|path| !path.exists()).count();
     DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
@@ -368,7 +368,7 @@ fn create_private(directory: &Path, durability: Durability) -> io::Result<()> {
 }
 
 fn remove(file: &Path) -> io::Result<()> {
-    ignore_not_found(fs::remove_file(file)).map(drop).map_err(at(file))
+    ignore_not_found(fs::remove_file(file)).map(drop).map_err(with_path_context(file))
 }
 
 fn lock(file: &File) -> io::Result<()> {

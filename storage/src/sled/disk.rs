@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::directory::{StoreDirectory, Workspace};
-use super::errors::{at, catch_damage, catch_panic, unusable};
+use super::errors::{with_path_context, catch_panic_as_corruption, catch_panic, unusable_store_error};
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::live::LiveRecords;
@@ -55,17 +55,17 @@ impl DiskJournal {
             contents.revision = contents.revision.next();
             disk.live.revision = contents.revision;
             disk.log()
-                .and_then(|log| log.seal(contents.revision))
-                .map_err(|error| unusable(path, &error))?;
+                .and_then(|log| log.store_revision_and_sync(contents.revision))
+                .map_err(|error| unusable_store_error(path, &error))?;
         } else if disk.room(SpaceClass::Usual) < space::RESERVE_BYTES {
-            return Err(unusable(path, &io::Error::other("its disk is nearly full")));
+            return Err(unusable_store_error(path, &io::Error::other("its disk is nearly full")));
         }
         Ok((disk, contents))
     }
 
     fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
         let directory =
-            StoreDirectory::lock_with(path, durability).map_err(|error| unusable(path, &error))?;
+            StoreDirectory::lock_with(path, durability).map_err(|error| unusable_store_error(path, &error))?;
         let (log, live) = opening::open(&directory)?;
         let log = Some(log);
         let contents = live.contents();
@@ -130,7 +130,7 @@ impl DiskJournal {
         if self.rewrite.is_none() {
             self.clear_rewrite();
         }
-        stepped.map_err(at(&self.directory.name))
+        stepped.map_err(with_path_context(&self.directory.name))
     }
 
     fn swap(&mut self, mut new: SledLog, workspace: &Path) -> io::Result<()> {
@@ -142,7 +142,7 @@ impl DiskJournal {
         self.log = Some(new);
         self.failed = None;
         self.insufficient_bytes = 0;
-        self.finish_closing();
+        self.wait_for_old_log_to_close();
         // Close the old log in the background. If the thread cannot be spawned, the log is dropped
         // here.
         let closer = std::thread::Builder::new().name("storage-closer".to_owned());
@@ -160,7 +160,7 @@ impl DiskJournal {
     }
 
     /// Waits for the thread that closes the replaced log, so that the log's disk space is free.
-    fn finish_closing(&mut self) {
+    fn wait_for_old_log_to_close(&mut self) {
         drop(self.closing.take().map(JoinHandle::join));
     }
 
@@ -186,11 +186,11 @@ impl Journal for DiskJournal {
     fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         if let Err(error) = self.log().and_then(|log| log.append(records)) {
             self.clear_rewrite();
-            return Err(at(&self.directory.name)(error));
+            return Err(with_path_context(&self.directory.name)(error));
         }
         for record in records {
             if let Some(rewrite) = &mut self.rewrite {
-                rewrite.follow(record);
+                rewrite.track_appended_record(record);
             }
             self.live.apply(record.clone());
         }
@@ -203,7 +203,7 @@ impl Journal for DiskJournal {
 
     fn maintain(&mut self, upkeep: MaintenanceCause) -> io::Result<bool> {
         if upkeep == MaintenanceCause::MakeRoom {
-            self.finish_closing();
+            self.wait_for_old_log_to_close();
         }
         if self.rewrite.is_none() && !self.is_rewrite_due(upkeep) {
             return Ok(false);
@@ -215,7 +215,7 @@ impl Journal for DiskJournal {
             self.try_rewrite_step()?;
         }
         if self.rewrite.is_none() && self.room(SpaceClass::Usual) == 0 {
-            self.finish_closing();
+            self.wait_for_old_log_to_close();
         }
         Ok(true)
     }
@@ -228,11 +228,11 @@ impl Journal for DiskJournal {
     fn reopen(&mut self) -> Result<Contents, Error> {
         self.clear_rewrite();
         let old = self.log.take();
-        let (log, live) = catch_damage(&self.directory.name, || {
+        let (log, live) = catch_panic_as_corruption(&self.directory.name, || {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
             let (mut log, live) = opening::open(&self.directory)?;
-            log.check_writable().map_err(|error| unusable(&self.directory.name, &error))?;
+            log.check_writable().map_err(|error| unusable_store_error(&self.directory.name, &error))?;
             Ok((log, live))
         })?;
         self.log = Some(log);
@@ -244,6 +244,6 @@ impl Journal for DiskJournal {
 impl Drop for DiskJournal {
     fn drop(&mut self) {
         self.clear_rewrite();
-        self.finish_closing();
+        self.wait_for_old_log_to_close();
     }
 }

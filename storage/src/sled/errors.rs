@@ -20,11 +20,11 @@ pub fn is_catching_damage() -> bool {
 
 /// Returns a function for `map_err` that prefixes an I/O error's message with `path`, keeping its
 /// kind.
-pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn with_path_context(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-pub(super) fn unusable(directory: &Path, error: &io::Error) -> Error {
+pub(super) fn unusable_store_error(directory: &Path, error: &io::Error) -> Error {
     let name = directory.display();
     if error.kind() == io::ErrorKind::WouldBlock {
         return Error::Corrupt(format!(
@@ -37,7 +37,7 @@ pub(super) fn unusable(directory: &Path, error: &io::Error) -> Error {
 }
 
 /// Turns a panic into an error, because sled panics on some damaged files.
-pub(super) fn catch_damage<T>(
+pub(super) fn catch_panic_as_corruption<T>(
     directory: &Path,
     work: impl FnOnce() -> Result<T, Error>,
 ) -> Result<T, Error> {

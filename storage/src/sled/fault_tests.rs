@@ -60,7 +60,7 @@ struct DiskControl {
     operations: Arc<Mutex<Vec<AppendedRevisions>>>,
 }
 
-fn start(options: Options) -> (DiskControl, Sled) {
+fn start_on_scripted_disk(options: Options) -> (DiskControl, Sled) {
     let (acts, script) = channel();
     let operations = Arc::default();
     let journal = ScriptedDisk { acts: script, operations: Arc::clone(&operations) };
@@ -82,7 +82,7 @@ impl DiskControl {
 }
 
 /// Queues a change for the writer without waiting for the result.
-fn begin(store: &Sled, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
+fn enqueue_commit(store: &Sled, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
     let mut commit = store.commit(change);
     assert!(matches!(commit.as_mut().poll(&mut Context::from_waker(Waker::noop())), Poll::Pending));
     commit
@@ -94,9 +94,9 @@ async fn read(store: &Sled, key: &str) -> Option<KeyValue> {
 
 #[tokio::test]
 async fn nothing_is_visible_before_it_is_on_disk() {
-    let (disk, store) = start(Options::default());
+    let (disk, store) = start_on_scripted_disk(Options::default());
     let mut watch = store.watch("/", Revision::FIRST).unwrap();
-    let commit = begin(&store, create("/a", "1"));
+    let commit = enqueue_commit(&store, create("/a", "1"));
     disk.wait_for(1).await;
     assert_eq!(read(&store, "/a").await, None);
     assert_eq!(store.status().revision, Revision::FIRST);
@@ -107,12 +107,12 @@ async fn nothing_is_visible_before_it_is_on_disk() {
 }
 
 #[tokio::test]
-async fn changes_that_wait_go_to_disk_together_with_consecutive_revisions() {
-    let (disk, store) = start(Options::default());
-    let first = begin(&store, create("/first", "1"));
+async fn queued_changes_are_written_in_one_append_with_consecutive_revisions() {
+    let (disk, store) = start_on_scripted_disk(Options::default());
+    let first = enqueue_commit(&store, create("/first", "1"));
     disk.wait_for(1).await;
     let waiting: Vec<_> =
-        (0..10).map(|number| begin(&store, create(&format!("/{number}"), "1"))).collect();
+        (0..10).map(|number| enqueue_commit(&store, create(&format!("/{number}"), "1"))).collect();
     disk.act(DiskOutcome::Work);
     disk.act(DiskOutcome::Work);
     first.await.unwrap();
@@ -124,13 +124,13 @@ async fn changes_that_wait_go_to_disk_together_with_consecutive_revisions() {
 }
 
 #[tokio::test]
-async fn changes_of_one_key_that_wait_together_are_decided_one_after_the_other() {
-    let (disk, store) = start(Options::default());
-    let first = begin(&store, create("/first", "1"));
+async fn queued_changes_of_one_key_are_each_checked_against_the_previous_result() {
+    let (disk, store) = start_on_scripted_disk(Options::default());
+    let first = enqueue_commit(&store, create("/first", "1"));
     disk.wait_for(1).await;
-    let created = begin(&store, create("/a", "1"));
-    let late = begin(&store, create("/a", "2"));
-    let updated = begin(&store, update("/a", "3", Revision(3)));
+    let created = enqueue_commit(&store, create("/a", "1"));
+    let late = enqueue_commit(&store, create("/a", "2"));
+    let updated = enqueue_commit(&store, update("/a", "3", Revision(3)));
     drop(disk.acts);
     first.await.unwrap();
     assert_eq!(created.await.unwrap().revision, Revision(3));
@@ -139,14 +139,14 @@ async fn changes_of_one_key_that_wait_together_are_decided_one_after_the_other()
 }
 
 #[tokio::test]
-async fn changes_that_wait_together_do_not_overfill_the_store_together() {
+async fn the_size_limit_counts_earlier_changes_in_the_same_group_commit() {
     let options = Options { total_bytes_max: 1000, ..Options::default() };
-    let (disk, store) = start(options);
-    let first = begin(&store, create("/first", "1"));
+    let (disk, store) = start_on_scripted_disk(options);
+    let first = enqueue_commit(&store, create("/first", "1"));
     disk.wait_for(1).await;
     let large = |key| Change::Create { key: Key::new(key), value: Bytes::from(vec![0; 500]) };
-    let fits = begin(&store, large("/a"));
-    let full = begin(&store, large("/b"));
+    let fits = enqueue_commit(&store, large("/a"));
+    let full = enqueue_commit(&store, large("/b"));
     drop(disk.acts);
     first.await.unwrap();
     fits.await.unwrap();
@@ -155,8 +155,8 @@ async fn changes_that_wait_together_do_not_overfill_the_store_together() {
 
 #[tokio::test]
 async fn a_cancelled_change_is_still_committed() {
-    let (disk, store) = start(Options::default());
-    drop(begin(&store, create("/a", "1")));
+    let (disk, store) = start_on_scripted_disk(Options::default());
+    drop(enqueue_commit(&store, create("/a", "1")));
     drop(disk.acts);
     store.commit(create("/b", "1")).await.unwrap();
     assert_eq!(read(&store, "/a").await.unwrap().modified, Revision(2));
@@ -164,7 +164,7 @@ async fn a_cancelled_change_is_still_committed() {
 
 #[tokio::test]
 async fn a_disk_that_fails_makes_the_store_read_only() {
-    let (disk, store) = start(Options::default());
+    let (disk, store) = start_on_scripted_disk(Options::default());
     disk.act(DiskOutcome::Work);
     store.commit(create("/a", "1")).await.unwrap();
     disk.act(DiskOutcome::Fail);
@@ -180,12 +180,12 @@ async fn a_disk_that_fails_makes_the_store_read_only() {
 
 #[tokio::test]
 async fn a_writer_panic_makes_the_store_read_only_and_fails_waiting_changes() {
-    let (disk, store) = start(Options::default());
+    let (disk, store) = start_on_scripted_disk(Options::default());
     disk.act(DiskOutcome::Work);
     store.commit(create("/a", "1")).await.unwrap();
-    let broken = begin(&store, create("/b", "1"));
+    let broken = enqueue_commit(&store, create("/b", "1"));
     disk.wait_for(2).await;
-    let behind = begin(&store, create("/c", "1"));
+    let behind = enqueue_commit(&store, create("/c", "1"));
     disk.act(DiskOutcome::Panic);
     assert!(matches!(broken.await, Err(Error::ReadOnly(_))));
     assert!(matches!(behind.await, Err(Error::ReadOnly(_))));
@@ -197,9 +197,9 @@ async fn a_writer_panic_makes_the_store_read_only_and_fails_waiting_changes() {
 
 #[tokio::test]
 async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
-    let (disk, store) = start(Options::default());
+    let (disk, store) = start_on_scripted_disk(Options::default());
     let mut watch = store.watch("/", Revision::FIRST).unwrap();
-    drop(begin(&store, create("/a", "1")));
+    drop(enqueue_commit(&store, create("/a", "1")));
     let mut dropped = tokio::task::spawn_blocking(|| drop(store));
     tokio::select! {
         _ = &mut dropped => panic!("the change is not on disk yet"),
@@ -212,16 +212,16 @@ async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
 
 #[tokio::test]
 async fn a_disk_that_never_responds_is_a_failure_but_a_slow_or_idle_one_is_not() {
-    let (disk, store) = start(Options::default());
+    let (disk, store) = start_on_scripted_disk(Options::default());
     let failure_after = |ticks| {
         (0..ticks).for_each(|_| store.progress.tick());
         store.status().failure
     };
     assert_eq!(failure_after(STALLED_TICKS), None, "no write waits");
-    let mut commit = begin(&store, create("/0", "1"));
+    let mut commit = enqueue_commit(&store, create("/0", "1"));
     for number in 1..5 {
         disk.wait_for(number).await;
-        let next = begin(&store, create(&format!("/{number}"), "1"));
+        let next = enqueue_commit(&store, create(&format!("/{number}"), "1"));
         assert_eq!(failure_after(STALLED_TICKS / 2), None, "writes always wait, but they end");
         disk.act(DiskOutcome::Work);
         std::mem::replace(&mut commit, next).await.unwrap();
@@ -234,16 +234,16 @@ async fn a_disk_that_never_responds_is_a_failure_but_a_slow_or_idle_one_is_not()
 }
 
 #[tokio::test]
-async fn a_queue_that_is_held_by_futures_which_nobody_polls_is_a_failure() {
-    let (disk, store) = start(Options::default());
-    let queue = |number: usize| begin(&store, create(&format!("/{number}"), "1"));
+async fn a_write_queue_blocked_by_unpolled_futures_is_reported_as_a_stall() {
+    let (disk, store) = start_on_scripted_disk(Options::default());
+    let queue = |number: usize| enqueue_commit(&store, create(&format!("/{number}"), "1"));
     drop(queue(0));
     disk.wait_for(1).await;
     let queued: Vec<_> = (1..=REQUESTS_MAX).map(queue).collect();
     let unpolled: Vec<_> = (1..=REQUESTS_MAX).map(queue).collect();
     drop(disk.acts);
     futures_util::future::try_join_all(queued).await.unwrap();
-    let blocked = begin(&store, create("/blocked", "1"));
+    let blocked = enqueue_commit(&store, create("/blocked", "1"));
     (0..STALLED_TICKS).for_each(|_| store.progress.tick());
     assert!(store.status().failure.is_some());
     drop(unpolled);
@@ -253,9 +253,9 @@ async fn a_queue_that_is_held_by_futures_which_nobody_polls_is_a_failure() {
 
 #[tokio::test]
 async fn dropping_the_store_does_not_wait_for_ever_for_a_dead_disk() {
-    let (_disk, store) = start(Options::default());
+    let (_disk, store) = start_on_scripted_disk(Options::default());
     let mut watch = store.watch("/", Revision::FIRST).unwrap();
-    drop(begin(&store, create("/a", "1")));
+    drop(enqueue_commit(&store, create("/a", "1")));
     let progress = Arc::clone(&store.progress);
     let dropping = std::thread::spawn(|| drop(store));
     assert!(watch.next().await.is_err());

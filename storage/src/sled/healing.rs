@@ -80,13 +80,13 @@ impl<J: Journal> JournalWriter<J> {
                 tracing::error!(%error, "a change on disk conflicts with the index");
             }
         }
-        if !self.engine.holds(recovered.revision, &recovered.entries) {
+        if !self.engine.has_exact_contents(recovered.revision, &recovered.entries) {
             self.disk_failure.is_permanent = true;
             self.engine
                 .fail("the disk lost changes that were acknowledged; they are kept in memory only");
             return;
         }
-        self.engine.heal();
+        self.engine.clear_failure();
         tracing::warn!("the store takes changes again");
     }
 }

@@ -19,7 +19,7 @@ async fn value(store: &Sled, key: &str) -> Option<Bytes> {
     store.get(&Key::new(key), At::Latest).await.unwrap().value.map(|read| read.value)
 }
 
-async fn until_healed(store: &Sled, faults: &Faults) {
+async fn clear_fault_and_wait_for_recovery(store: &Sled, faults: &Faults) {
     faults.set(None);
     wait_for("the store to heal")
         .until_async(async || store.status(), |status| status.failure.is_none() && !status.full)
@@ -88,7 +88,7 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
         assert_eq!(value(&store, "/a").await.unwrap(), "1", "reads go on, {fault:?}");
         store.compact(Revision(2)).await.unwrap();
 
-        until_healed(&store, &faults).await;
+        clear_fault_and_wait_for_recovery(&store, &faults).await;
         let expected = if made { "2" } else { "1" };
         assert_eq!(value(&store, "/a").await.unwrap(), expected, "{fault:?}");
         let revision = store.commit(create("/b", "1")).await.unwrap().revision;
@@ -126,7 +126,7 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
     for commit in waiting {
         assert!(matches!(commit.await, Err(Error::ReadOnly(_))));
     }
-    until_healed(&store, &faults).await;
+    clear_fault_and_wait_for_recovery(&store, &faults).await;
     let found = store.range("/", At::Latest, Page::default()).await.unwrap();
     let keys: Vec<_> =
         found.value.iter().map(|entry| (entry.key.as_str(), entry.modified.0)).collect();
@@ -148,7 +148,7 @@ async fn a_full_disk_takes_deletions_and_loses_nothing() {
     let deleted = store.commit(delete("/b", Revision(3))).await.unwrap().revision;
     store.compact(deleted).await.unwrap();
     assert_eq!(value(&store, "/a").await.unwrap(), "1");
-    until_healed(&store, &faults).await;
+    clear_fault_and_wait_for_recovery(&store, &faults).await;
     store.commit(create("/c", "1")).await.unwrap();
 }
 
@@ -164,7 +164,7 @@ async fn a_corrupt_disk_is_read_only_until_it_recovers() {
     wait_for_count("two attempts to reopen the disk", &monitor.reopens, 2).await;
     assert!(store.status().failure.is_some());
     assert_eq!(value(&store, "/a").await.unwrap(), "1");
-    until_healed(&store, &faults).await;
+    clear_fault_and_wait_for_recovery(&store, &faults).await;
     store.commit(create("/b", "1")).await.unwrap();
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::directory::blob_files;
-use super::errors::unusable;
+use super::errors::unusable_store_error;
 use super::journal::Durability;
 use super::layout::LogRecord;
 use super::log::{FORMAT_KEY, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY, SledLog};
@@ -44,22 +44,22 @@ pub fn check(directory: &Path) -> Result<Checked, Error> {
         |copy| inspect(copy, directory),
         |inspection| inspection.broken.is_empty(),
     )?;
-    Ok(inspection.done())
+    Ok(inspection.into_report())
 }
 
 fn inspect(directory: &Path, name: &Path) -> Result<StoreInspection, Error> {
-    let mut log = SledLog::open_unread(directory, name, Durability::Synced)?;
+    let mut log = SledLog::open_without_reading_records(directory, name, Durability::Synced)?;
     let mut inspection = StoreInspection::default();
     inspection.check_names(&log);
     for read in log.records() {
         match read {
-            Ok(record) => inspection.record(record),
+            Ok(record) => inspection.check_record(record),
             Err(error) => inspection.broken.push(error.to_string()),
         }
     }
     // Sync even though this only read, because reading can make sled write blob files.
     if let Err(error) = log.sync() {
-        inspection.broken.push(unusable(name, &error).to_string());
+        inspection.broken.push(unusable_store_error(name, &error).to_string());
     }
     inspection.revision = inspection.revision.max(log.floor);
     if let Err(error) = log.tip.check(inspection.revision) {
@@ -101,7 +101,7 @@ impl StoreInspection {
     }
 
     /// Checks the next record. Records come oldest first.
-    fn record(&mut self, record: LogRecord) {
+    fn check_record(&mut self, record: LogRecord) {
         self.records += 1;
         self.revision = self.revision.max(record.revision);
         if let Some(why) = self.inconsistency(&record) {
@@ -133,7 +133,7 @@ impl StoreInspection {
         }
     }
 
-    fn done(mut self) -> Checked {
+    fn into_report(mut self) -> Checked {
         if self.blobs > 0 {
             self.broken.push(format!(
                 "{} values are files of their own; `storage compact` moves them into the log",

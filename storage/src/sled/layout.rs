@@ -9,8 +9,9 @@ use sled::IVec;
 
 use crate::backend::{Error, Key, Revision};
 
-/// The maximum size of a chunk. sled moves a leaf larger than a quarter of a segment to a blob file.
-/// A leaf has at most seventeen values as long as none is removed, which would make leaves merge.
+/// The maximum size of a chunk. sled moves a leaf larger than a quarter of a segment to a blob
+/// file. A leaf has at most seventeen values as long as none is removed, which would make leaves
+/// merge.
 pub(super) const CHUNK_BYTES_MAX: usize = 28_000;
 
 /// One change in the log.

@@ -10,7 +10,7 @@ use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
 
 use super::directory::{BLOBS, LOG, ignore_not_found};
-use super::errors::{at, unusable};
+use super::errors::{with_path_context, unusable_store_error};
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
 use super::live::LiveRecords;
@@ -71,7 +71,7 @@ struct BlobFiles {
 
 impl BlobFiles {
     fn open(path: &Path) -> io::Result<Self> {
-        let directory = File::open(path).map_err(at(path))?;
+        let directory = File::open(path).map_err(with_path_context(path))?;
         Ok(Self { listing: Dir::read_from(&directory)?, directory, synced: BTreeSet::new() })
     }
 
@@ -108,30 +108,30 @@ impl SledLog {
         name: &Path,
         durability: Durability,
     ) -> Result<(Self, LiveRecords), Error> {
-        let mut log = Self::open_unread(directory, name, durability)?;
+        let mut log = Self::open_without_reading_records(directory, name, durability)?;
         let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
         for record in log.records() {
-            let record = record.map_err(|error| unusable(name, &io::Error::other(error)))?;
+            let record = record.map_err(|error| unusable_store_error(name, &io::Error::other(error)))?;
             record_bytes += record.bytes();
             live.apply(record);
         }
         log.record_bytes = record_bytes;
         log.tip.check(live.revision)?;
-        log.sync().map_err(|error| unusable(name, &error))?;
+        log.sync().map_err(|error| unusable_store_error(name, &error))?;
         Ok((log, live))
     }
 
     /// Opens the log and checks its format, without reading the records.
-    pub(super) fn open_unread(
+    pub(super) fn open_without_reading_records(
         directory: &Path,
         name: &Path,
         durability: Durability,
     ) -> Result<Self, Error> {
         let mut log = Self::open_files(directory, name, durability)
-            .map_err(|error| unusable(name, &error))?;
+            .map_err(|error| unusable_store_error(name, &error))?;
         log.check_format(name)?;
-        log.floor = log.read_floor().map_err(|error| unusable(name, &error))?;
+        log.floor = log.read_revision_floor().map_err(|error| unusable_store_error(name, &error))?;
         Ok(log)
     }
 
@@ -165,7 +165,7 @@ impl SledLog {
     }
 
     fn check_format(&self, name: &Path) -> Result<(), Error> {
-        match self.meta.get(FORMAT_KEY).map_err(|error| unusable(name, &error.into()))? {
+        match self.meta.get(FORMAT_KEY).map_err(|error| unusable_store_error(name, &error.into()))? {
             Some(format) if format == FORMAT => Ok(()),
             Some(format) => Err(Error::Corrupt(format!(
                 "the store in {} has format {}, this version reads format {}",
@@ -179,12 +179,12 @@ impl SledLog {
             ))),
             None => {
                 let begun = self.meta.insert(FORMAT_KEY, FORMAT);
-                begun.map(drop).map_err(|error| unusable(name, &error.into()))
+                begun.map(drop).map_err(|error| unusable_store_error(name, &error.into()))
             }
         }
     }
 
-    fn read_floor(&self) -> io::Result<Revision> {
+    fn read_revision_floor(&self) -> io::Result<Revision> {
         let Some(bytes) = self.meta.get(REVISION_KEY)? else { return Ok(Revision::FIRST) };
         let bytes = bytes.as_ref().try_into();
         let bytes = bytes.map_err(|_| io::Error::other("the stored revision is damaged"))?;
@@ -251,7 +251,8 @@ impl SledLog {
         self.blobs.as_ref().is_some_and(|blobs| !blobs.synced.is_empty())
     }
 
-    /// Adds records to a log that is not yet in use. A crash before [`Self::seal`] can ruin it.
+    /// Adds records to a log that is not yet in use. A crash before
+    /// [`Self::store_revision_and_sync`] can ruin it.
     pub(super) fn fill(&mut self, records: &[LogRecord]) -> io::Result<()> {
         for (key, chunk) in records.iter().flat_map(LogRecord::chunks) {
             self.record_bytes += chunk.len() as u64;
@@ -264,7 +265,7 @@ impl SledLog {
 
     /// Syncs a filled log. Stores the revision separately, because no record has it if the last
     /// change was a deletion.
-    pub(super) fn seal(&mut self, revision: Revision) -> io::Result<()> {
+    pub(super) fn store_revision_and_sync(&mut self, revision: Revision) -> io::Result<()> {
         self.meta.insert(REVISION_KEY, revision.0.to_be_bytes().as_slice())?;
         self.floor = revision;
         self.sync()

@@ -75,7 +75,7 @@ pub struct Sled {
 }
 
 /// Creates a tracing span that adds the store's path to the log lines of its threads.
-fn span_of(directory: &Path) -> tracing::Span {
+fn tracing_span_for(directory: &Path) -> tracing::Span {
     tracing::error_span!("store", path = %directory.display())
 }
 
@@ -88,7 +88,7 @@ impl Sled {
     /// [`Error::Corrupt`], with the cause and a remedy.
     pub fn open(directory: &Path, options: Options) -> Result<Self, Error> {
         let (disk, recovered) = DiskJournal::open(directory)?;
-        span_of(directory).in_scope(|| Self::start(disk, recovered, options))
+        tracing_span_for(directory).in_scope(|| Self::start(disk, recovered, options))
     }
 
     /// Like [`Self::open`], for a test's server: writes survive a kill, but not a power failure.
@@ -102,7 +102,7 @@ impl Sled {
     #[doc(hidden)]
     pub fn open_unsynced(directory: &Path) -> Result<Self, Error> {
         let (disk, recovered) = DiskJournal::open_unsynced(directory)?;
-        span_of(directory).in_scope(|| Self::start(disk, recovered, Options::default()))
+        tracing_span_for(directory).in_scope(|| Self::start(disk, recovered, Options::default()))
     }
 
     /// Like [`Self::open`], with injected disk faults.
@@ -117,7 +117,7 @@ impl Sled {
     ) -> Result<Self, Error> {
         let (journal, recovered) = DiskJournal::open(directory)?;
         let journal = FaultyJournal { journal, faults: faults.clone() };
-        span_of(directory).in_scope(|| Self::start(journal, recovered, options))
+        tracing_span_for(directory).in_scope(|| Self::start(journal, recovered, options))
     }
 
     fn start(journal: impl Journal, recovered: Contents, options: Options) -> Result<Self, Error> {
@@ -126,7 +126,7 @@ impl Sled {
         index.packs_history = true;
         let engine = Arc::new(StoreEngine::new(index, options));
         let progress = Arc::<StallDetector>::default();
-        let _observer = Arc::clone(&progress).observe().map_err(no_thread)?;
+        let _observer = Arc::clone(&progress).spawn_tick_thread().map_err(no_thread)?;
         let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
         let writer = JournalWriter::new(Arc::clone(&engine), journal, Arc::clone(&progress));
         let span = tracing::Span::current();
@@ -144,12 +144,12 @@ impl Sled {
         })
     }
 
-    fn commit_in(
+    fn commit_with_space_class(
         &self,
         room: SpaceClass,
         change: Change,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let is_of_start = self.starting.upgrade().is_some_and(|starting| starting.covers(&change));
+        let is_of_start = self.starting.upgrade().is_some_and(|starting| starting.try_charge(&change));
         let room = if is_of_start { SpaceClass::Reserve } else { room };
         Box::pin(self.submit(move |reply| WriterRequest::Commit { change, room, reply }))
     }
@@ -160,7 +160,7 @@ impl Sled {
     ) -> Result<T, Error> {
         let requests = self.requests.as_ref().ok_or(Error::Closed)?;
         let (sender, result) = tokio::sync::oneshot::channel();
-        let reply = ReplySender { sender, waiting: self.progress.wait() };
+        let reply = ReplySender { sender, waiting: self.progress.track_waiting_write() };
         // A closed channel means that the writer thread has failed, so report its failure.
         let gone = || {
             let failure = self.engine.failure();
@@ -215,7 +215,7 @@ impl Backend for Sled {
     }
 
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.commit_in(SpaceClass::Usual, change)
+        self.commit_with_space_class(SpaceClass::Usual, change)
     }
 
     fn commit_fenced(
@@ -223,7 +223,7 @@ impl Backend for Sled {
         change: Change,
         fence: Fence,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.commit_in(fence.into(), change)
+        self.commit_with_space_class(fence.into(), change)
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::directory::{StoreDirectory, Workspace};
-use super::errors::{catch_damage, unusable};
+use super::errors::{catch_panic_as_corruption, unusable_store_error};
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
@@ -36,7 +36,7 @@ pub(super) fn with_copy<T>(
     is_whole: fn(&T) -> bool,
 ) -> Result<T, Error> {
     require_store(path)?;
-    let directory = StoreDirectory::lock(path).map_err(|error| unusable(path, &error))?;
+    let directory = StoreDirectory::lock(path).map_err(|error| unusable_store_error(path, &error))?;
     let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
     match try_sources(&directory, &elsewhere, &read, is_whole)? {
         (_, Some(result)) => Ok(result),
@@ -55,9 +55,9 @@ fn read_in_place<T>(
     source: &RecoverySource,
     read: impl FnOnce(&Path) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let failed = |error| unusable(&directory.name, &error);
+    let failed = |error| unusable_store_error(&directory.name, &error);
     let prepared = directory.prepare_opening(source).map_err(failed);
-    let result = prepared.and_then(|()| catch_damage(&directory.name, || read(&directory.path)));
+    let result = prepared.and_then(|()| catch_panic_as_corruption(&directory.name, || read(&directory.path)));
     let result = result.inspect_err(|_| directory.restore_snapshots())?;
     directory.finish_opening().map_err(failed)?;
     Ok(result)
@@ -72,7 +72,7 @@ fn try_sources<T>(
     read: impl Fn(&Path) -> Result<T, Error>,
     is_whole: fn(&T) -> bool,
 ) -> Result<(RecoverySource, Option<T>), Error> {
-    let failed = |error| unusable(&directory.name, &error);
+    let failed = |error| unusable_store_error(&directory.name, &error);
     let log = directory.lock_log().map_err(failed)?;
     let RecoverySources { likeliest, others, is_certain } =
         RecoverySources::find(directory, log.as_ref()).map_err(failed)?;
@@ -82,7 +82,7 @@ fn try_sources<T>(
     let needed_bytes = directory.bytes().map_err(failed)? + spare_bytes;
     let read_copy = |source: &RecoverySource| {
         let copy = PrivateCopy::make(directory, source, elsewhere, needed_bytes).map_err(failed)?;
-        copy.map(|copy| catch_damage(&directory.name, || read(&copy.0))).transpose()
+        copy.map(|copy| catch_panic_as_corruption(&directory.name, || read(&copy.0))).transpose()
     };
     let first = read_copy(&likeliest);
     if !first.as_ref().is_ok_and(|result| result.as_ref().is_none_or(is_whole)) {

@@ -48,7 +48,7 @@ impl LogRewrite {
 
     /// Tells the rewrite that `record` was appended to the old log, so that it can adjust its pace
     /// and carry over a deletion.
-    pub(super) fn follow(&mut self, record: &LogRecord) {
+    pub(super) fn track_appended_record(&mut self, record: &LogRecord) {
         self.written_bytes += record.bytes();
         if record.value.is_none() && record.created <= self.copied {
             self.deletions.push(record.clone());
@@ -77,7 +77,7 @@ impl LogRewrite {
         self.log.fill(&records)?;
         let is_complete = live.after(self.copied).next().is_none();
         if is_complete {
-            self.log.seal(live.revision)?;
+            self.log.store_revision_and_sync(live.revision)?;
         }
         Ok(is_complete)
     }

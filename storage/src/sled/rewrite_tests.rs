@@ -66,7 +66,7 @@ impl TestStore {
         let copy = copy_of(path);
         let has_two_logs = path.join("db.rewritten").exists();
         assert!(
-            has_two_logs || is_certain(copy.path()),
+            has_two_logs || opens_without_trial_copy(copy.path()),
             "it would not open without room for a copy"
         );
         let checked = tools::check(copy.path()).unwrap();
@@ -87,7 +87,7 @@ impl TestStore {
     }
 }
 
-pub(super) fn is_certain(path: &Path) -> bool {
+pub(super) fn opens_without_trial_copy(path: &Path) -> bool {
     let directory = directory::StoreDirectory::lock(path).unwrap();
     source::RecoverySources::find(&directory, directory.lock_log().unwrap().as_ref())
         .unwrap()
@@ -161,16 +161,16 @@ fn an_interrupted_swap_of_an_earlier_version_is_completed_only_if_the_old_log_is
 }
 
 #[test]
-fn a_log_whose_blob_files_a_swap_has_removed_needs_a_trial() {
+fn an_interrupted_swap_with_missing_blob_files_requires_a_trial_copy() {
     let folder = tempdir().unwrap();
     let path = folder.path();
     let (log, _) = opening::open(&directory::StoreDirectory::lock(path).unwrap()).unwrap();
     log.db.insert("large", vec![1; 600_000]).unwrap();
     drop(log);
     fs::write(path.join("db.rewritten"), "").unwrap();
-    assert!(is_certain(path));
+    assert!(opens_without_trial_copy(path));
     fs::remove_file(&blob_files(path).unwrap()[0]).unwrap();
-    assert!(!is_certain(path));
+    assert!(!opens_without_trial_copy(path));
 }
 
 #[test]
@@ -279,7 +279,7 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
     tip::TipFile::open(folder.path(), folder.path()).unwrap().write(Revision(2)).unwrap();
-    assert!(is_certain(folder.path()), "the tip's record is in the blob file");
+    assert!(opens_without_trial_copy(folder.path()), "the tip's record is in the blob file");
 
     let mut subject = TestStore::open(folder.path());
     assert_eq!(subject.entries.len(), 1);
@@ -299,7 +299,7 @@ fn a_store_is_read_after_a_kill_in_the_middle_of_a_snapshot() {
 }
 
 #[test]
-fn a_store_is_made_after_a_kill_in_the_middle_of_its_settings() {
+fn a_new_store_opens_despite_a_half_written_settings_file() {
     let folder = tempdir().unwrap();
     let without_checksum = "segment_size: 2097152\nuse_compression: false\nversion: 0.34\n";
     fs::write(folder.path().join("conf"), without_checksum).unwrap();

@@ -1,4 +1,5 @@
-//! Looks for damage in a log without changing it, which sled cannot do. Reads the format of sled 0.34.
+//! Looks for damage in a log without changing it, which sled cannot do. Reads the format of sled
+//! 0.34.
 //!
 //! A "position" is a logical offset into everything ever written to the log. It differs from the
 //! offset in the file, because sled reuses the file's segments.
@@ -201,9 +202,9 @@ impl<'a> LogMessage<'a> {
     fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
         let (checksum, checked) = bytes.split_first_chunk()?;
         let (kind, mut rest) = checked.split_first()?;
-        let length = usize::try_from(take_number(&mut rest)?).ok()?;
-        let segment_number = take_number(&mut rest)?;
-        let _page = take_number(&mut rest)?;
+        let length = usize::try_from(take_varint(&mut rest)?).ok()?;
+        let segment_number = take_varint(&mut rest)?;
+        let _page = take_varint(&mut rest)?;
         let header = &checked[..checked.len() - rest.len()];
         let body = rest.get(..length)?;
         let mut hasher = crc32fast::Hasher::new();
@@ -236,39 +237,40 @@ impl<'a> LogMessage<'a> {
     fn revision(&self) -> Option<Revision> {
         let mut rest = self.body;
         if self.kind == NODE_KIND {
-            // Two page numbers, a flag and the length of the keys' prefix precede the node's bounds.
-            take_number(&mut rest)?;
-            take_number(&mut rest)?;
+            // Two page numbers, a flag and the length of the keys' prefix precede the node's
+            // bounds.
+            take_varint(&mut rest)?;
+            take_varint(&mut rest)?;
             rest = rest.get(2..)?;
-            take_last_text(&mut rest, 2)?;
+            take_last_byte_string(&mut rest, 2)?;
         }
         // A zero marks a node as a leaf, and a change as an insertion.
-        let entries = match (self.kind, take_number(&mut rest)?) {
-            (NODE_KIND, 0) => take_number(&mut rest)?,
+        let entries = match (self.kind, take_varint(&mut rest)?) {
+            (NODE_KIND, 0) => take_varint(&mut rest)?,
             (CHANGE_KIND, 0) => 1,
             _ => return None,
         };
-        let key = take_last_text(&mut rest, entries)?;
+        let key = take_last_byte_string(&mut rest, entries)?;
         if key != REVISION_KEY.as_bytes() {
             return chunk_revision(key);
         }
-        let floor = take_last_text(&mut rest, entries)?;
+        let floor = take_last_byte_string(&mut rest, entries)?;
         Some(Revision(u64::from_be_bytes(floor.try_into().ok()?)))
     }
 }
 
 /// Reads `count` byte strings, each after its length, and returns the last one.
-fn take_last_text<'a>(bytes: &mut &'a [u8], count: u64) -> Option<&'a [u8]> {
+fn take_last_byte_string<'a>(bytes: &mut &'a [u8], count: u64) -> Option<&'a [u8]> {
     let mut last = None;
     for _ in 0..count {
-        let length = usize::try_from(take_number(bytes)?).ok()?;
+        let length = usize::try_from(take_varint(bytes)?).ok()?;
         last = Some(bytes.split_off(..length)?);
     }
     last
 }
 
 /// Consumes one of sled's variable-length integers, whose first byte says how many bytes follow.
-fn take_number(bytes: &mut &[u8]) -> Option<u64> {
+fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut next = || bytes.split_off_first().copied().map(u64::from);
     match next()? {
         small @ ..=240 => Some(small),

@@ -52,7 +52,7 @@ impl RecoverySources {
                 needless.push(RecoverySource::LogWithSnapshot(snapshot));
             }
         }
-        let has_rewritten = directory.rewritten().exists();
+        let has_rewritten = directory.legacy_rewritten_log_path().exists();
         // After an interrupted log swap, the old log is still usable unless its blob files were
         // already removed.
         let may_need_rewritten = has_rewritten && scan.has_missing_blob;

@@ -28,7 +28,7 @@ impl WaitingWrite {
     /// Marks the write as answered, which resets the stall timer. Merely dropping the guard does
     /// not.
     pub(super) fn finish(self) {
-        self.0.advance();
+        self.0.record_progress();
     }
 }
 
@@ -40,7 +40,7 @@ impl Drop for WaitingWrite {
 
 impl StallDetector {
     /// Spawns a thread that calls `tick` periodically until the returned sender is dropped.
-    pub(super) fn observe(self: Arc<Self>) -> io::Result<SyncSender<()>> {
+    pub(super) fn spawn_tick_thread(self: Arc<Self>) -> io::Result<SyncSender<()>> {
         let (stop, stopped) = sync_channel(0);
         let span = tracing::Span::current();
         std::thread::Builder::new().name("storage-stalls".to_owned()).spawn(move || {
@@ -51,13 +51,13 @@ impl StallDetector {
         Ok(stop)
     }
 
-    pub(super) fn wait(self: &Arc<Self>) -> WaitingWrite {
+    pub(super) fn track_waiting_write(self: &Arc<Self>) -> WaitingWrite {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         WaitingWrite(Arc::clone(self))
     }
 
     /// Resets the stall timer, because the writer has made progress or no write is waiting.
-    pub(super) fn advance(&self) {
+    pub(super) fn record_progress(&self) {
         if self.ticks.swap(0, Ordering::Relaxed) >= STALLED_TICKS {
             tracing::warn!("writes are no longer stalled");
         }
@@ -66,7 +66,7 @@ impl StallDetector {
     pub(super) fn tick(&self) {
         let waiting = self.waiting.load(Ordering::Relaxed);
         if waiting == 0 {
-            self.advance();
+            self.record_progress();
         } else if self.ticks.fetch_add(1, Ordering::Relaxed) + 1 == STALLED_TICKS {
             tracing::error!(waiting, "{STALLED}");
         }

@@ -30,7 +30,7 @@ impl StartupReserve {
         starting
     }
 
-    pub(super) fn covers(&self, change: &Change) -> bool {
+    pub(super) fn try_charge(&self, change: &Change) -> bool {
         let bytes = stored_bytes(change.key(), change.value());
         self.written_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= START_BYTES_MAX
     }

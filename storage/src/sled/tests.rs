@@ -17,7 +17,7 @@ async fn keys(store: &Sled) -> Vec<(String, u64, u64)> {
         .collect()
 }
 
-fn large(key: &str, bytes: usize, fill: u8) -> Change {
+fn create_with_size(key: &str, bytes: usize, fill: u8) -> Change {
     Change::Create { key: Key::new(key), value: Bytes::from(vec![fill; bytes]) }
 }
 
@@ -43,7 +43,7 @@ async fn writes_survive_a_restart() {
         store.commit(create("/b", "1")).await.unwrap();
         store.commit(update("/a", "2", first)).await.unwrap();
         store.commit(delete("/b", Revision(3))).await.unwrap();
-        store.commit(large("/large", 300_000, b'x')).await.unwrap();
+        store.commit(create_with_size("/large", 300_000, b'x')).await.unwrap();
         keys(&store).await
     };
     let store = open(directory.path());
@@ -52,7 +52,7 @@ async fn writes_survive_a_restart() {
 }
 
 #[tokio::test]
-async fn revisions_go_on_even_if_the_newest_record_was_compacted() {
+async fn the_revision_survives_a_restart_even_if_the_newest_record_was_compacted() {
     let directory = tempfile::tempdir().unwrap();
     {
         let store = open(directory.path());
@@ -79,11 +79,11 @@ async fn a_watch_from_before_a_restart_is_too_old() {
 }
 
 /// Overwrites a value often, with a compaction after each time; the disk must not grow with it.
-async fn overwrite(value_bytes: usize, rounds: u8, disk_bytes_max: u64) {
+async fn assert_disk_bounded_under_overwrites(value_bytes: usize, rounds: u8, disk_bytes_max: u64) {
     let directory = tempfile::tempdir().unwrap();
     {
         let store = open(directory.path());
-        let mut modified = store.commit(large("/a", value_bytes, 0)).await.unwrap().revision;
+        let mut modified = store.commit(create_with_size("/a", value_bytes, 0)).await.unwrap().revision;
         for round in 0..rounds {
             let value = Bytes::from(vec![round; value_bytes]);
             let change = Change::Update { key: Key::new("/a"), value, expected: modified };
@@ -101,12 +101,12 @@ async fn overwrite(value_bytes: usize, rounds: u8, disk_bytes_max: u64) {
 
 #[tokio::test]
 async fn the_disk_stays_bounded_under_overwrites_of_200_kilobytes() {
-    overwrite(200_000, 100, 20_000_000).await;
+    assert_disk_bounded_under_overwrites(200_000, 100, 20_000_000).await;
 }
 
 #[tokio::test]
 async fn the_disk_stays_bounded_under_overwrites_of_a_megabyte() {
-    overwrite(1_000_000, 40, 30_000_000).await;
+    assert_disk_bounded_under_overwrites(1_000_000, 40, 30_000_000).await;
 }
 
 #[tokio::test]
@@ -121,7 +121,7 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
         let mut last: Option<Change> = None;
         for round in 0..ROUNDS {
             let key = format!("/{writer}/{round}");
-            let created = store.commit(large(&key, VALUE_BYTES, round)).await.unwrap().revision;
+            let created = store.commit(create_with_size(&key, VALUE_BYTES, round)).await.unwrap().revision;
             if let Some(deletion) = last.replace(delete(&key, created)) {
                 store.commit(deletion).await.unwrap();
             }
@@ -141,11 +141,11 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
 async fn small_objects_between_large_overwrites_do_not_keep_the_file_large() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
-    let mut modified = store.commit(large("/hot", 500_000, 0)).await.unwrap().revision;
+    let mut modified = store.commit(create_with_size("/hot", 500_000, 0)).await.unwrap().revision;
     let value = "x".repeat(500_000);
     for round in 0..150 {
         modified = store.commit(update("/hot", &value, modified)).await.unwrap().revision;
-        store.commit(large(&format!("/small/{round}"), 200, 0)).await.unwrap();
+        store.commit(create_with_size(&format!("/small/{round}"), 200, 0)).await.unwrap();
         let bytes = disk_bytes(directory.path());
         assert!(bytes < 50_000_000, "{bytes} bytes after round {round}");
     }
@@ -156,7 +156,7 @@ async fn an_old_version_is_kept_as_a_difference() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let key = Key::new("/a");
-    let first = store.commit(large("/a", 5000, b'x')).await.unwrap().revision;
+    let first = store.commit(create_with_size("/a", 5000, b'x')).await.unwrap().revision;
     let read = async || store.get(&key, At::Exact(first)).await.unwrap().value.unwrap().value;
     let whole = read().await;
     store.commit(update("/a", &"x".repeat(5001), first)).await.unwrap();
@@ -170,15 +170,15 @@ async fn a_full_store_rejects_writes_and_accepts_deletions() {
     let directory = tempfile::tempdir().unwrap();
     let options = Options { value_bytes_max: 600, total_bytes_max: 1000 };
     let store = Sled::open(directory.path(), options).unwrap();
-    let created = store.commit(large("/a", 600, b'x')).await.unwrap().revision;
-    assert_eq!(store.commit(large("/b", 600, b'x')).await, Err(Error::NoSpace));
+    let created = store.commit(create_with_size("/a", 600, b'x')).await.unwrap().revision;
+    assert_eq!(store.commit(create_with_size("/b", 600, b'x')).await, Err(Error::NoSpace));
     assert_eq!(
-        store.commit(large("/c", 601, b'x')).await,
+        store.commit(create_with_size("/c", 601, b'x')).await,
         Err(Error::TooLarge { limit_bytes: 600 })
     );
     let deleted = store.commit(delete("/a", created)).await.unwrap().revision;
     store.compact(deleted).await.unwrap();
-    store.commit(large("/b", 600, b'x')).await.unwrap();
+    store.commit(create_with_size("/b", 600, b'x')).await.unwrap();
 }
 
 #[tokio::test]
@@ -206,7 +206,7 @@ async fn store_with_forty_keys() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     for number in 0..40 {
-        store.commit(large(&format!("/{number}"), 5_000, number)).await.unwrap();
+        store.commit(create_with_size(&format!("/{number}"), 5_000, number)).await.unwrap();
     }
     directory
 }

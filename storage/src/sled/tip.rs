@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use super::directory::ignore_not_found;
-use super::errors::at;
+use super::errors::with_path_context;
 use crate::backend::{Error, Revision};
 
 /// The name of the file in the store's directory.
@@ -28,7 +28,7 @@ impl TipFile {
         let path = name.join(NAME);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
-        let file = options.open(directory.join(NAME)).map_err(at(&path))?;
+        let file = options.open(directory.join(NAME)).map_err(with_path_context(&path))?;
         Ok(Self { file, path })
     }
 

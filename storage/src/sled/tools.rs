@@ -8,7 +8,7 @@ use tuning::Tunable;
 
 use super::directory::{LOG, StoreDirectory, Workspace};
 use super::disk::DiskJournal;
-use super::errors::{catch_panic, unusable};
+use super::errors::{catch_panic, unusable_store_error};
 use super::journal::Durability;
 use super::layout::LogRecord;
 use super::log::SledLog;
@@ -65,21 +65,21 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         return Err(taken(&directory.join(LOG)));
     }
     let records = records_of(contents)?;
-    let locked = StoreDirectory::lock(directory).map_err(|error| unusable(directory, &error))?;
-    if let Some(file) = locked.files().map_err(|error| unusable(directory, &error))?.first() {
+    let locked = StoreDirectory::lock(directory).map_err(|error| unusable_store_error(directory, &error))?;
+    if let Some(file) = locked.files().map_err(|error| unusable_store_error(directory, &error))?.first() {
         return Err(taken(file));
     }
     let built = catch_panic(|| {
         let workspace = locked.create_workspace(Workspace::Rewrite)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.fill(batch))?;
-        log.seal(contents.revision)?;
+        log.store_revision_and_sync(contents.revision)?;
         log.tip.write(contents.revision)?;
-        locked.adopt(&workspace)
+        locked.install_first_log(&workspace)
     });
     // Ignore a failed removal: leftover files are reported when the store is opened.
     drop(locked.remove_workspace(Workspace::Rewrite));
-    built.map_err(|error| failed(directory, &error))
+    built.map_err(|error| error_with_path(directory, &error))
 }
 
 /// Rewrites a store without its history, and atomically swaps it in. Needs disk space for both.
@@ -91,9 +91,9 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
     let (mut disk, _) = DiskJournal::open(directory)?;
-    let before_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
+    let before_bytes = disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
     while !disk.rewrite_step().map_err(|error| Error::Corrupt(error.to_string()))? {}
-    let after_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
+    let after_bytes = disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
     Ok(Compacted { before_bytes, after_bytes })
 }
 
@@ -117,7 +117,7 @@ pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
     match directory.join(LOG).metadata() {
         Ok(found) if found.is_file() => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-            Err(unusable(directory, &error))
+            Err(unusable_store_error(directory, &error))
         }
         _ => Err(Error::Corrupt(format!("there is no store in {}", directory.display()))),
     }
@@ -150,6 +150,6 @@ fn record(entry: &KeyValue) -> LogRecord {
     LogRecord::new(entry.modified, entry.created, entry.key.clone(), Some(&entry.value))
 }
 
-fn failed(directory: &Path, error: &dyn std::error::Error) -> Error {
+fn error_with_path(directory: &Path, error: &dyn std::error::Error) -> Error {
     Error::Corrupt(format!("{}: {error}", directory.display()))
 }

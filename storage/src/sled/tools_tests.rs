@@ -11,7 +11,7 @@ use super::*;
 use crate::conformance::{create, delete, update};
 
 /// Creates a store with some history, and returns its contents.
-async fn filled(directory: &Path) -> Contents {
+async fn create_store_with_history(directory: &Path) -> Contents {
     let store = Sled::open(directory, Options::default()).unwrap();
     store.commit(create("/a", "1")).await.unwrap();
     store.commit(create("/b", "1")).await.unwrap();
@@ -29,7 +29,7 @@ async fn filled(directory: &Path) -> Contents {
 async fn read_and_import_round_trip() {
     let folder = tempfile::tempdir().unwrap();
     let [from, to] = ["from", "to"].map(|name| folder.path().join(name));
-    let contents = filled(&from).await;
+    let contents = create_store_with_history(&from).await;
     assert_eq!(contents.revision, Revision(8), "the last change left nothing");
     assert_eq!(read(&from), Ok(contents.clone()));
     import(&to, &contents).unwrap();
@@ -46,7 +46,7 @@ async fn read_and_import_round_trip() {
 #[tokio::test]
 async fn inconsistent_contents_are_not_imported() {
     let folder = tempfile::tempdir().unwrap();
-    let contents = filled(&folder.path().join("from")).await;
+    let contents = create_store_with_history(&folder.path().join("from")).await;
     let to = folder.path().join("to");
     let spoilt: [fn(&mut Contents); 4] = [
         |contents| contents.revision = Revision(5),
@@ -109,7 +109,7 @@ fn a_missing_store_is_not_created() {
 async fn a_check_names_everything_that_is_broken() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("store");
-    let contents = filled(&directory).await;
+    let contents = create_store_with_history(&directory).await;
     assert_eq!(check(&directory).unwrap().broken, Vec::<String>::new());
     {
         let (mut log, _) = opening::open(&StoreDirectory::lock(&directory).unwrap()).unwrap();

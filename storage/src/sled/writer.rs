@@ -81,7 +81,7 @@ impl<J: Journal> JournalWriter<J> {
         let mut is_rewriting = self.maintain(MaintenanceCause::Routine);
         while self.receive(requests, &mut waiting, is_rewriting) {
             if syncs && last + waiting.len() >= CONCURRENT_MIN.get() {
-                gather(requests, &mut waiting);
+                wait_for_more_requests(requests, &mut waiting);
             }
             last = waiting.len();
             self.handle(waiting.drain(..));
@@ -126,7 +126,7 @@ impl<J: Journal> JournalWriter<J> {
                     if group.touches(change.key()) {
                         self.commit(std::mem::take(&mut group));
                     }
-                    self.admit(&mut group, change, room, reply);
+                    self.add_to_group_or_reject(&mut group, change, room, reply);
                 }
                 WriterRequest::Compacted(reply) => {
                     self.maintain(MaintenanceCause::Compacted);
@@ -138,7 +138,7 @@ impl<J: Journal> JournalWriter<J> {
     }
 
     /// Adds a change to the group, or replies with an error.
-    fn admit(
+    fn add_to_group_or_reject(
         &mut self,
         group: &mut CommitGroup,
         change: Change,
@@ -170,7 +170,7 @@ impl<J: Journal> JournalWriter<J> {
         self.commit(std::mem::take(group));
         let fits = |writer: &Self| writer.has_room(&mut CommitGroup::default(), change, room);
         while !fits(self) && self.maintain(MaintenanceCause::MakeRoom) {
-            self.progress.advance();
+            self.progress.record_progress();
         }
         if let Some(failure) = self.engine.failure() {
             return Err(Error::ReadOnly(failure));
@@ -276,7 +276,7 @@ impl CommitGroup {
 
 /// Waits briefly for more requests, so that they share one flush. A flush wakes sled's threads and
 /// syncs the file, so even a small flush costs more than the rest of a write.
-fn gather(requests: &mut mpsc::Receiver<WriterRequest>, waiting: &mut Vec<WriterRequest>) {
+fn wait_for_more_requests(requests: &mut mpsc::Receiver<WriterRequest>, waiting: &mut Vec<WriterRequest>) {
     for _ in 0..GATHER_ROUNDS_MAX {
         let before = waiting.len();
         std::thread::sleep(GATHER_PAUSE);

@@ -35,7 +35,7 @@ fn filter(prefix: &str, node: Option<u64>, label: Option<u64>) -> Filter {
     Filter { prefix: prefix.to_owned(), values: node.into_iter().chain(label).collect() }
 }
 
-fn filled(objects: u64, nodes: u64) -> Mutex<CacheState<Object>> {
+fn state_with_objects(objects: u64, nodes: u64) -> Mutex<CacheState<Object>> {
     let entries = (0..objects).map(|number| entry(number, number % nodes, Some(number % 3), 1));
     Mutex::new(CacheState::new(entries.collect(), Revision(1)))
 }
@@ -67,7 +67,7 @@ proptest! {
         filters in proptest::collection::vec(filters(), 1..5),
         changes in proptest::collection::vec((0..12u64, 0..3u64, proptest::option::of(0..3u64), any::<bool>()), 1..30),
     ) {
-        let state = filled(3 * SCANNED_MAX.get() as u64, 3);
+        let state = state_with_objects(3 * SCANNED_MAX.get() as u64, 3);
         let wanted = |filter: &Filter| EventFilter::Matching(filter.clone(), read);
         let mut watches: Vec<_> = filters.iter().map(|filter| watch(&state, filter)).collect();
         for ((number, node, label, deletes), revision) in changes.into_iter().zip(2..) {
@@ -99,8 +99,8 @@ proptest! {
 }
 
 #[test]
-fn a_change_and_a_list_look_only_at_their_own_node() {
-    let state = filled(5000, 500);
+fn watches_and_lists_filtered_by_node_do_not_visit_other_nodes() {
+    let state = state_with_objects(5000, 500);
     let of_node = |node| filter("/", Some(node), None);
     let watches: Vec<_> = (0..500).map(|node| watch(&state, &of_node(node))).collect();
     READS.set(0);
@@ -113,7 +113,7 @@ fn a_change_and_a_list_look_only_at_their_own_node() {
 
 #[test]
 fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
-    let state = filled(900, 900);
+    let state = state_with_objects(900, 900);
     let reads_of_second_list = |attribute: Attribute, value: &str| {
         let filter = Filter { prefix: "/".into(), values: vec![(attribute, value.into())] };
         list(&state, &filter);
@@ -129,7 +129,7 @@ fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
 
 #[test]
 fn an_idle_cache_frees_old_history_and_closed_watchers() {
-    let mut state = filled(1, 1).into_inner();
+    let mut state = state_with_objects(1, 1).into_inner();
     let first = Arc::downgrade(&state.get("/0/0").unwrap());
     let last = 2 * HISTORY_EVENTS_KEPT as u64;
     for revision in 2..=last {
@@ -141,15 +141,15 @@ fn an_idle_cache_frees_old_history_and_closed_watchers() {
     assert!(first.upgrade().is_some());
     state.prune(Revision(last));
     assert!(first.upgrade().is_none());
-    assert_eq!((state.history.len(), state.watchers.sweep()), (HISTORY_EVENTS_KEPT, 1));
+    assert_eq!((state.history.len(), state.watchers.remove_closed_watchers()), (HISTORY_EVENTS_KEPT, 1));
 }
 
 #[test]
 fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_meanwhile() {
-    thread_local!(static STATE: Mutex<CacheState<Object>> = filled(3000, 2));
+    thread_local!(static STATE: Mutex<CacheState<Object>> = state_with_objects(3000, 2));
     /// An attribute reader that changes the cache on its first call, while the index is being
     /// built.
-    fn interfering<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
+    fn read_and_change_cache<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
         if READS.get() == 0 {
             let changes = [
                 (EventKind::Put, entry(0, 7, None, 2)),
@@ -164,7 +164,7 @@ fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_mean
     READS.set(0);
     STATE.with(|state| {
         let count =
-            |node| select(state, &filter("/", Some(node), None), interfering, |_| ()).0.len();
+            |node| select(state, &filter("/", Some(node), None), read_and_change_cache, |_| ()).0.len();
         assert_eq!([7, 0, 1].map(count), [2, 1498, 1500]);
     });
 }

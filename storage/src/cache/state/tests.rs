@@ -14,23 +14,23 @@ fn entry(key: u8, revision: u64) -> NumberEntry {
 }
 
 /// Generates changes as (key, true for a put or false for a delete, revision increment).
-fn steps() -> impl Strategy<Value = Vec<(u8, bool, u64)>> {
+fn arbitrary_changes() -> impl Strategy<Value = Vec<(u8, bool, u64)>> {
     proptest::collection::vec((0..5u8, proptest::bool::weighted(0.7), 1..4u64), 1..40)
 }
 
 /// The keys of a list with the revisions of their last changes.
-fn summary<'a>(entries: impl IntoIterator<Item = &'a NumberEntry>) -> Vec<(String, u64)> {
+fn keys_and_revisions<'a>(entries: impl IntoIterator<Item = &'a NumberEntry>) -> Vec<(String, u64)> {
     let show = |entry: &NumberEntry| (entry.key.as_str().to_owned(), entry.object);
     entries.into_iter().map(show).collect()
 }
 
 fn list_at(state: &mut CacheState<u64>, revision: Revision) -> Option<Vec<(String, u64)>> {
     match state.list_at(revision) {
-        ListLookup::Cached(entries) => Some(summary(&*entries)),
+        ListLookup::Cached(entries) => Some(keys_and_revisions(&*entries)),
         ListLookup::Rollback(rollback) => {
             let list = rollback.list();
-            let entries = summary(&*list.entries);
-            state.keep(list);
+            let entries = keys_and_revisions(&*list.entries);
+            state.cache_snapshot(list);
             Some(entries)
         }
         ListLookup::TooOld => None,
@@ -40,7 +40,7 @@ fn list_at(state: &mut CacheState<u64>, revision: Revision) -> Option<Vec<(Strin
 proptest! {
     #[test]
     fn earlier_lists_match_the_model(
-        steps in steps(),
+        steps in arbitrary_changes(),
         asked in proptest::collection::vec(any::<proptest::sample::Index>(), 0..30),
     ) {
         let mut state = CacheState::new(vec![entry(0, 1)], Revision(1));
@@ -69,8 +69,8 @@ proptest! {
         }
         for (at, expected) in states.iter().enumerate() {
             let expected: Vec<_> = expected.clone().into_iter().collect();
-            let below = state.below_at("/1", Revision(at as u64 + 1)).unwrap().list();
-            prop_assert!(summary(&*below.entries).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
+            let below = state.rollback_for_prefix("/1", Revision(at as u64 + 1)).unwrap().list();
+            prop_assert!(keys_and_revisions(&*below.entries).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
             prop_assert_eq!(list_at(&mut state, Revision(at as u64 + 1)), Some(expected));
         }
         prop_assert!(list_at(&mut state, Revision(0)).is_none());
@@ -78,7 +78,7 @@ proptest! {
     }
 
     #[test]
-    fn initial_state_plus_events_gives_the_final_state(steps in steps(), start in 0..40usize) {
+    fn initial_state_plus_events_gives_the_final_state(steps in arbitrary_changes(), start in 0..40usize) {
         let mut state = CacheState::new(vec![entry(0, 1)], Revision(1));
         let mut revision = 1;
         let mut watches = Vec::new();
@@ -96,7 +96,7 @@ proptest! {
         }
         for mut watch in watches {
             let initial = match &watch.initial {
-                Some(list) => summary(&*list.entries),
+                Some(list) => keys_and_revisions(&*list.entries),
                 None => vec![("/0".to_owned(), 1)],
             };
             let mut objects: BTreeMap<_, _> = initial.into_iter().collect();
@@ -110,7 +110,7 @@ proptest! {
                 }
             }
             let now = state.list(Revision(revision));
-            prop_assert_eq!(objects.into_iter().collect::<Vec<_>>(), summary(&*now.entries));
+            prop_assert_eq!(objects.into_iter().collect::<Vec<_>>(), keys_and_revisions(&*now.entries));
         }
     }
 }

@@ -82,13 +82,13 @@ async fn forward(
     }
 }
 
-async fn all(store: &Etcd) -> Vec<KeyValue> {
+async fn all_entries(store: &Etcd) -> Vec<KeyValue> {
     store.range("/", At::Latest, Page::default()).await.unwrap().value
 }
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_backlog_crosses_a_slow_link_once() {
+async fn a_watch_backlog_is_transferred_only_once_over_a_slow_connection() {
     let member = EtcdProcess::new().await;
     let relay = ThrottlingProxy::to(&member).await;
     let writer = member.open("/a").await;
@@ -116,7 +116,7 @@ async fn a_load_survives_compactions() {
     for number in 0..100 {
         writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000))).await.unwrap();
     }
-    let stored = all(&writer).await;
+    let stored = all_entries(&writer).await;
     let settings = relay.settings(&member);
     relay.set_rate(1_000_000);
     let disturb = async {
@@ -152,12 +152,12 @@ async fn large_values_after_small_ones_are_read_in_smaller_pages() {
     let contents = crate::sled::tools::Contents { revision: Revision(2), entries };
     import(&member.settings("/a"), &contents).await.unwrap();
     let values = |entries: Vec<KeyValue>| entries.into_iter().map(|entry| (entry.key, entry.value));
-    assert!(values(all(&member.open("/a").await).await).eq(values(contents.entries)));
+    assert!(values(all_entries(&member.open("/a").await).await).eq(values(contents.entries)));
 }
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn an_outage_is_waited_out_only_on_request() {
+async fn operations_wait_for_etcd_only_while_the_waiting_guard_is_held() {
     let member = EtcdProcess::new().await;
     let relay = ThrottlingProxy::to(&member).await;
     let mut store = relay.open(&member).await;
@@ -188,7 +188,7 @@ async fn a_member_is_reached_by_a_unix_socket() {
 }
 
 /// Starts a fake etcd 3.6 learner (non-voting member) that rejects every call, and returns its URL.
-async fn learner() -> http::Uri {
+async fn start_fake_learner() -> http::Uri {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
     let reject = hyper::service::service_fn(|_| async {
@@ -208,9 +208,9 @@ async fn learner() -> http::Uri {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_learner_is_passed_over() {
+async fn the_client_skips_an_etcd_learner_member() {
     let mut member = EtcdProcess::new().await;
-    let learner = learner().await;
+    let learner = start_fake_learner().await;
     let mut settings = member.settings("/a");
     settings.members.push(learner);
     let one = Etcd::open(&settings).await.unwrap();
@@ -242,7 +242,7 @@ async fn the_size_of_the_database_is_that_of_its_file() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
+async fn the_outage_error_names_the_etcd_member_even_if_a_read_delays_the_health_check() {
     let mut member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     store.catch_up().await.unwrap();

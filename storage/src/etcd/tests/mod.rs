@@ -56,7 +56,7 @@ impl EtcdProcess {
         command.args(["--heartbeat-interval=20", "--election-timeout=100"]).args(&self.flags);
         command.current_dir(self.directory.path());
         self.process = Some(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
-        let prefix = self.raw();
+        let prefix = self.root_prefix();
         wait_for("etcd to start")
             .until_async(async || prefix.connect().await.map(drop), Result::is_ok)
             .await
@@ -67,7 +67,7 @@ impl EtcdProcess {
     /// acknowledges a write before it has saved it. `connect` makes a linearizable read, which etcd
     /// serves only once those writes are saved.
     async fn kill(&mut self) {
-        self.raw().connect().await.unwrap();
+        self.root_prefix().connect().await.unwrap();
         self.kill_at_once();
     }
 
@@ -91,21 +91,21 @@ impl EtcdProcess {
         Etcd::open(&self.settings(prefix)).await.unwrap()
     }
 
-    fn raw(&self) -> EtcdPrefix {
+    fn root_prefix(&self) -> EtcdPrefix {
         EtcdPrefix::new(&self.settings("")).unwrap()
     }
 
     /// Changes a key as etcdctl would, and returns the revision.
     async fn write_directly(&self, operation: RequestOp) -> u64 {
         let request = TxnRequest { success: vec![operation], ..TxnRequest::default() };
-        self.raw().connect().await.unwrap().txn(request).await.unwrap().header.revision
+        self.root_prefix().connect().await.unwrap().txn(request).await.unwrap().header.revision
     }
 
     /// Makes a revision outside all prefixes, and compacts up to it.
     async fn compact(&self) {
         let revision =
             self.write_directly(RequestOp::put(b"elsewhere".to_vec(), Bytes::new())).await;
-        self.raw().connect().await.unwrap().compact(revision).await.unwrap();
+        self.root_prefix().connect().await.unwrap().compact(revision).await.unwrap();
     }
 }
 
@@ -176,7 +176,7 @@ async fn a_read_that_is_not_polled_blocks_no_other() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_fence_admits_one_of_two_changes_decided_on_the_same_state() {
+async fn the_second_fenced_commit_from_the_same_revision_conflicts() {
     let member = EtcdProcess::new().await;
     let one = member.open("/a").await;
     let other = member.open("/a").await;
@@ -206,7 +206,7 @@ async fn foreign_data_is_rejected_and_untouched() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn an_outage_fails_clearly_and_heals() {
+async fn writes_fail_during_an_etcd_outage_and_succeed_after_it() {
     let mut member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let mut watch = store.watch("", Revision::FIRST).unwrap();
@@ -231,7 +231,7 @@ async fn an_outage_fails_clearly_and_heals() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn changes_by_hand_are_noticed() {
+async fn changes_made_directly_in_etcd_are_noticed() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let revision = store.commit(create("/a", "1")).await.unwrap().revision;
@@ -246,7 +246,7 @@ async fn changes_by_hand_are_noticed() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_guard_holds_until_its_key_is_put() {
+async fn a_guarded_commit_conflicts_once_the_guard_key_is_written() {
     let member = EtcdProcess::new().await;
     let one = member.open("/a").await;
     let other = member.open("/a").await;
@@ -302,7 +302,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_rejected_write_is_not_mistaken_for_an_equal_one_before_it() {
+async fn a_write_to_a_full_etcd_fails_even_if_the_same_value_is_already_stored() {
     let member = EtcdProcess::with(&["--quota-backend-bytes=1000000"]).await;
     let store = member.open("/a").await;
     let revision = store.commit(create("/a", "1")).await.unwrap().revision;
@@ -322,7 +322,7 @@ async fn history_that_etcd_has_compacted_is_freed() {
     }
     store.mirror.trim(revisions[20]).await.unwrap();
     assert_eq!(store.status().compacted, Revision::FIRST);
-    let link = store.mirror.link().await.unwrap();
+    let link = store.mirror.verified_connection().await.unwrap();
     link.etcd.compact(link.numbering.to_etcd(revisions[13])).await.unwrap();
     for (at_most, expected) in [(5, 5), (20, 13)] {
         store.mirror.trim(revisions[at_most]).await.unwrap();
@@ -332,9 +332,9 @@ async fn history_that_etcd_has_compacted_is_freed() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn the_writes_of_a_replica_without_tokens_are_followed() {
+async fn watches_see_writes_of_older_servers_that_leave_the_head_key_empty() {
     let member = EtcdProcess::new().await;
-    let etcd = member.raw().connect().await.unwrap();
+    let etcd = member.root_prefix().connect().await.unwrap();
     let write = async |key: &str, value: &'static str| {
         let puts = [(key, value), ("/a/head", "")];
         let success = puts.map(|(key, value)| RequestOp::put(key.into(), value.into())).into();

@@ -8,7 +8,7 @@ use super::*;
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn writes_that_are_not_polled_end_and_block_no_other_call() {
+async fn unpolled_writes_complete_and_block_no_other_call() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     store.commit(create("/a", &"a".repeat(1 << 20))).await.unwrap();
@@ -34,9 +34,9 @@ async fn writes_that_are_not_polled_end_and_block_no_other_call() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_stalled_thread_does_not_make_the_member_silent() {
+async fn a_stalled_thread_does_not_cause_an_etcd_idle_timeout() {
     let member = EtcdProcess::new().await;
-    let prefix = member.raw();
+    let prefix = member.root_prefix();
     let etcd = prefix.connect().await.unwrap();
     let mut read = Box::pin(prefix.head(&etcd, 0));
     assert!((&mut read).now_or_never().is_none());

@@ -53,7 +53,7 @@ impl RestoreFixture {
     }
 
     /// Recreates `/lost` at the same revision, then writes another key.
-    async fn overtake(&self) -> Etcd {
+    async fn write_past_lost_revision(&self) -> Etcd {
         let other = self.member.open("/a").await;
         assert_eq!(other.commit(create("/lost", "new")).await.unwrap().revision, self.lost);
         other.commit(create("/more", "2")).await.unwrap();
@@ -72,7 +72,7 @@ impl RestoreFixture {
             .unwrap()
     }
 
-    async fn reloads(&self, expected: &[&str]) {
+    async fn assert_reloads_to(&self, expected: &[&str]) {
         let mut watch = self.cache.subscribe_with_state();
         let resets = self.cache.resets();
         let fence = Fence { name: "ports", seen: self.lost };
@@ -90,11 +90,11 @@ impl RestoreFixture {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_restore_is_reloaded_each_time() {
+async fn the_store_reloads_after_each_restore_of_etcd() {
     let mut scene = RestoreFixture::new().await;
     for _ in 0..2 {
         scene.member.copy("backup", "data").await;
-        scene.reloads(&["1"]).await;
+        scene.assert_reloads_to(&["1"]).await;
         scene.lost = scene.store.status().revision;
         scene.cache.wait_for(scene.lost).await.unwrap();
         scene.relay.set_rate(0);
@@ -119,11 +119,11 @@ async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
     for is_compacted in [false, true] {
         let mut scene = RestoreFixture::new().await;
         scene.member.copy("backup", "data").await;
-        let other = scene.overtake().await;
+        let other = scene.write_past_lost_revision().await;
         if is_compacted {
             scene.member.compact().await;
         }
-        scene.reloads(&["1", "new", "2"]).await;
+        scene.assert_reloads_to(&["1", "new", "2"]).await;
         wait_until_caught_up(&other).await;
         assert_eq!(other.status().revision, scene.store.status().revision);
     }
@@ -131,27 +131,27 @@ async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn after_a_bumped_restore_old_revisions_are_too_old_on_all_replicas() {
+async fn a_restore_with_a_revision_bump_expires_old_revisions_on_all_replicas() {
     let mut scene = RestoreFixture::new().await;
     scene.member.copy("backup", "data").await;
     for _ in 0..3 {
         scene.member.compact().await;
     }
     assert!(scene.member.open("/a").await.status().revision > scene.lost);
-    scene.reloads(&["1"]).await;
+    scene.assert_reloads_to(&["1"]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn another_cluster_is_reloaded() {
+async fn the_store_reloads_when_etcd_is_replaced_by_another_cluster() {
     let mut scene = RestoreFixture::new().await;
     scene.member.kill().await;
     std::fs::remove_dir_all(scene.member.directory.path().join("data")).unwrap();
     scene.member.flags.push("--initial-cluster-token=other".to_owned());
     scene.member.start().await;
     scene.member.open("/a").await.commit(create("/kept", "3")).await.unwrap();
-    scene.overtake().await;
-    scene.reloads(&["3", "new", "2"]).await;
+    scene.write_past_lost_revision().await;
+    scene.assert_reloads_to(&["3", "new", "2"]).await;
 }
 
 #[tokio::test]
@@ -162,14 +162,14 @@ async fn an_emptied_prefix_is_neither_served_nor_written_until_it_is_a_store_aga
     wait_until_caught_up(&scene.store).await;
     let keys = ["format", "head", "head:whole", "data:/kept", "data:/lost"];
     let success = keys.map(|key| RequestOp::delete(format!("/a/{key}").into())).into();
-    let etcd = scene.member.raw().connect().await.unwrap();
+    let etcd = scene.member.root_prefix().connect().await.unwrap();
     etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await.unwrap();
     assert!(scene.store.commit(create("/b", "1")).await.is_err());
     let count = async || scene.cache.list(Freshness::Any).await.map(|list| list.entries.len());
     wait_for("the cache to refuse reads").until_async(count, Result::is_err).await.unwrap_err();
     assert!(scene.store.status().failure.unwrap().contains("was emptied"));
     import(&scene.member.settings("/a"), &Default::default()).await.unwrap();
-    scene.reloads(&[]).await;
+    scene.assert_reloads_to(&[]).await;
 }
 
 #[tokio::test]
