@@ -41,7 +41,7 @@ pub struct Configuration {
 
 /// The FlowSchema and priority level that a configuration assigns to a request.
 #[derive(Clone, Copy)]
-pub(crate) struct Placed<'c> {
+pub(crate) struct Classification<'c> {
     pub(crate) route: Route,
     pub(crate) schema: &'c FlowSchema,
     pub(crate) level_index: usize,
@@ -73,10 +73,10 @@ impl Configuration {
     }
 
     #[expect(clippy::expect_used, reason = "a digest always has the catch-all FlowSchema")]
-    pub(crate) fn place(&self, digest: &RequestDigest<'_>) -> Placed<'_> {
+    pub(crate) fn classify(&self, digest: &RequestDigest<'_>) -> Classification<'_> {
         let route = self.router.route(digest).expect("catch-all takes the rest");
         let (level_index, allotment) = &self.levels[route.position];
-        Placed {
+        Classification {
             route,
             schema: &self.schemas()[route.position],
             level_index: *level_index,
@@ -91,7 +91,7 @@ impl Configuration {
     }
 }
 
-impl<'c> Placed<'c> {
+impl<'c> Classification<'c> {
     pub(crate) fn schema_name(&self) -> &'c str {
         &self.schema.metadata.name
     }

@@ -14,7 +14,7 @@ use features::{Features, Release};
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Metrics {
     /// The statistics of each resource, keyed by API group and then by resource.
-    resources: BTreeMap<String, BTreeMap<String, Stored>>,
+    resources: BTreeMap<String, BTreeMap<String, ResourceStats>>,
     /// Before 1.34, a list's seats depend on the number of objects, not on their size.
     costs_by_count: bool,
     pub(crate) release: Release,
@@ -48,7 +48,7 @@ pub(crate) struct LevelMetrics {
 
 /// A resource's object count, total size and number of watches.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub(crate) struct Stored {
+pub(crate) struct ResourceStats {
     pub(crate) count: Option<u64>,
     /// The total size of all objects.
     pub(crate) bytes: u64,
@@ -103,7 +103,7 @@ impl Metrics {
                 Some((labels, rest.split_whitespace().next()?.parse().ok()?))
             });
             match sample {
-                Some((labels, value)) => metrics.take(name, labels, value),
+                Some((labels, value)) => metrics.record_sample(name, labels, value),
                 None if line.ends_with('\n') => return Err(MetricsError::Sample(number)),
                 None => {}
             }
@@ -121,7 +121,7 @@ impl Metrics {
         Self { release, ..self }
     }
 
-    fn take(&mut self, name: &str, labels: &str, value: f64) {
+    fn record_sample(&mut self, name: &str, labels: &str, value: f64) {
         // These labels hold Kubernetes names, which have neither commas nor escapes.
         let label = |name: &str| {
             let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
@@ -132,39 +132,39 @@ impl Metrics {
         let (group, resource) = (label("group"), label("resource"));
         let count = (value >= 0.0).then_some(value as u64);
         match name {
-            "resource_objects" => self.stored(group, resource).count = count,
-            "resource_size_estimate_bytes" => self.stored(group, resource).bytes = value as u64,
+            "resource_objects" => self.resource_stats_mut(group, resource).count = count,
+            "resource_size_estimate_bytes" => self.resource_stats_mut(group, resource).bytes = value as u64,
             "storage_objects" => {
                 let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
-                self.stored(group, resource).count = count;
+                self.resource_stats_mut(group, resource).count = count;
             }
             "longrunning_requests" if (label("verb"), label("scope")) == ("WATCH", "cluster") => {
-                let watches = &mut self.stored(group, resource).watches;
+                let watches = &mut self.resource_stats_mut(group, resource).watches;
                 *watches = watches.saturating_add(value as u64);
             }
             _ if name.contains("execution_seconds") => {
                 let schema = label("flow_schema");
-                self.executions.entry(schema.to_owned()).or_default().take(name, value);
+                self.executions.entry(schema.to_owned()).or_default().record_sample(name, value);
                 if label("type") == "watch" {
                     let route = (schema.to_owned(), label("priority_level").to_owned());
-                    self.watch_executions.entry(route).or_default().take(name, value);
+                    self.watch_executions.entry(route).or_default().record_sample(name, value);
                 }
             }
             _ if name.starts_with("flowcontrol_") => {
                 self.levels
                     .entry(label("priority_level").to_owned())
                     .or_default()
-                    .take(name, value);
+                    .record_sample(name, value);
             }
             _ => {}
         }
     }
 
-    pub(crate) fn stored(&mut self, group: &str, resource: &str) -> &mut Stored {
+    pub(crate) fn resource_stats_mut(&mut self, group: &str, resource: &str) -> &mut ResourceStats {
         self.resources.entry(group.to_owned()).or_default().entry(resource.to_owned()).or_default()
     }
 
-    pub(crate) fn of(&self, group: &str, resource: &str) -> Stored {
+    pub(crate) fn resource_stats(&self, group: &str, resource: &str) -> ResourceStats {
         let stored = self.resources.get(group).and_then(|resources| resources.get(resource));
         stored.copied().unwrap_or_default()
     }
@@ -179,7 +179,7 @@ impl Metrics {
         Some(exact.unwrap_or_else(sum) as u64).filter(|it| *it > 0)
     }
 
-    pub(crate) fn knows_objects(&self) -> bool {
+    pub(crate) fn has_object_counts(&self) -> bool {
         self.resources.values().flat_map(BTreeMap::values).any(|stored| stored.count.is_some())
     }
 
@@ -188,14 +188,14 @@ impl Metrics {
         (time.requests > 0.0).then(|| time.seconds / time.requests)
     }
 
-    pub(crate) fn execution_of_watches(&self, schema: &str, level: &str) -> Option<ExecutionTime> {
+    pub(crate) fn watch_execution_time(&self, schema: &str, level: &str) -> Option<ExecutionTime> {
         let time = self.watch_executions.get(&(schema.to_owned(), level.to_owned()))?;
         (time.requests > 0.0).then_some(*time)
     }
 
     /// The seats that the server would charge. `watchers` is the number of watches that a write
     /// notifies.
-    pub(crate) fn estimate(
+    pub(crate) fn estimate_work(
         &self,
         level: &Allotment,
         target: &Target<'_>,
@@ -215,7 +215,7 @@ impl Metrics {
 }
 
 impl ExecutionTime {
-    fn take(&mut self, name: &str, value: f64) {
+    fn record_sample(&mut self, name: &str, value: f64) {
         if name.ends_with("_sum") {
             self.seconds += value;
         } else {
@@ -225,7 +225,7 @@ impl ExecutionTime {
 }
 
 impl LevelMetrics {
-    fn take(&mut self, name: &str, value: f64) {
+    fn record_sample(&mut self, name: &str, value: f64) {
         match name {
             "flowcontrol_lower_limit_seats" => self.least = value,
             "flowcontrol_nominal_limit_seats" => self.nominal = value,
@@ -240,11 +240,11 @@ impl LevelMetrics {
 
 impl ObjectStatisticsSource for Metrics {
     fn object_statistics(&self, api_group: &str, resource: &str) -> ObjectStatistics {
-        match self.of(api_group, resource) {
-            Stored { count: Some(count), bytes, .. } => {
+        match self.resource_stats(api_group, resource) {
+            ResourceStats { count: Some(count), bytes, .. } => {
                 ObjectStatistics::Known { count, average_bytes: bytes / count.max(1) }
             }
-            Stored { count: None, .. } => ObjectStatistics::Unknown,
+            ResourceStats { count: None, .. } => ObjectStatistics::Unknown,
         }
     }
 }

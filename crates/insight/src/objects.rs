@@ -92,13 +92,13 @@ impl Objects {
     #[must_use]
     pub fn with(&self, changes: &Self) -> Self {
         Self {
-            schemas: applied(&self.schemas, &changes.schemas, |a, b| a.spec == b.spec),
-            levels: applied(&self.levels, &changes.levels, |a, b| a.spec == b.spec),
+            schemas: merge_entries(&self.schemas, &changes.schemas, |a, b| a.spec == b.spec),
+            levels: merge_entries(&self.levels, &changes.levels, |a, b| a.spec == b.spec),
         }
     }
 }
 
-fn applied<T: Clone>(
+fn merge_entries<T: Clone>(
     base: &BTreeMap<String, Entry<T>>,
     changes: &BTreeMap<String, Entry<T>>,
     is_same: impl Fn(&T, &T) -> bool,
@@ -116,9 +116,9 @@ fn applied<T: Clone>(
 }
 
 fn has_autoupdate(metadata: &ObjectMeta) -> bool {
-    autoupdate(metadata) == Some(true)
+    autoupdate_annotation(metadata) == Some(true)
 }
 
-pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
+pub(crate) fn autoupdate_annotation(metadata: &ObjectMeta) -> Option<bool> {
     api::strconv::parse_bool(metadata.annotations.get(AUTOUPDATE_ANNOTATION)?).ok()
 }

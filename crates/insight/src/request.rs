@@ -58,8 +58,8 @@ impl Request {
         if !uri.starts_with('/') {
             return Err(RequestError::Path(uri.to_owned()));
         }
-        let (info, query) = resolve(method, uri)?;
-        Ok(Self { user: impersonated(user, groups), info, query: query.to_owned() })
+        let (info, query) = parse_request(method, uri)?;
+        Ok(Self { user: impersonated_user(user, groups), info, query: query.to_owned() })
     }
 
     pub(crate) fn digest(&self) -> RequestDigest<'_> {
@@ -90,7 +90,7 @@ pub(crate) fn digest<'a>(user: &'a User, info: &'a RequestInfo) -> RequestDigest
 }
 
 /// Parses a method and a URI into the request's attributes and its query string.
-pub(crate) fn resolve<'u>(
+pub(crate) fn parse_request<'u>(
     method: &str,
     uri: &'u str,
 ) -> Result<(RequestInfo, &'u str), RequestInfoError> {
@@ -100,7 +100,7 @@ pub(crate) fn resolve<'u>(
 }
 
 /// Maps a Kubernetes verb to its HTTP method.
-pub(crate) fn method_of(verb: &str) -> &str {
+pub(crate) fn http_method_for_verb(verb: &str) -> &str {
     match verb {
         "get" | "list" | "watch" => "GET",
         "create" | "post" => "POST",
@@ -113,13 +113,13 @@ pub(crate) fn method_of(verb: &str) -> &str {
 
 /// Parses the `timeout` query parameter. Returns `None` for long-running requests such as watches,
 /// which have no deadline.
-pub(crate) fn timeout(info: &RequestInfo, query: &str) -> Option<Duration> {
+pub(crate) fn timeout_parameter(info: &RequestInfo, query: &str) -> Option<Duration> {
     let text = api::query::first(query, "timeout").filter(|_| !info.is_long_running())?;
     let nanos = u64::try_from(api::time::parse_go_duration(&text).ok()?).ok()?;
     (nanos > 0).then(|| Duration::from_nanos(nanos))
 }
 
-fn impersonated(name: &str, groups: &[String]) -> User {
+fn impersonated_user(name: &str, groups: &[String]) -> User {
     let wanted = User::new(name).with_groups(groups);
     let (anybody, anything) = (User::default(), RequestInfo::default());
     let attributes = Attributes::of_request(&anybody, &anything);
@@ -129,8 +129,8 @@ fn impersonated(name: &str, groups: &[String]) -> User {
 
 /// Builds a user with `groups`, plus the groups that the name implies, such as `system:nodes` for a
 /// node.
-pub(crate) fn least_user(name: &str, groups: &[String]) -> User {
-    let mut user = impersonated(name, &[]);
+pub(crate) fn user_with_implied_groups(name: &str, groups: &[String]) -> User {
+    let mut user = impersonated_user(name, &[]);
     if auth::user::node_name(name).is_some() {
         user.ensure_group(auth::user::NODES_GROUP);
     }

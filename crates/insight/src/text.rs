@@ -8,12 +8,12 @@ use api::text::printable;
 const COLUMN_WIDTH_MAX: usize = 72;
 
 /// Writes one line.
-pub(crate) fn line(out: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
+pub(crate) fn write_line(out: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     writeln!(out, "{}", printable(text.trim_end()))
 }
 
 /// Writes aligned rows. `alignment` has `<` or `>` for each column.
-pub(crate) fn table(
+pub(crate) fn write_table(
     out: &mut fmt::Formatter<'_>,
     alignment: &str,
     rows: &[Vec<String>],
@@ -28,7 +28,7 @@ pub(crate) fn table(
             '>' => format!("{:>width$}", printable(cell)),
             _ => format!("{:<width$}", printable(cell)),
         });
-        line(out, &cells.collect::<Vec<_>>().join("  "))
+        write_line(out, &cells.collect::<Vec<_>>().join("  "))
     })
 }
 
@@ -39,7 +39,7 @@ macro_rules! row {
 pub(crate) use row;
 
 /// Formats a count with its noun in singular or plural: `1 seat`, `2 seats`.
-pub(crate) fn counted(count: impl Into<u64>, noun: &str) -> String {
+pub(crate) fn count_with_noun(count: impl Into<u64>, noun: &str) -> String {
     match count.into() {
         1 => format!("1 {noun}"),
         count => format!("{count} {noun}s"),
@@ -47,14 +47,14 @@ pub(crate) fn counted(count: impl Into<u64>, noun: &str) -> String {
 }
 
 /// Joins the first five names with commas, and appends "and others" if there are more.
-pub(crate) fn named(names: &[impl std::borrow::Borrow<str>]) -> String {
+pub(crate) fn join_first_names(names: &[impl std::borrow::Borrow<str>]) -> String {
     const NAMED: usize = 5;
     names[..names.len().min(NAMED)].join(", ")
         + if names.len() > NAMED { " and others" } else { "" }
 }
 
 /// Formats a duration briefly in a suitable unit, as in `250ms` or `1.5s`.
-pub(crate) fn seconds(seconds: f64) -> String {
+pub(crate) fn format_seconds(seconds: f64) -> String {
     match seconds {
         0.0 => "0".to_owned(),
         ..0.0095 => format!("{:.1}ms", seconds * 1e3),
@@ -67,7 +67,7 @@ pub(crate) fn seconds(seconds: f64) -> String {
 }
 
 /// Quotes a word for a POSIX shell, if necessary.
-pub(crate) fn shell_word(word: &str) -> String {
+pub(crate) fn shell_quote(word: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:@".contains(letter);
     match !word.is_empty() && word.chars().all(is_plain) {
         true => word.to_owned(),

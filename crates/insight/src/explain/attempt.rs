@@ -47,10 +47,10 @@ pub enum Verdict {
 }
 
 /// A field of a rule that does not match, and the value that the field lacks.
-type Lack = (&'static str, String);
+type FieldMismatch = (&'static str, String);
 
 /// Matches one FlowSchema against a request. If it matches, the verdict is `if_matching`.
-pub(super) fn attempt(
+pub(super) fn match_schema(
     schema: &FlowSchema,
     digest: &RequestDigest<'_>,
     if_matching: Verdict,
@@ -58,14 +58,14 @@ pub(super) fn attempt(
     let is_user = |it: &&Subject| SubjectMatcher::new(it).matches(digest.user_name, digest.groups);
     let about_user = schema.spec.rules.iter().enumerate().filter_map(|(number, rule)| {
         let subject = rule.subjects.iter().find(is_user)?;
-        let (path, lacks) = closest(rule, &digest.target);
+        let (path, lacks) = closest_rule(rule, &digest.target);
         Some((format!("rules[{number}]{path}"), lacks, subject, path.is_empty()))
     });
     let closest = about_user.min_by_key(|(_, lacks, _, has_no_rules)| (*has_no_rules, lacks.len()));
     let (verdict, rule, failed_fields, detail) = match closest {
         None => (Verdict::OtherSubjects, String::new(), Vec::new(), "other subjects".to_owned()),
         Some((rule, lacks, subject, _)) if lacks.is_empty() => {
-            (if_matching, rule, Vec::new(), describe(subject))
+            (if_matching, rule, Vec::new(), describe_subject(subject))
         }
         Some((rule, lacks, ..)) => {
             let (fields, lacks): (_, Vec<_>) = lacks.into_iter().unzip();
@@ -85,13 +85,13 @@ pub(super) fn attempt(
 
 /// Finds the resource or non-resource rule that comes closest to matching `target`. Returns its
 /// field path and its mismatching fields.
-fn closest(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> (String, Vec<Lack>) {
-    let (list, lacks): (_, Vec<Vec<Lack>>) = match target {
+fn closest_rule(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> (String, Vec<FieldMismatch>) {
+    let (list, lacks): (_, Vec<Vec<FieldMismatch>>) = match target {
         Target::Resource(target) => {
             let lacks = rule.resource_rules.iter().map(|rule| {
                 let fields = ResourceField::ALL.into_iter();
                 let failing = fields.filter(|field| !field.matches(rule, target));
-                failing.map(|field| lack(field, target)).collect()
+                failing.map(|field| field_mismatch(field, target)).collect()
             });
             ("resourceRules", lacks.collect())
         }
@@ -112,7 +112,7 @@ fn closest(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> (String, Vec<
     }
 }
 
-fn lack(field: ResourceField, target: &ResourceTarget<'_>) -> Lack {
+fn field_mismatch(field: ResourceField, target: &ResourceTarget<'_>) -> FieldMismatch {
     let ResourceTarget { verb, api_group, resource, subresource, namespace, .. } = target;
     match field {
         ResourceField::Scope if namespace.is_empty() => ("clusterScope", "clusterScope".to_owned()),
@@ -126,7 +126,7 @@ fn lack(field: ResourceField, target: &ResourceTarget<'_>) -> Lack {
     }
 }
 
-fn describe(subject: &Subject) -> String {
+fn describe_subject(subject: &Subject) -> String {
     match (&subject.user, &subject.group, &subject.service_account) {
         (Some(user), ..) => format!("user {}", user.name),
         (_, Some(group), _) => format!("group {}", group.name),

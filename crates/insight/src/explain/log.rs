@@ -8,7 +8,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::Configuration;
-use crate::text::{counted, line, row, table};
+use crate::text::{count_with_noun, write_line, row, write_table};
 use crate::trace::{Outcome, Reading, Trace};
 
 /// How many rows a table has, unless it is formatted with `{:#}`.
@@ -59,7 +59,7 @@ pub struct Move {
 }
 
 /// Identifies a row of the report: (user, (FlowSchema, priority level)).
-type Key<'a> = (&'a str, (&'a str, &'a str));
+type RowKey<'a> = (&'a str, (&'a str, &'a str));
 
 /// Classifies all requests of a log.
 #[must_use]
@@ -73,7 +73,7 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
     for (class, counts) in trace.classes.iter().zip(counts).filter(|(_, counts)| counts[0] > 0) {
         let digest = class.digest();
         let [from, to] = [base, new.unwrap_or(base)].map(|configuration| {
-            let placed = configuration.place(&digest);
+            let placed = configuration.classify(&digest);
             (placed.schema_name(), placed.level_name())
         });
         let add = |sum: &mut [u64; 2]| *sum = [sum[0] + counts[0], sum[1] + counts[1]];
@@ -82,7 +82,7 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
             add(moves.entry(((digest.user_name, from), to)).or_default());
         }
     }
-    let landing = |(user, (schema, level)): Key<'_>, [requests, rejected]: [u64; 2]| Landing {
+    let landing = |(user, (schema, level)): RowKey<'_>, [requests, rejected]: [u64; 2]| Landing {
         schema: schema.to_owned(),
         level: level.to_owned(),
         user: user.to_owned(),
@@ -105,15 +105,15 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
 impl fmt::Display for LogExplanation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let requests: u64 = self.landings.iter().map(|it| it.requests).sum();
-        line(out, &counted(requests, "request"))?;
-        self.log.remarks().iter().try_for_each(|remark| line(out, remark))?;
+        write_line(out, &count_with_noun(requests, "request"))?;
+        self.log.notes_on_input().iter().try_for_each(|remark| write_line(out, remark))?;
         let head = row!["SCHEMA", "LEVEL", "USER", "REQUESTS", "429s"];
         let rows = self.landings.iter();
         let rows = rows.map(|it| row![it.schema, it.level, it.user, it.requests, it.rejected]);
-        first_rows(out, head, rows)?;
+        write_truncated_table(out, head, rows)?;
         let Some(moves) = &self.moves else { return Ok(()) };
         let moved: u64 = moves.iter().map(|it| it.from.requests).sum();
-        writeln!(out, "\n{} would move", counted(moved, "request"))?;
+        writeln!(out, "\n{} would move", count_with_noun(moved, "request"))?;
         let rows = moves.iter().map(|Move { from, new_schema, new_level }| {
             let (old, new) = (
                 format!("{} ({})", from.schema, from.level),
@@ -121,11 +121,11 @@ impl fmt::Display for LogExplanation {
             );
             row![from.user, old, new, from.requests, from.rejected]
         });
-        first_rows(out, row!["USER", "FROM", "TO", "REQUESTS", "429s"], rows)
+        write_truncated_table(out, row!["USER", "FROM", "TO", "REQUESTS", "429s"], rows)
     }
 }
 
-fn first_rows(
+fn write_truncated_table(
     out: &mut fmt::Formatter<'_>,
     head: Vec<String>,
     rows: impl ExactSizeIterator<Item = Vec<String>>,
@@ -133,7 +133,7 @@ fn first_rows(
     let all = rows.len();
     let shown = if out.alternate() { all } else { all.min(ROWS) };
     if all > 0 {
-        table(out, "<<<>>", &[head].into_iter().chain(rows.take(shown)).collect::<Vec<_>>())?;
+        write_table(out, "<<<>>", &[head].into_iter().chain(rows.take(shown)).collect::<Vec<_>>())?;
     }
     if shown < all {
         writeln!(out, "and {} more; --all shows them", all - shown)?;

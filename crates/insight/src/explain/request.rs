@@ -5,10 +5,10 @@ use std::fmt;
 use apf::config::{LevelKind, LimitResponse};
 use serde::Serialize;
 
-use super::attempt::{Attempt, Verdict, attempt};
+use super::attempt::{Attempt, Verdict, match_schema};
 use crate::configuration::level_name;
-use crate::request::{describe, timeout};
-use crate::text::{line, row, seconds, table};
+use crate::request::{describe, timeout_parameter};
+use crate::text::{write_line, row, format_seconds, write_table};
 use crate::{Configuration, Metrics, Request};
 
 /// What flow control does with a request.
@@ -60,8 +60,8 @@ pub struct Placement {
 #[must_use]
 pub fn request(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Explanation {
     let is_classified = request.info.is_subject_to_flow_control();
-    let placement = is_classified.then(|| placement(configuration, metrics, request));
-    let attempts = placement.as_ref().map(|it| attempts(configuration, request, &it.schema));
+    let placement = is_classified.then(|| classify_and_estimate_seats(configuration, metrics, request));
+    let attempts = placement.as_ref().map(|it| match_all_schemas(configuration, request, &it.schema));
     Explanation {
         request: describe(&request.info),
         user: request.user.name.clone(),
@@ -71,41 +71,41 @@ pub fn request(configuration: &Configuration, metrics: &Metrics, request: &Reque
     }
 }
 
-fn attempts(configuration: &Configuration, request: &Request, winner: &str) -> Vec<Attempt> {
+fn match_all_schemas(configuration: &Configuration, request: &Request, winner: &str) -> Vec<Attempt> {
     let digest = request.digest();
     let in_use = configuration.schemas().iter().map(|schema| {
         let verdict = if schema.metadata.name == winner { Verdict::Match } else { Verdict::Later };
-        attempt(schema, &digest, verdict)
+        match_schema(schema, &digest, verdict)
     });
     let dangling = (configuration.objects.schemas.values())
         .filter(|entry| !configuration.seating.levels().contains_key(level_name(&entry.object)))
-        .map(|entry| attempt(&entry.object, &digest, Verdict::Dangling));
+        .map(|entry| match_schema(&entry.object, &digest, Verdict::Dangling));
     let mut attempts: Vec<_> = in_use.chain(dangling).collect();
     attempts.sort_by(|a, b| (a.precedence, &a.schema).cmp(&(b.precedence, &b.schema)));
     attempts
 }
 
-fn placement(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Placement {
+fn classify_and_estimate_seats(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Placement {
     let Request { info, query, .. } = request;
     let digest = request.digest();
-    let placed = configuration.place(&digest);
-    let stored = metrics.of(&info.api_group, &info.resource);
+    let placed = configuration.classify(&digest);
+    let stored = metrics.resource_stats(&info.api_group, &info.resource);
     // Most watches of pods come from kubelets, and the seat estimate ignores those watches.
     let watchers = if info.resource == "pods" { 0 } else { stored.watches };
-    let work = metrics.estimate(placed.allotment, &digest.target, query, watchers);
+    let work = metrics.estimate_work(placed.allotment, &digest.target, query, watchers);
     let (response, queues, wait_limit) = match placed.allotment.spec.kind {
         LevelKind::Exempt => ("Exempt", Vec::new(), 0.0),
         LevelKind::Limited { response: LimitResponse::Reject, .. } => ("Reject", Vec::new(), 0.0),
         LevelKind::Limited { response: LimitResponse::Queue(queuing), .. } => (
             "Queue",
             queuing.dealer.deal(placed.route.flow_hash).cards().to_vec(),
-            configuration.wait_limit(timeout(info, query)).as_secs_f64(),
+            configuration.wait_limit(timeout_parameter(info, query)).as_secs_f64(),
         ),
     };
     let unknown = match info.verb.as_str() {
         _ if !info.is_resource_request => None,
-        "list" | "watch" if !metrics.knows_objects() => Some("sizes"),
-        "create" | "update" | "patch" | "delete" if !metrics.knows_objects() => Some("watchers"),
+        "list" | "watch" if !metrics.has_object_counts() => Some("sizes"),
+        "create" | "update" | "patch" | "delete" if !metrics.has_object_counts() => Some("watchers"),
         _ => None,
     };
     Placement {
@@ -126,10 +126,10 @@ fn placement(configuration: &Configuration, metrics: &Metrics, request: &Request
 /// The alternate form, `{:#}`, also lists the FlowSchemas whose subjects do not match the user.
 impl fmt::Display for Explanation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        line(out, &self.request)?;
-        line(out, &format!("as {}, in {}", self.user, self.groups.join(", ")))?;
+        write_line(out, &self.request)?;
+        write_line(out, &format!("as {}, in {}", self.user, self.groups.join(", ")))?;
         let Some(placement) = &self.placement else {
-            return line(out, "bypasses flow control: it is long-running, and not a watch");
+            return write_line(out, "bypasses flow control: it is long-running, and not a watch");
         };
         let shown = |it: &&Attempt| out.alternate() || it.verdict != Verdict::OtherSubjects;
         let rows = self.attempts.iter().filter(shown).map(|attempt| {
@@ -144,7 +144,7 @@ impl fmt::Display for Explanation {
             row![precedence, schema, verdict]
         });
         let rows: Vec<_> = rows.collect();
-        table(out, "><<", &rows)?;
+        write_table(out, "><<", &rows)?;
         placement.fmt(out)
     }
 }
@@ -155,19 +155,19 @@ impl fmt::Display for Placement {
         let flow =
             if flow.is_empty() { format!("shared by all users of {schema}") } else { flow.clone() };
         let when_full = match self.response {
-            "Exempt" => return line(out, &format!("level {level}: never waits, never rejected")),
+            "Exempt" => return write_line(out, &format!("level {level}: never waits, never rejected")),
             "Reject" => "rejected at once if it is full".to_owned(),
-            _ => format!("flow {flow}, waits {} at most", seconds(self.wait_limit_seconds)),
+            _ => format!("flow {flow}, waits {} at most", format_seconds(self.wait_limit_seconds)),
         };
-        line(out, &format!("level {level} (nominal seats: {level_seats}), {when_full}"))?;
+        write_line(out, &format!("level {level} (nominal seats: {level_seats}), {when_full}"))?;
         let more = match self.unknown {
             Some(unknown) => format!(" ({unknown} unknown; give --metrics)"),
             None if *final_seats == 0 => String::new(),
             None => format!(
                 ", and {final_seats} for its watchers until {} after the response",
-                seconds(self.additional_latency_seconds)
+                format_seconds(self.additional_latency_seconds)
             ),
         };
-        line(out, &format!("seats: {seats}{more}"))
+        write_line(out, &format!("seats: {seats}{more}"))
     }
 }

@@ -10,14 +10,14 @@ use openapi::recorded;
 
 use super::Impossible;
 
-struct Known {
+struct BuiltInResource {
     group: &'static str,
     plural: String,
     namespaced: bool,
 }
 
 /// The built-in resources by plural, singular and short name.
-static KNOWN: LazyLock<BTreeMap<String, Vec<Known>>> = LazyLock::new(|| {
+static KNOWN: LazyLock<BTreeMap<String, Vec<BuiltInResource>>> = LazyLock::new(|| {
     let mut known = BTreeMap::<_, Vec<_>>::new();
     for version in recorded::group_versions() {
         for resource in version.resources_in(Release::LATEST) {
@@ -25,7 +25,7 @@ static KNOWN: LazyLock<BTreeMap<String, Vec<Known>>> = LazyLock::new(|| {
             for name in
                 [resource.plural.clone(), resource.singular].into_iter().chain(resource.short_names)
             {
-                known.entry(name).or_default().push(Known {
+                known.entry(name).or_default().push(BuiltInResource {
                     group,
                     plural: resource.plural.clone(),
                     namespaced,
@@ -37,7 +37,7 @@ static KNOWN: LazyLock<BTreeMap<String, Vec<Known>>> = LazyLock::new(|| {
 });
 
 /// The rule's resources that can never match. Field paths are relative to the rule.
-pub(super) fn impossible(rule: &ResourcePolicyRule) -> Vec<Impossible> {
+pub(super) fn unmatchable_resources(rule: &ResourcePolicyRule) -> Vec<Impossible> {
     let is_built_in = |group: &String| {
         recorded::group_versions().iter().any(|it| it.group_version().group == *group)
     };

@@ -13,17 +13,17 @@ use auth::user::{
 
 use super::subjects;
 use crate::Objects;
-use crate::request::least_user;
+use crate::request::user_with_implied_groups;
 
 /// The sample users for all subjects of a rule.
-pub(super) fn of_rule(rule: &PolicyRulesWithSubjects, unnamed: &str) -> Vec<User> {
-    let subjects = rule.subjects.iter().filter(|subject| subjects::is_possible(subject));
-    subjects.flat_map(|subject| of_subject(subject, unnamed)).collect()
+pub(super) fn sample_users_for_rule(rule: &PolicyRulesWithSubjects, unnamed: &str) -> Vec<User> {
+    let subjects = rule.subjects.iter().filter(|subject| subjects::can_match(subject));
+    subjects.flat_map(|subject| sample_users_for_subject(subject, unnamed)).collect()
 }
 
-fn of_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
+fn sample_users_for_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
     let account = |namespace| ServiceAccountName { namespace, name: unnamed }.user_name();
-    let user = |name: &str| vec![least_user(name, &[])];
+    let user = |name: &str| vec![user_with_implied_groups(name, &[])];
     match SubjectMatcher::new(subject) {
         SubjectMatcher::Nobody => Vec::new(),
         SubjectMatcher::Everybody => [user(unnamed), user(ANONYMOUS)].concat(),
@@ -37,14 +37,14 @@ fn of_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
                 SERVICE_ACCOUNTS_GROUP => account(unnamed),
                 _ => group.strip_prefix("system:serviceaccounts:").map_or(unnamed.into(), account),
             };
-            vec![least_user(&name, std::slice::from_ref(&group))]
+            vec![user_with_implied_groups(&name, std::slice::from_ref(&group))]
         }
     }
 }
 
 /// Returns a name that appears in no rule as a user, namespace, group, resource or path segment.
 /// Only wildcards match it.
-pub(super) fn unnamed(objects: &Objects) -> String {
+pub(super) fn name_unused_by_rules(objects: &Objects) -> String {
     const STEM: &str = "other";
     let mut named = BTreeSet::new();
     for rule in objects.schemas.values().flat_map(|entry| &entry.object.spec.rules) {

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use apf::config::{LevelKind, LimitResponse};
 use apf::seating::Allotment;
 
-use super::report::{About, LEVEL};
+use super::report::{LintedObject, LEVEL};
 use super::{Finding, LevelSeats, Rule};
 use crate::Configuration;
-use crate::text::counted;
+use crate::text::count_with_noun;
 
 const SHARES: &str = "spec.limited.nominalConcurrencyShares";
 
-pub(super) fn table(configuration: &Configuration, before: &Configuration) -> Vec<LevelSeats> {
+pub(super) fn seats_per_level(configuration: &Configuration, before: &Configuration) -> Vec<LevelSeats> {
     let row = |(name, level): (&String, &Allotment)| LevelSeats {
         name: name.clone(),
         shares: level.spec.nominal_concurrency_shares,
@@ -27,24 +27,24 @@ pub(super) fn table(configuration: &Configuration, before: &Configuration) -> Ve
 
 /// Checks the user-defined priority levels. `used` names the levels that at least one request can
 /// reach.
-pub(super) fn check(
+pub(super) fn check_levels(
     configuration: &Configuration,
     before: &Configuration,
     used: &BTreeSet<&str>,
 ) -> Vec<Finding> {
     let own = configuration.seating.levels().iter().filter_map(|(name, level)| {
         let entry = configuration.objects.levels.get(name).filter(|entry| !entry.is_built_in)?;
-        Some((About { kind: LEVEL, name, origin: entry.origin.as_ref() }, level))
+        Some((LintedObject { kind: LEVEL, name, origin: entry.origin.as_ref() }, level))
     });
     let own: Vec<_> = own.collect();
     let each = own.iter().flat_map(|(about, level)| {
-        let unused = (!used.contains(about.name)).then(|| unused(*about, level));
-        [cap_borrows(*about, level), starved(*about, level), no_block(*about, level), unused]
+        let unused = (!used.contains(about.name)).then(|| unused_level_finding(*about, level));
+        [check_missing_borrowing_limit(*about, level), check_can_fall_to_zero_seats(*about, level), check_zero_seat_reject_level(*about, level), unused]
     });
-    each.chain([dilution(configuration, before, &own)]).flatten().collect()
+    each.chain([check_built_in_levels_lose_seats(configuration, before, &own)]).flatten().collect()
 }
 
-fn cap_borrows(about: About<'_>, level: &Allotment) -> Option<Finding> {
+fn check_missing_borrowing_limit(about: LintedObject<'_>, level: &Allotment) -> Option<Finding> {
     let unlimited =
         LevelKind::Limited { borrowing_limit_percent: None, response: LimitResponse::Reject };
     (level.spec.kind == unlimited).then(|| {
@@ -52,13 +52,13 @@ fn cap_borrows(about: About<'_>, level: &Allotment) -> Option<Finding> {
             true => format!("{} on an idle server", level.current),
             false => "borrows all that others lend".to_owned(),
         };
-        let seats = counted(level.limits.nominal, "seat");
+        let seats = count_with_noun(level.limits.nominal, "seat");
         let message = format!("level {} has {seats}, but {more}", about.name);
         about.finding(Rule::CapBorrows, "spec.limited", message, "set borrowingLimitPercent: 0")
     })
 }
 
-fn starved(about: About<'_>, level: &Allotment) -> Option<Finding> {
+fn check_can_fall_to_zero_seats(about: LintedObject<'_>, level: &Allotment) -> Option<Finding> {
     (level.spec.queuing().is_some() && level.limits.min == 0).then(|| {
         let (field, until, fix) = match level.limits.nominal {
             0 if level.limits.max == 0 => {
@@ -79,7 +79,7 @@ fn starved(about: About<'_>, level: &Allotment) -> Option<Finding> {
 
 /// Reports a rejecting level with 0 seats, which does not block its clients: a level always lets
 /// one request run, even if that request needs more seats than the level has.
-fn no_block(about: About<'_>, level: &Allotment) -> Option<Finding> {
+fn check_zero_seat_reject_level(about: LintedObject<'_>, level: &Allotment) -> Option<Finding> {
     let rejects =
         matches!(level.spec.kind, LevelKind::Limited { response: LimitResponse::Reject, .. });
     (rejects && level.limits.nominal == 0).then(|| {
@@ -94,8 +94,8 @@ fn no_block(about: About<'_>, level: &Allotment) -> Option<Finding> {
     })
 }
 
-fn unused(about: About<'_>, level: &Allotment) -> Finding {
-    let seats = counted(level.limits.min, "seat");
+fn unused_level_finding(about: LintedObject<'_>, level: &Allotment) -> Finding {
+    let seats = count_with_noun(level.limits.min, "seat");
     let message =
         format!("no request reaches level {}, which keeps {seats} from others", about.name);
     about.finding(
@@ -108,10 +108,10 @@ fn unused(about: About<'_>, level: &Allotment) -> Finding {
 
 /// Reports if added shares cost a built-in level more than 10 % of its seats. The finding points at
 /// the level that adds the most shares.
-fn dilution(
+fn check_built_in_levels_lose_seats(
     configuration: &Configuration,
     before: &Configuration,
-    own: &[(About<'_>, &Allotment)],
+    own: &[(LintedObject<'_>, &Allotment)],
 ) -> Option<Finding> {
     let losses = configuration.seating.levels().iter().filter_map(|(name, level)| {
         configuration.objects.levels.get(name).filter(|entry| entry.is_built_in)?;
@@ -120,7 +120,7 @@ fn dilution(
     });
     let (_, name, was, is) = losses.max()?;
     let shares = |level: &Allotment| i64::from(level.spec.nominal_concurrency_shares);
-    let added = |(about, level): &(About<'_>, &Allotment)| {
+    let added = |(about, level): &(LintedObject<'_>, &Allotment)| {
         shares(level) - before.seating.levels().get(about.name).map_or(0, shares)
     };
     let (about, _) = own.iter().max_by_key(|level| added(level))?;

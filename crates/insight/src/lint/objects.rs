@@ -6,34 +6,34 @@ use api::meta::ObjectMeta;
 use features::Release;
 
 use super::prober::Prober;
-use super::report::{About, LEVEL, SCHEMA};
+use super::report::{LintedObject, LEVEL, SCHEMA};
 use super::{Finding, Rule, clause, identity, subjects};
 use crate::Entry;
 use crate::configuration::level_name;
-use crate::objects::autoupdate;
+use crate::objects::autoupdate_annotation;
 
-pub(super) fn check(prober: &Prober<'_>, release: Release) -> Vec<Finding> {
+pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Finding> {
     let objects = &prober.configuration.objects;
     let mut findings = Vec::new();
     for (name, entry) in &objects.schemas {
-        let about = About { kind: SCHEMA, name, origin: entry.origin.as_ref() };
+        let about = LintedObject { kind: SCHEMA, name, origin: entry.origin.as_ref() };
         let FlowSchema { metadata, spec, .. } = &*entry.object;
-        findings.push(removed_version(about));
-        findings.push(unknown_subject(about, &entry.object));
+        findings.push(check_removed_api_version(about));
+        findings.push(check_unknown_subject_kind(about, &entry.object));
         let originals = bootstrap::flow_schemas_in(release);
-        findings.push(reverted(about, entry, (metadata, spec), originals));
-        findings.push(dangling(prober, about, &entry.object).filter(|_| !entry.is_built_in));
+        findings.push(check_reverted_by_autoupdate(about, entry, (metadata, spec), originals));
+        findings.push(check_missing_level(prober, about, &entry.object).filter(|_| !entry.is_built_in));
     }
     for (name, entry) in &objects.levels {
-        let about = About { kind: LEVEL, name, origin: entry.origin.as_ref() };
+        let about = LintedObject { kind: LEVEL, name, origin: entry.origin.as_ref() };
         let object = (&entry.object.metadata, &entry.object.spec);
-        findings.push(removed_version(about));
-        findings.push(reverted(about, entry, object, bootstrap::priority_levels()));
+        findings.push(check_removed_api_version(about));
+        findings.push(check_reverted_by_autoupdate(about, entry, object, bootstrap::priority_levels()));
     }
     findings.into_iter().flatten().collect()
 }
 
-fn removed_version(about: About<'_>) -> Option<Finding> {
+fn check_removed_api_version(about: LintedObject<'_>) -> Option<Finding> {
     let (group, version) = about.origin?.api_version.split_once('/')?;
     let removed_in = match version {
         VERSION => return None,
@@ -41,15 +41,15 @@ fn removed_version(about: About<'_>) -> Option<Finding> {
         "v1beta2" => "1.29",
         _ => "1.26",
     };
-    let About { kind, name, .. } = about;
+    let LintedObject { kind, name, .. } = about;
     let message = format!("{kind} {name} is in {version}, which Kubernetes {removed_in} removed");
     let fix = format!("run apiserver convert --output-version {group}/{VERSION}");
     Some(about.finding(Rule::RemovedVersion, "apiVersion", message, &fix))
 }
 
-fn unknown_subject(about: About<'_>, schema: &FlowSchema) -> Option<Finding> {
+fn check_unknown_subject_kind(about: LintedObject<'_>, schema: &FlowSchema) -> Option<Finding> {
     schema.spec.rules.iter().enumerate().find_map(|(number, rule)| {
-        let index = rule.subjects.iter().position(subjects::is_unknown)?;
+        let index = rule.subjects.iter().position(subjects::has_unknown_kind)?;
         let (name, kind, level) = (about.name, &rule.subjects[index].kind, level_name(schema));
         let message = format!(
             "schema {name} has a subject of kind {kind:?}, which is not understood: it may send \
@@ -61,13 +61,13 @@ fn unknown_subject(about: About<'_>, schema: &FlowSchema) -> Option<Finding> {
     })
 }
 
-fn reverted<T, Spec: BootstrapSpec>(
-    about: About<'_>,
+fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
+    about: LintedObject<'_>,
     entry: &Entry<T>,
     (metadata, spec): (&ObjectMeta, &Spec),
     mut bootstrap: impl Iterator<Item = BootstrapObject<Spec>>,
 ) -> Option<Finding> {
-    let About { kind, name, .. } = about;
+    let LintedObject { kind, name, .. } = about;
     let original = bootstrap.find(|object| object.name == name);
     if entry.is_built_in || original.as_ref().is_some_and(|it| it.spec.is_current(name, spec)) {
         return None;
@@ -75,7 +75,7 @@ fn reverted<T, Spec: BootstrapSpec>(
     // A manifest without the autoupdate annotation inherits the stored annotation. If the value is
     // not a boolean, the server keeps an edited spec.
     let is_inherited = !metadata.annotations.contains_key(AUTOUPDATE_ANNOTATION);
-    if !autoupdate(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
+    if !autoupdate_annotation(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
         return None;
     }
     let (field, fate, fix) = if original.is_some() || entry.replaces_built_in {
@@ -95,15 +95,15 @@ fn reverted<T, Spec: BootstrapSpec>(
     Some(about.finding(Rule::Reverted, field, message, &fix))
 }
 
-fn dangling(prober: &Prober<'_>, about: About<'_>, schema: &FlowSchema) -> Option<Finding> {
+fn check_missing_level(prober: &Prober<'_>, about: LintedObject<'_>, schema: &FlowSchema) -> Option<Finding> {
     let (name, level) = (about.name, level_name(schema));
     if prober.configuration.seating.levels().contains_key(level) {
         return None;
     }
     let witness = schema.spec.rules.iter().find_map(|rule| {
-        let users = identity::of_rule(rule, &prober.unnamed);
-        clause::of(rule)
-            .find_map(|(_, clause)| Some(prober.probes(&users, &clause).next()?.witness()))
+        let users = identity::sample_users_for_rule(rule, &prober.unnamed);
+        clause::clauses_of_rule(rule)
+            .find_map(|(_, clause)| Some(prober.probe_clause(&users, &clause).next()?.witness()))
     });
     let (why, fix) = match prober.configuration.objects.levels.contains_key(level) {
         true => ("is not usable", "give the exempt level its field exempt; no other may be Exempt"),
@@ -114,7 +114,7 @@ fn dangling(prober: &Prober<'_>, about: About<'_>, schema: &FlowSchema) -> Optio
     };
     let message = format!("schema {name} is ignored: its level {level} {why}");
     let field = "spec.priorityLevelConfiguration.name";
-    Some(about.finding(Rule::Dangling, field, message, fix).shown_by(witness))
+    Some(about.finding(Rule::Dangling, field, message, fix).with_witness(witness))
 }
 
 #[cfg(test)]
@@ -123,13 +123,13 @@ mod tests {
     use crate::{Configuration, Objects, Server};
 
     #[test]
-    fn a_flow_schema_is_compared_with_the_bootstrap_object_of_the_release() {
+    fn autoupdate_findings_depend_on_the_kubernetes_version() {
         let [old, new] = ["1.33", "1.34"].map(|it| Release::containing(it).unwrap());
         let messages = |release, schema: &FlowSchema| -> Vec<String> {
             let mut objects = Objects::bootstrap_in(release);
             objects.add_schema(schema.clone(), None);
             let configuration = Configuration::new(objects, Server::default());
-            check(&Prober::new(&configuration), release).into_iter().map(|it| it.message).collect()
+            check_objects(&Prober::new(&configuration), release).into_iter().map(|it| it.message).collect()
         };
         let reverted = |fate| {
             [format!(

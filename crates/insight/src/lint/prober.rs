@@ -7,11 +7,11 @@ use api::flowcontrol::v1::FlowSchema;
 use auth::User;
 use auth::request_info::RequestInfo;
 
-use super::clause::{Candidate, Clause};
-use super::report::{About, SCHEMA};
+use super::clause::{SampleRequest, RuleClause};
+use super::report::{LintedObject, SCHEMA};
 use super::{Witness, identity};
-use crate::configuration::{Placed, level_name};
-use crate::request::{digest, resolve, target};
+use crate::configuration::{Classification, level_name};
+use crate::request::{digest, parse_request, target};
 use crate::{Configuration, Entry};
 
 /// The most requests that are tried for one configuration.
@@ -29,7 +29,7 @@ pub(super) struct Prober<'c> {
 
 /// A FlowSchema that the classifier uses, with its position in the matching order.
 #[derive(Clone, Copy)]
-pub(super) struct Schema<'c> {
+pub(super) struct ActiveSchema<'c> {
     pub(super) position: usize,
     pub(super) object: &'c FlowSchema,
     /// `None` for a mandatory FlowSchema that was missing and has been filled in.
@@ -39,21 +39,21 @@ pub(super) struct Schema<'c> {
 /// A sample request, and how it was classified.
 pub(super) struct Probe<'p> {
     user: &'p User,
-    candidate: Candidate<'p>,
+    candidate: SampleRequest<'p>,
     pub(super) info: RequestInfo,
-    pub(super) placed: Placed<'p>,
+    pub(super) placed: Classification<'p>,
 }
 
 impl<'c> Prober<'c> {
     pub(super) fn new(configuration: &'c Configuration) -> Self {
-        let unnamed = identity::unnamed(&configuration.objects);
+        let unnamed = identity::name_unused_by_rules(&configuration.objects);
         Self { configuration, unnamed, probes: Cell::new(0) }
     }
 
-    pub(super) fn schemas(&self) -> impl Iterator<Item = Schema<'c>> + use<'c> {
+    pub(super) fn schemas(&self) -> impl Iterator<Item = ActiveSchema<'c>> + use<'c> {
         let Self { configuration, .. } = *self;
         configuration.schemas().iter().map(Arc::as_ref).enumerate().map(|(position, object)| {
-            Schema {
+            ActiveSchema {
                 position,
                 object,
                 entry: configuration.objects.schemas.get(&object.metadata.name),
@@ -62,50 +62,50 @@ impl<'c> Prober<'c> {
     }
 
     /// Adds `tries` to the number of probes. Returns `false` if the total now exceeds `PROBES_MAX`.
-    pub(super) fn may_try(&self, tries: u64) -> bool {
+    pub(super) fn spend_probe_budget(&self, tries: u64) -> bool {
         self.probes.set(self.probes.get() + tries);
-        !self.is_exhausted()
+        !self.is_over_budget()
     }
 
-    pub(super) fn is_exhausted(&self) -> bool {
+    pub(super) fn is_over_budget(&self) -> bool {
         self.probes.get() > PROBES_MAX
     }
 
     /// Classifies a sample request. Returns `None` if the server would reject it before flow
     /// control.
-    pub(super) fn send<'p>(
+    pub(super) fn classify_sample<'p>(
         &'p self,
         user: &'p User,
-        candidate: Candidate<'p>,
+        candidate: SampleRequest<'p>,
     ) -> Option<Probe<'p>> {
-        let (info, _) = resolve(candidate.0, &candidate.1).ok()?;
-        let placed = self.configuration.place(&digest(user, &info));
+        let (info, _) = parse_request(candidate.0, &candidate.1).ok()?;
+        let placed = self.configuration.classify(&digest(user, &info));
         Some(Probe { user, candidate, info, placed })
     }
 
     /// Classifies the clause's sample requests for each of these users.
-    pub(super) fn probes<'p>(
+    pub(super) fn probe_clause<'p>(
         &'p self,
         users: &'p [User],
-        clause: &'p Clause<'_>,
+        clause: &'p RuleClause<'_>,
     ) -> impl Iterator<Item = Probe<'p>> {
-        let lengths = clause.lengths();
+        let lengths = clause.list_lengths();
         let tries = 1 + lengths.iter().sum::<u64>() / VALUES_PER_TRY;
         // Fail at once if this clause alone could exceed the limit.
         if lengths.into_iter().fold(tries * users.len() as u64, u64::saturating_mul) > PROBES_MAX {
             self.probes.set(PROBES_MAX + 1);
         }
         let candidates = users.iter().flat_map(move |user| {
-            clause.candidates(&self.unnamed).map(move |candidate| (user, candidate))
+            clause.sample_requests(&self.unnamed).map(move |candidate| (user, candidate))
         });
-        let probes = candidates.take_while(move |_| self.may_try(tries));
-        probes.filter_map(|(user, candidate)| self.send(user, candidate)).filter(|probe| {
+        let probes = candidates.take_while(move |_| self.spend_probe_budget(tries));
+        probes.filter_map(|(user, candidate)| self.classify_sample(user, candidate)).filter(|probe| {
             probe.info.is_subject_to_flow_control() && clause.matches(&target(&probe.info))
         })
     }
 }
 
-impl<'c> Schema<'c> {
+impl<'c> ActiveSchema<'c> {
     pub(super) fn name(self) -> &'c str {
         &self.object.metadata.name
     }
@@ -118,17 +118,17 @@ impl<'c> Schema<'c> {
         self.entry.is_none_or(|entry| entry.is_built_in)
     }
 
-    pub(super) fn about(self) -> About<'c> {
+    pub(super) fn linted_object(self) -> LintedObject<'c> {
         let origin = self.entry.and_then(|entry| entry.origin.as_ref());
-        About { kind: SCHEMA, name: self.name(), origin }
+        LintedObject { kind: SCHEMA, name: self.name(), origin }
     }
 
-    pub(super) fn takes(self, probe: &Probe<'_>) -> bool {
+    pub(super) fn is_first_match_for(self, probe: &Probe<'_>) -> bool {
         probe.placed.route.position == self.position
     }
 
     /// Whether the request falls through to a later FlowSchema that has a different priority level.
-    pub(super) fn misses(self, probe: &Probe<'_>) -> bool {
+    pub(super) fn lets_fall_to_other_level(self, probe: &Probe<'_>) -> bool {
         probe.placed.route.position > self.position && probe.placed.level_name() != self.level()
     }
 }

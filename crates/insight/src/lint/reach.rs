@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use apf::classify::DistinguisherMethod;
 use api::flowcontrol::v1::FlowSchema;
 
-use super::prober::{Prober, Schema};
+use super::prober::{Prober, ActiveSchema};
 use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
 use crate::configuration::level_name;
 
@@ -14,7 +14,7 @@ use crate::configuration::level_name;
 const NAMED: usize = 3;
 
 /// A rule that gets no requests, because earlier FlowSchemas match them all.
-struct Shadowed {
+struct ShadowedRule {
     number: usize,
     /// The positions of the earlier FlowSchemas.
     by: BTreeSet<usize>,
@@ -23,18 +23,18 @@ struct Shadowed {
 
 /// Adds findings if the FlowSchema or any of its rules is shadowed. Returns whether a request may
 /// reach the FlowSchema.
-pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<Finding>) -> bool {
+pub(super) fn check_reachable(prober: &Prober<'_>, schema: ActiveSchema<'_>, findings: &mut Vec<Finding>) -> bool {
     let (mut is_reached, mut shadowed) = (false, Vec::new());
     'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {
-        if rule.subjects.iter().any(subjects::is_unknown) {
+        if rule.subjects.iter().any(subjects::has_unknown_kind) {
             is_reached = true;
             continue;
         }
-        let users = identity::of_rule(rule, &prober.unnamed);
+        let users = identity::sample_users_for_rule(rule, &prober.unnamed);
         let (mut by, mut witness) = (BTreeSet::new(), None);
-        for (_, clause) in clause::of(rule) {
-            for probe in prober.probes(&users, &clause) {
-                if schema.takes(&probe) {
+        for (_, clause) in clause::clauses_of_rule(rule) {
+            for probe in prober.probe_clause(&users, &clause) {
+                if schema.is_first_match_for(&probe) {
                     is_reached = true;
                     continue 'rules;
                 }
@@ -42,25 +42,25 @@ pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<
                 witness.get_or_insert_with(|| probe.witness());
             }
         }
-        shadowed.extend(witness.map(|witness| Shadowed { number, by, witness }));
+        shadowed.extend(witness.map(|witness| ShadowedRule { number, by, witness }));
     }
     if is_reached {
-        findings.extend(shadowed.into_iter().map(|Shadowed { number, by, witness }| {
+        findings.extend(shadowed.into_iter().map(|ShadowedRule { number, by, witness }| {
             let what = format!("rules[{number}] of schema {}", schema.name());
-            finding(prober, schema, &format!("spec.rules[{number}]"), &what, &by).shown_by(witness)
+            shadowed_finding(prober, schema, &format!("spec.rules[{number}]"), &what, &by).with_witness(witness)
         }));
     } else if let Some(first) = shadowed.first() {
         let by = shadowed.iter().flat_map(|rule| &rule.by).copied().collect();
         let what = format!("schema {}", schema.name());
-        let finding = finding(prober, schema, "spec.matchingPrecedence", &what, &by);
-        findings.push(finding.shown_by(first.witness.clone()));
+        let finding = shadowed_finding(prober, schema, "spec.matchingPrecedence", &what, &by);
+        findings.push(finding.with_witness(first.witness.clone()));
     }
     is_reached
 }
 
-fn finding(
+fn shadowed_finding(
     prober: &Prober<'_>,
-    schema: Schema<'_>,
+    schema: ActiveSchema<'_>,
     field: &str,
     what: &str,
     by: &BTreeSet<usize>,
@@ -72,10 +72,10 @@ fn finding(
     if by.len() > NAMED {
         names += &format!(" and {} more", by.len() - NAMED);
     }
-    if earlier().all(|it| treats_alike(prober, it, schema)) {
+    if earlier().all(|it| has_equivalent_level_and_flows(prober, it, schema)) {
         let message =
             format!("{what} is redundant: its requests reach level {} by {names}", schema.level());
-        let finding = schema.about().finding(Rule::Shadowed, field, message, "none is needed");
+        let finding = schema.linted_object().finding(Rule::Shadowed, field, message, "none is needed");
         return Finding { severity: Severity::Note, ..finding };
     }
     let fix = match earlier().next().map(|first| first.spec.matching_precedence) {
@@ -85,11 +85,11 @@ fn finding(
         _ => "remove it, or narrow the earlier schema if that is your own".to_owned(),
     };
     let message = format!("{what} gets no request: all go to {names}");
-    schema.about().finding(Rule::Shadowed, field, message, &fix)
+    schema.linted_object().finding(Rule::Shadowed, field, message, &fix)
 }
 
 /// Whether `earlier` has the same level as `schema`, and separates flows at least as finely.
-fn treats_alike(prober: &Prober<'_>, earlier: &FlowSchema, schema: Schema<'_>) -> bool {
+fn has_equivalent_level_and_flows(prober: &Prober<'_>, earlier: &FlowSchema, schema: ActiveSchema<'_>) -> bool {
     let level = prober.configuration.seating.levels().get(schema.level());
     let has_flows = level.is_some_and(|level| level.spec.queuing().is_some());
     let [theirs, own] = [earlier, schema.object]

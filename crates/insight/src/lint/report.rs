@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::{Rule, Severity};
-use crate::text::{counted, line, row, shell_word, table};
+use crate::text::{count_with_noun, write_line, row, shell_quote, write_table};
 use crate::{Origin, Request};
 
 /// The result of linting: the findings, and the seats of each priority level.
@@ -84,7 +84,7 @@ pub struct LevelSeats {
 
 /// The object that findings are about.
 #[derive(Clone, Copy)]
-pub(super) struct About<'a> {
+pub(super) struct LintedObject<'a> {
     pub(super) kind: &'static str,
     pub(super) name: &'a str,
     pub(super) origin: Option<&'a Origin>,
@@ -93,7 +93,7 @@ pub(super) struct About<'a> {
 pub(super) const SCHEMA: &str = "FlowSchema";
 pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
 
-impl About<'_> {
+impl LintedObject<'_> {
     pub(super) fn finding(self, rule: Rule, field: &str, message: String, fix: &str) -> Finding {
         Finding {
             rule,
@@ -111,7 +111,7 @@ impl About<'_> {
 }
 
 impl Finding {
-    pub(super) fn shown_by(self, witness: impl Into<Option<Witness>>) -> Self {
+    pub(super) fn with_witness(self, witness: impl Into<Option<Witness>>) -> Self {
         Self { witness: witness.into(), ..self }
     }
 }
@@ -126,13 +126,13 @@ impl Report {
 
 impl Witness {
     /// The arguments with which `apf explain` repeats this request.
-    fn arguments(&self) -> String {
+    fn explain_command_arguments(&self) -> String {
         let implied = Request::new(&self.user, &[], "GET", "/").map(|request| request.user.groups);
         let needs_groups = implied.is_ok_and(|implied| implied != self.groups);
         let groups = self.groups.iter().filter(|_| needs_groups);
         let groups = groups.filter(|group| *group != auth::user::AUTHENTICATED_GROUP);
-        let groups: String = groups.map(|it| format!(" --as-group {}", shell_word(it))).collect();
-        format!("--as {}{groups} {} {}", shell_word(&self.user), self.method, shell_word(&self.uri))
+        let groups: String = groups.map(|it| format!(" --as-group {}", shell_quote(it))).collect();
+        format!("--as {}{groups} {} {}", shell_quote(&self.user), self.method, shell_quote(&self.uri))
     }
 }
 
@@ -141,15 +141,15 @@ impl fmt::Display for Finding {
         let place = self.file.as_ref().zip(self.line).map(|(file, line)| format!("{file}:{line} "));
         let severity = format!("{:?}", self.severity).to_lowercase();
         let (place, id) = (place.unwrap_or_default(), self.rule.id());
-        line(out, &format!("{place}{severity} {id}: {}", self.message))?;
+        write_line(out, &format!("{place}{severity} {id}: {}", self.message))?;
         if let Some(witness) = &self.witness {
-            line(out, &format!("  witness: {}", witness.arguments()))?;
+            write_line(out, &format!("  witness: {}", witness.explain_command_arguments()))?;
             match witness.schema.as_ref().zip(witness.level.as_ref()) {
-                Some((schema, level)) => line(out, &format!("  goes to: {schema}, level {level}"))?,
-                None => line(out, "  goes to: no schema; it bypasses flow control")?,
+                Some((schema, level)) => write_line(out, &format!("  goes to: {schema}, level {level}"))?,
+                None => write_line(out, "  goes to: no schema; it bypasses flow control")?,
             }
         }
-        line(out, &format!("  fix: {}", self.fix))
+        write_line(out, &format!("  fix: {}", self.fix))
     }
 }
 
@@ -165,9 +165,9 @@ impl fmt::Display for Report {
             };
             row![level.name, level.shares, level.least, level.idle, level.nominal, change]
         }));
-        table(out, "<>>>><", &rows)?;
+        write_table(out, "<>>>><", &rows)?;
         let count = |severity, noun| {
-            counted(self.findings.iter().filter(|it| it.severity == severity).count() as u64, noun)
+            count_with_noun(self.findings.iter().filter(|it| it.severity == severity).count() as u64, noun)
         };
         let (errors, warnings) =
             (count(Severity::Error, "error"), count(Severity::Warning, "warning"));

@@ -71,10 +71,10 @@ rules! {
 
 /// No rule has this id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown rule {0:?}: the rules are {ids}", ids = ids())]
+#[error("unknown rule {0:?}: the rules are {ids}", ids = joined_rule_ids())]
 pub struct UnknownRule(String);
 
-fn ids() -> String {
+fn joined_rule_ids() -> String {
     Rule::ALL.iter().map(|rule| rule.id()).collect::<Vec<_>>().join(", ")
 }
 

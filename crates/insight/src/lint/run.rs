@@ -21,24 +21,24 @@ pub fn lint_in(
     policy: &Policy,
 ) -> Result<Report, TooLarge> {
     let prober = Prober::new(configuration);
-    let mut findings = objects::check(&prober, release);
-    let mut ties = ties::Ties::new(&prober);
+    let mut findings = objects::check_objects(&prober, release);
+    let mut ties = ties::PrecedenceTieFinder::new(&prober);
     let mut used_levels = BTreeSet::new();
     for schema in prober.schemas() {
-        let is_reached = schema.is_built_in() || reach::check(&prober, schema, &mut findings);
+        let is_reached = schema.is_built_in() || reach::check_reachable(&prober, schema, &mut findings);
         if is_reached {
             used_levels.insert(schema.level());
         }
         if !schema.is_built_in() {
-            values::check(&prober, schema, &mut findings);
-            gaps::check(&prober, schema, &mut findings);
+            values::check_unmatchable_values(&prober, schema, &mut findings);
+            gaps::check_coverage(&prober, schema, &mut findings);
         }
         findings.extend(ties.check(schema));
-        if prober.is_exhausted() {
+        if prober.is_over_budget() {
             return Err(TooLarge(schema.name().to_owned()));
         }
     }
-    findings.extend(levels::check(configuration, before, &used_levels));
+    findings.extend(levels::check_levels(configuration, before, &used_levels));
     findings.retain_mut(|finding| {
         policy
             .severity(finding.rule, finding.severity)
@@ -46,5 +46,5 @@ pub fn lint_in(
             .is_some()
     });
     findings.sort_by(|a, b| (&a.file, a.line, a.rule).cmp(&(&b.file, b.line, b.rule)));
-    Ok(Report { findings, levels: levels::table(configuration, before) })
+    Ok(Report { findings, levels: levels::seats_per_level(configuration, before) })
 }

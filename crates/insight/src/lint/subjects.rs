@@ -22,20 +22,20 @@ const ACCOUNTS: &str = "a service account is the user system:serviceaccount:NAME
 
 /// Whether the subject has a vendor-specific kind. Among valid subjects, only these become
 /// `SubjectMatcher::Nobody`.
-pub(super) fn is_unknown(subject: &Subject) -> bool {
+pub(super) fn has_unknown_kind(subject: &Subject) -> bool {
     matches!(SubjectMatcher::new(subject), SubjectMatcher::Nobody)
 }
 
-pub(super) fn is_possible(subject: &Subject) -> bool {
-    impossible(0, subject).is_none()
+pub(super) fn can_match(subject: &Subject) -> bool {
+    why_unmatchable(0, subject).is_none()
 }
 
 /// Explains why the subject can never match, or returns `None` if it can. `index` is its position
 /// in the rule's `subjects`.
-pub(super) fn impossible(index: usize, subject: &Subject) -> Option<Impossible> {
+pub(super) fn why_unmatchable(index: usize, subject: &Subject) -> Option<Impossible> {
     let user = subject.user.as_ref().map(|user| user.name.as_str());
     let name = user.or(subject.group.as_ref().map(|group| group.name.as_str()))?;
-    let (why, fix) = match (user.is_some(), names_a_user(name), names_a_group(name)) {
+    let (why, fix) = match (user.is_some(), is_known_user_name(name), is_known_group_name(name)) {
         _ if name != ALL && name.contains('*') => (
             "* works only on its own",
             "name a group, or use kind: ServiceAccount with name: \"*\"",
@@ -53,13 +53,13 @@ pub(super) fn impossible(index: usize, subject: &Subject) -> Option<Impossible> 
 
 /// Whether `name` is certainly a user and not a group. Names such as `system:kube-scheduler` do not
 /// count, because some installers also use them as groups.
-fn names_a_user(name: &str) -> bool {
+fn is_known_user_name(name: &str) -> bool {
     name == ANONYMOUS
         || name.starts_with("system:node:")
         || ServiceAccountName::from_user_name(name).is_some()
 }
 
-fn names_a_group(name: &str) -> bool {
+fn is_known_group_name(name: &str) -> bool {
     let namespace = name.strip_prefix("system:serviceaccounts:");
     GROUPS.contains(&name) || namespace.is_some_and(|it| !it.is_empty() && !it.contains([':', '/']))
 }

@@ -10,37 +10,37 @@ use apf::classify::{ALL, SubjectMatcher};
 use auth::User;
 use auth::user::ServiceAccountName;
 
-use super::clause::{self, Clause};
-use super::prober::{Prober, Schema};
+use super::clause::{self, RuleClause};
+use super::prober::{Prober, ActiveSchema};
 use super::{Finding, Rule, identity};
 use crate::request::target;
 
-pub(super) struct Ties<'c> {
+pub(super) struct PrecedenceTieFinder<'c> {
     prober: &'c Prober<'c>,
-    peers: BTreeMap<(i32, SubjectMatcher), Peers<'c>>,
+    peers: BTreeMap<(i32, SubjectMatcher), ClauseIndex<'c>>,
     /// The pairs of FlowSchemas that were already reported, as positions in the matching order.
     reported: BTreeSet<(usize, usize)>,
 }
 
 /// An index of all resource and non-resource rules that have the same precedence and subject.
 #[derive(Default)]
-struct Peers<'c> {
-    clauses: Vec<(Schema<'c>, Clause<'c>)>,
+struct ClauseIndex<'c> {
+    clauses: Vec<(ActiveSchema<'c>, RuleClause<'c>)>,
     levels: BTreeSet<&'c str>,
-    /// For each list of [`keys`], an index from a value to the clauses that have it.
+    /// For each list of [`index_keys`], an index from a value to the clauses that have it.
     by_key: [BTreeMap<String, Vec<usize>>; 4],
 }
 
-impl<'c> Ties<'c> {
+impl<'c> PrecedenceTieFinder<'c> {
     pub(super) fn new(prober: &'c Prober<'c>) -> Self {
-        let mut peers: BTreeMap<_, Peers<'c>> = BTreeMap::new();
+        let mut peers: BTreeMap<_, ClauseIndex<'c>> = BTreeMap::new();
         for schema in prober.schemas() {
             for rule in &schema.object.spec.rules {
-                for subject in rule.subjects.iter().take_while(|_| !prober.is_exhausted()) {
+                for subject in rule.subjects.iter().take_while(|_| !prober.is_over_budget()) {
                     let key =
                         (schema.object.spec.matching_precedence, SubjectMatcher::new(subject));
                     let peers = peers.entry(key).or_default();
-                    let clauses = clause::of(rule).take_while(|_| prober.may_try(1));
+                    let clauses = clause::clauses_of_rule(rule).take_while(|_| prober.spend_probe_budget(1));
                     clauses.for_each(|(_, clause)| peers.add(schema, clause));
                 }
             }
@@ -50,28 +50,28 @@ impl<'c> Ties<'c> {
 
     /// Finds the first FlowSchema that ties with `schema`. Returns `None` if there is none, or if
     /// the pair was already reported.
-    pub(super) fn check(&mut self, schema: Schema<'c>) -> Option<Finding> {
+    pub(super) fn check(&mut self, schema: ActiveSchema<'c>) -> Option<Finding> {
         let (pair, finding) = schema.object.spec.rules.iter().find_map(|rule| {
-            identity::of_rule(rule, &self.prober.unnamed).iter().find_map(|user| {
+            identity::sample_users_for_rule(rule, &self.prober.unnamed).iter().find_map(|user| {
                 let precedence = schema.object.spec.matching_precedence;
-                let peers = subjects_of(user).filter_map(|it| self.peers.get(&(precedence, it)));
+                let peers = subjects_matching(user).filter_map(|it| self.peers.get(&(precedence, it)));
                 let mut peers = peers.filter(|it| it.levels.iter().any(|it| *it != schema.level()));
                 peers.find_map(|peers| {
-                    clause::of(rule).find_map(|(_, clause)| self.tie(schema, user, &clause, peers))
+                    clause::clauses_of_rule(rule).find_map(|(_, clause)| self.find_tie(schema, user, &clause, peers))
                 })
             })
         })?;
         self.reported.insert(pair).then_some(finding)
     }
 
-    fn tie(
+    fn find_tie(
         &self,
-        schema: Schema<'c>,
+        schema: ActiveSchema<'c>,
         user: &User,
-        clause: &Clause<'c>,
-        peers: &Peers<'c>,
+        clause: &RuleClause<'c>,
+        peers: &ClauseIndex<'c>,
     ) -> Option<((usize, usize), Finding)> {
-        let others = peers.that_may_overlap(clause).take_while(|_| self.prober.may_try(1));
+        let others = peers.overlap_candidates(clause).take_while(|_| self.prober.spend_probe_budget(1));
         let mut others = others.filter(|(other, _)| {
             other.level() != schema.level() && !(other.is_built_in() && schema.is_built_in())
         });
@@ -79,18 +79,18 @@ impl<'c> Ties<'c> {
             let mut pair = [schema, *other];
             pair.sort_by_key(|schema| schema.position);
             let [winner, loser] = pair;
-            let both = clause.meet(other_clause)?;
-            let probe = self.prober.probes(std::slice::from_ref(user), &both).find(|probe| {
+            let both = clause.intersection(other_clause)?;
+            let probe = self.prober.probe_clause(std::slice::from_ref(user), &both).find(|probe| {
                 let target = target(&probe.info);
-                winner.takes(probe) && clause.matches(&target) && other_clause.matches(&target)
+                winner.is_first_match_for(probe) && clause.matches(&target) && other_clause.matches(&target)
             })?;
-            let finding = finding(winner, loser).shown_by(probe.witness());
+            let finding = tie_finding(winner, loser).with_witness(probe.witness());
             Some(((winner.position, loser.position), finding))
         })
     }
 }
 
-fn finding(winner: Schema<'_>, loser: Schema<'_>) -> Finding {
+fn tie_finding(winner: ActiveSchema<'_>, loser: ActiveSchema<'_>) -> Finding {
     let precedence = winner.object.spec.matching_precedence;
     let message = format!(
         "schema {} (level {}) loses requests to {} (level {}) by its name alone: both have precedence {precedence}",
@@ -99,13 +99,13 @@ fn finding(winner: Schema<'_>, loser: Schema<'_>) -> Finding {
         winner.name(),
         winner.level(),
     );
-    let about = if loser.is_built_in() { winner.about() } else { loser.about() };
+    let about = if loser.is_built_in() { winner.linted_object() } else { loser.linted_object() };
     let fix = "give the one that should win a lower matchingPrecedence than the other";
     about.finding(Rule::Tie, "spec.matchingPrecedence", message, fix)
 }
 
 /// All subjects that match a user.
-fn subjects_of(user: &User) -> impl Iterator<Item = SubjectMatcher> {
+fn subjects_matching(user: &User) -> impl Iterator<Item = SubjectMatcher> {
     let account = ServiceAccountName::from_user_name(&user.name);
     let prefix = account.map(|account| ServiceAccountName { name: "", ..account }.user_name());
     [SubjectMatcher::Everybody, SubjectMatcher::User(user.name.clone())]
@@ -116,15 +116,15 @@ fn subjects_of(user: &User) -> impl Iterator<Item = SubjectMatcher> {
 
 /// The four lists by which a clause is indexed. Two clauses overlap only if, in every list, they
 /// share a value or one has `*`.
-fn keys<'a>(clause: &'a Clause<'_>) -> [Vec<&'a str>; 4] {
+fn index_keys<'a>(clause: &'a RuleClause<'_>) -> [Vec<&'a str>; 4] {
     let all = |list: &'a [String]| list.iter().map(String::as_str).collect::<Vec<_>>();
     match clause {
-        Clause::Resource(rule) => {
+        RuleClause::Resource(rule) => {
             let mut scopes = all(&rule.namespaces);
             scopes.extend(rule.cluster_scope.then_some(""));
             [all(&rule.verbs), all(&rule.api_groups), all(&rule.resources), scopes]
         }
-        Clause::Path(rule) => {
+        RuleClause::Path(rule) => {
             let segment = |number| {
                 let of = |url: &'a String| url.split('/').nth(number).filter(|it| !it.is_empty());
                 rule.non_resource_urls.iter().map(|url| of(url).unwrap_or(ALL)).collect()
@@ -134,9 +134,9 @@ fn keys<'a>(clause: &'a Clause<'_>) -> [Vec<&'a str>; 4] {
     }
 }
 
-impl<'c> Peers<'c> {
-    fn add(&mut self, schema: Schema<'c>, clause: Clause<'c>) {
-        for (lists, keys) in self.by_key.iter_mut().zip(keys(&clause)) {
+impl<'c> ClauseIndex<'c> {
+    fn add(&mut self, schema: ActiveSchema<'c>, clause: RuleClause<'c>) {
+        for (lists, keys) in self.by_key.iter_mut().zip(index_keys(&clause)) {
             for key in keys {
                 lists.entry(key.to_owned()).or_default().push(self.clauses.len());
             }
@@ -146,11 +146,11 @@ impl<'c> Peers<'c> {
     }
 
     /// Returns the clauses that may overlap `clause`, from the most selective of the four indexes.
-    fn that_may_overlap(
+    fn overlap_candidates(
         &self,
-        clause: &Clause<'_>,
-    ) -> Box<dyn Iterator<Item = &(Schema<'c>, Clause<'c>)> + '_> {
-        let named = self.by_key.iter().zip(keys(clause)).filter(|(_, keys)| !keys.contains(&ALL));
+        clause: &RuleClause<'_>,
+    ) -> Box<dyn Iterator<Item = &(ActiveSchema<'c>, RuleClause<'c>)> + '_> {
+        let named = self.by_key.iter().zip(index_keys(clause)).filter(|(_, keys)| !keys.contains(&ALL));
         let lists = named.map(|(lists, keys)| {
             keys.into_iter().chain([ALL]).filter_map(|key| lists.get(key)).collect::<Vec<_>>()
         });

@@ -5,8 +5,8 @@ use apf::classify::{ALL, is_all};
 use api::flowcontrol::v1::{PolicyRulesWithSubjects, ResourcePolicyRule};
 use auth::User;
 
-use super::clause::{self, Clause};
-use super::prober::{Prober, Schema};
+use super::clause::{self, RuleClause};
+use super::prober::{Prober, ActiveSchema};
 use super::{Finding, Rule, Witness, built_in, identity, subjects};
 
 /// A value in a rule that can never match a request, such as a kind in place of a resource.
@@ -22,13 +22,13 @@ pub struct Impossible {
 }
 
 /// Why a value never matches, and the value that was probably meant.
-struct Mistake {
+struct MalformedValue {
     why: &'static str,
     meant: String,
 }
 
-impl Mistake {
-    fn at(&self, list: &str, index: usize, value: &str) -> Impossible {
+impl MalformedValue {
+    fn to_field_problem(&self, list: &str, index: usize, value: &str) -> Impossible {
         Impossible {
             field: format!("{list}[{index}]"),
             message: format!("{value:?} never matches: {}", self.why),
@@ -52,7 +52,7 @@ fn is_version(text: &str) -> bool {
     matches!(stage, Some("" | "alpha" | "beta"))
 }
 
-fn group_mistake(group: &str) -> Option<Mistake> {
+fn group_mistake(group: &str) -> Option<MalformedValue> {
     let (why, meant) = match group.split('/').next().unwrap_or_default() {
         name if name == "core" || is_version(name) => ("the core group is \"\"", ""),
         name if name != group => ("a group is named without its version", name),
@@ -60,10 +60,10 @@ fn group_mistake(group: &str) -> Option<Mistake> {
         name if name.contains(char::is_uppercase) => ("groups are in lower case", name),
         _ => return None,
     };
-    Some(Mistake { why, meant: meant.to_lowercase() })
+    Some(MalformedValue { why, meant: meant.to_lowercase() })
 }
 
-fn resource_mistake(resource: &str) -> Option<Mistake> {
+fn resource_mistake(resource: &str) -> Option<MalformedValue> {
     let (why, meant) = match resource.split_once('/') {
         _ if resource == ALL => return None,
         Some((name, ALL)) if !name.contains('*') => {
@@ -72,7 +72,7 @@ fn resource_mistake(resource: &str) -> Option<Mistake> {
         _ if resource.contains('*') => ("* works only on its own", ALL.to_owned()),
         _ if resource.contains(char::is_uppercase) => (
             "a resource is the plural in lower case, not the kind",
-            plural(&resource.to_lowercase()),
+            guess_plural(&resource.to_lowercase()),
         ),
         None if resource.contains('.') => {
             let name = resource.split('.').next().unwrap_or_default();
@@ -80,11 +80,11 @@ fn resource_mistake(resource: &str) -> Option<Mistake> {
         }
         _ => return None,
     };
-    Some(Mistake { why, meant })
+    Some(MalformedValue { why, meant })
 }
 
 /// Guesses a kind's plural, as kubectl does without discovery.
-fn plural(kind: &str) -> String {
+fn guess_plural(kind: &str) -> String {
     match kind.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o']) => format!("{stem}ies"),
         _ if kind.ends_with("ss") => format!("{kind}es"),
@@ -98,28 +98,28 @@ fn plural(kind: &str) -> String {
 #[must_use]
 pub fn impossible_values(rule: &PolicyRulesWithSubjects) -> Vec<Impossible> {
     let misspelt =
-        in_resource_rules(rule, |rule| {
+        check_each_resource_rule(rule, |rule| {
             let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
-                Some(group_mistake(group)?.at("apiGroups", index, group))
+                Some(group_mistake(group)?.to_field_problem("apiGroups", index, group))
             });
             let resources =
                 rule.resources.iter().enumerate().filter_map(|(index, it)| {
-                    Some(resource_mistake(it)?.at("resources", index, it))
+                    Some(resource_mistake(it)?.to_field_problem("resources", index, it))
                 });
             groups.chain(resources).collect()
         });
-    without_witness(rule).chain(misspelt).collect()
+    values_no_client_sends(rule).chain(misspelt).collect()
 }
 
 /// Finds subjects and resources that the classifier could match, but that no real client sends.
 /// Their findings have no example request.
-fn without_witness(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = Impossible> {
+fn values_no_client_sends(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = Impossible> {
     let subjects =
-        rule.subjects.iter().enumerate().filter_map(|(index, it)| subjects::impossible(index, it));
-    subjects.chain(in_resource_rules(rule, built_in::impossible))
+        rule.subjects.iter().enumerate().filter_map(|(index, it)| subjects::why_unmatchable(index, it));
+    subjects.chain(check_each_resource_rule(rule, built_in::unmatchable_resources))
 }
 
-fn in_resource_rules(
+fn check_each_resource_rule(
     rule: &PolicyRulesWithSubjects,
     check: fn(&ResourcePolicyRule) -> Vec<Impossible>,
 ) -> impl Iterator<Item = Impossible> {
@@ -131,35 +131,35 @@ fn in_resource_rules(
     })
 }
 
-pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<Finding>) {
+pub(super) fn check_unmatchable_values(prober: &Prober<'_>, schema: ActiveSchema<'_>, findings: &mut Vec<Finding>) {
     let mut report = |field: String, what: String, fix: &str, witness: Option<Witness>| {
         let message = format!("schema {}: {what}", schema.name());
-        let finding = schema.about().finding(Rule::NeverMatches, &field, message, fix);
-        findings.push(finding.shown_by(witness));
+        let finding = schema.linted_object().finding(Rule::NeverMatches, &field, message, fix);
+        findings.push(finding.with_witness(witness));
     };
     if schema.object.spec.rules.is_empty() {
         report("spec".into(), "without rules it matches nothing".into(), "add rules", None);
     }
     for (number, rule) in schema.object.spec.rules.iter().enumerate() {
-        let users = identity::of_rule(rule, &prober.unnamed);
-        for Impossible { field, message, fix } in without_witness(rule) {
+        let users = identity::sample_users_for_rule(rule, &prober.unnamed);
+        for Impossible { field, message, fix } in values_no_client_sends(rule) {
             report(format!("spec.rules[{number}].{field}"), message, &fix, None);
         }
-        for (path, clause) in clause::of(rule) {
+        for (path, clause) in clause::clauses_of_rule(rule) {
             let field = format!("spec.rules[{number}].{path}");
             let mistakes = match &clause {
-                Clause::Resource(rule) => mistakes(rule),
-                Clause::Path(_) => Vec::new(),
+                RuleClause::Resource(rule) => mistakes_with_corrected_rules(rule),
+                RuleClause::Path(_) => Vec::new(),
             };
             let anybody = [User::default()];
-            if mistakes.is_empty() && prober.probes(&anybody, &clause).next().is_none() {
-                let (why, fix, witness) = why_empty(prober, &users, &clause);
+            if mistakes.is_empty() && prober.probe_clause(&anybody, &clause).next().is_none() {
+                let (why, fix, witness) = why_clause_matches_nothing(prober, &users, &clause);
                 report(field, format!("rules[{number}].{path} never matches: {why}"), fix, witness);
                 continue;
             }
             for (Impossible { field: place, message, fix }, mended) in mistakes {
-                let mut probes = prober.probes(&users, &mended);
-                let witness = probes.find(|it| !schema.takes(it)).map(|probe| probe.witness());
+                let mut probes = prober.probe_clause(&users, &mended);
+                let witness = probes.find(|it| !schema.is_first_match_for(it)).map(|probe| probe.witness());
                 report(format!("{field}.{place}"), message, &fix, witness);
             }
         }
@@ -168,41 +168,41 @@ pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<
 
 /// Finds malformed API groups and resources. Each comes with a copy of the rule in which the
 /// corrected value replaces the faulty list.
-fn mistakes(rule: &ResourcePolicyRule) -> Vec<(Impossible, Clause<'static>)> {
+fn mistakes_with_corrected_rules(rule: &ResourcePolicyRule) -> Vec<(Impossible, RuleClause<'static>)> {
     let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
         let mistake = group_mistake(group)?;
         let mended = ResourcePolicyRule { api_groups: vec![mistake.meant.clone()], ..rule.clone() };
-        Some((mistake.at("apiGroups", index, group), mended.into()))
+        Some((mistake.to_field_problem("apiGroups", index, group), mended.into()))
     });
     let resources = rule.resources.iter().enumerate().filter_map(|(index, resource)| {
         let mistake = resource_mistake(resource)?;
         let mended = ResourcePolicyRule { resources: vec![mistake.meant.clone()], ..rule.clone() };
-        Some((mistake.at("resources", index, resource), mended.into()))
+        Some((mistake.to_field_problem("resources", index, resource), mended.into()))
     });
     groups.chain(resources).collect()
 }
 
 /// Explains why a clause matches nothing although each of its values is valid. Returns the cause,
 /// the fix, and a request that it was probably meant to match.
-fn why_empty(
+fn why_clause_matches_nothing(
     prober: &Prober<'_>,
     users: &[User],
-    clause: &Clause<'_>,
+    clause: &RuleClause<'_>,
 ) -> (&'static str, &'static str, Option<Witness>) {
-    let candidate = clause.candidates(&prober.unnamed).next();
-    let meant = users.first().zip(candidate).and_then(|(user, it)| prober.send(user, it));
+    let candidate = clause.sample_requests(&prober.unnamed).next();
+    let meant = users.first().zip(candidate).and_then(|(user, it)| prober.classify_sample(user, it));
     let info = meant.as_ref().map(|probe| &probe.info);
     let (why, fix) = match clause {
         _ if info.is_some_and(|info| !info.is_subject_to_flow_control()) => {
             ("long-running requests other than watches bypass flow control", "remove it")
         }
-        Clause::Path(_) if info.is_some_and(|info| info.is_resource_request) => {
+        RuleClause::Path(_) if info.is_some_and(|info| info.is_resource_request) => {
             ("these are paths of resources", "use resourceRules")
         }
-        Clause::Path(rule) if !is_all(&rule.verbs) => {
+        RuleClause::Path(rule) if !is_all(&rule.verbs) => {
             ("the verb of a path is its HTTP method", "use the verb get, or \"*\"")
         }
-        Clause::Resource(rule) if rule.resources.iter().all(|it| it.starts_with("namespaces")) => (
+        RuleClause::Resource(rule) if rule.resources.iter().all(|it| it.starts_with("namespaces")) => (
             "a named Namespace counts as in itself, and all of them as in the cluster's scope",
             "set both clusterScope: true and namespaces",
         ),

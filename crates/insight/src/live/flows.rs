@@ -12,35 +12,35 @@ const KEPT: usize = 64;
 
 /// Identifies a row: [level, FlowSchema, distinguisher] in the table of flows, or [user, request,
 /// level] in the table of users.
-type Key = [String; 3];
+type FlowKey = [String; 3];
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Load {
+pub(crate) struct FlowLoad {
     pub(crate) seats: u64,
     pub(crate) waiting: u64,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Flow<'a> {
-    pub(crate) key: &'a Key,
-    pub(crate) now: Load,
+pub(crate) struct FlowUsage<'a> {
+    pub(crate) key: &'a FlowKey,
+    pub(crate) now: FlowLoad,
     /// The seats in use, averaged over all samples. A sample without this flow counts as zero.
     pub(crate) mean_seats: f64,
     pub(crate) mean_waiting: f64,
 }
 
 #[derive(Default)]
-pub(super) struct Flows {
-    samples: VecDeque<(u64, Vec<(Key, Load)>)>,
+pub(super) struct FlowSamples {
+    samples: VecDeque<(u64, Vec<(FlowKey, FlowLoad)>)>,
 }
 
-impl Flows {
+impl FlowSamples {
     pub(super) fn add<'r>(
         &mut self,
         now: u64,
-        requests: impl Iterator<Item = (Key, &'r RequestRow)>,
+        requests: impl Iterator<Item = (FlowKey, &'r RequestRow)>,
     ) {
-        let mut loads = BTreeMap::<_, Load>::new();
+        let mut loads = BTreeMap::<_, FlowLoad>::new();
         for (key, request) in requests {
             let load = loads.entry(key).or_default();
             match request.is_executing {
@@ -56,13 +56,13 @@ impl Flows {
         self.samples.push_back((now, loads));
     }
 
-    pub(super) fn heaviest(&self, count: usize) -> Vec<Flow<'_>> {
+    pub(super) fn heaviest(&self, count: usize) -> Vec<FlowUsage<'_>> {
         let mut flows = BTreeMap::new();
         let samples = self.samples.len() as f64;
         for (age, (_, loads)) in self.samples.iter().rev().enumerate() {
             for (key, load) in loads {
-                let now = if age == 0 { *load } else { Load::default() };
-                let flow = flows.entry(key).or_insert(Flow {
+                let now = if age == 0 { *load } else { FlowLoad::default() };
+                let flow = flows.entry(key).or_insert(FlowUsage {
                     key,
                     now,
                     mean_seats: 0.0,
@@ -73,7 +73,7 @@ impl Flows {
             }
         }
         // The current load counts too, so that a new flow can outrank flows of the past minutes.
-        let weight = |flow: &Flow<'_>| {
+        let weight = |flow: &FlowUsage<'_>| {
             flow.mean_seats + flow.mean_waiting + (flow.now.seats + flow.now.waiting) as f64
         };
         let mut flows: Vec<_> = flows.into_values().collect();

@@ -1,17 +1,17 @@
 //! A level's last five minutes, with a point for each second.
 
 use super::WINDOW;
-use super::servers::Change;
+use super::servers::ScrapeDelta;
 use crate::simulate::Point;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct History {
+pub(crate) struct LevelHistory {
     pub(crate) points: Vec<Point>,
     /// How many points were added since `/metrics` was last scraped.
     unscraped: usize,
 }
 
-impl History {
+impl LevelHistory {
     /// Adds a sample taken `elapsed` seconds after the previous sample, and spreads its 429s over
     /// those seconds. The seconds in between get copies of the sample, or zeros if the server was
     /// unreachable (`was_away`).
@@ -32,7 +32,7 @@ impl History {
 
     /// Sets the mean wait of the points since the last scrape, and the limit of the newest point.
     /// The 429s are spread over the seconds since the last scrape of the same server.
-    pub(super) fn scraped(&mut self, limit: f64, Change { seconds, rejected, mean_wait }: Change) {
+    pub(super) fn record_scrape(&mut self, limit: f64, ScrapeDelta { seconds, rejected, mean_wait }: ScrapeDelta) {
         let seconds = seconds.max(1).min(self.points.len() as u64);
         for (age, point) in (0..seconds).zip(self.points.iter_mut().rev()) {
             point.rejected += rejected / seconds + u64::from(age < rejected % seconds);
@@ -42,7 +42,7 @@ impl History {
         self.points.last_mut().into_iter().for_each(|point| point.limit = limit);
     }
 
-    pub(super) fn forget_rejections(&mut self) {
+    pub(super) fn clear_rejection_counts(&mut self) {
         self.points.iter_mut().for_each(|point| point.rejected = 0);
     }
 

@@ -15,10 +15,10 @@ use api::json::Fields as _;
 use features::Release;
 use serde_json::Value;
 
-pub(crate) use self::flows::Flow;
-use self::flows::Flows;
-use self::history::History;
-use self::servers::Servers;
+pub(crate) use self::flows::FlowUsage;
+use self::flows::FlowSamples;
+use self::history::LevelHistory;
+use self::servers::ScrapedServers;
 use crate::lint::run::lint_in;
 use crate::lint::{Finding, Policy};
 use crate::metrics::LevelMetrics;
@@ -103,7 +103,7 @@ pub enum Source {
 
 /// A fault injection object (kind Fault), with the counters from its status.
 #[derive(Debug, Clone)]
-pub(crate) struct Fault {
+pub(crate) struct FaultCounters {
     pub(crate) name: String,
     /// The Fault's `status.matched`, `status.fired` and `status.holding`.
     pub(crate) counts: [i64; 3],
@@ -111,27 +111,27 @@ pub(crate) struct Fault {
 
 /// A priority level at the last sample.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Level {
+pub(crate) struct LevelState {
     pub(crate) row: LevelRow,
     pub(crate) seats: u64,
     pub(crate) queues: Vec<QueueRow>,
     /// The longest wait among the requests that are queued now.
     pub(crate) longest_wait_seconds: f64,
-    pub(crate) history: History,
+    pub(crate) history: LevelHistory,
 }
 
 /// The state of the live page.
 #[derive(Default)]
 pub struct Monitor {
-    pub(crate) levels: BTreeMap<String, Level>,
-    flows: Flows,
-    users: Flows,
-    pub(crate) servers: Servers,
+    pub(crate) levels: BTreeMap<String, LevelState>,
+    flows: FlowSamples,
+    users: FlowSamples,
+    pub(crate) servers: ScrapedServers,
     /// Whether a 429 counter in the debug dumps has changed since `/metrics` was last scraped.
     is_scrape_behind: bool,
     metrics: Metrics,
     pub(crate) linted: Option<Linted>,
-    pub(crate) faults: Vec<Fault>,
+    pub(crate) faults: Vec<FaultCounters>,
     /// Why a source cannot be read at present.
     pub(crate) problems: BTreeMap<Source, String>,
     /// When the last sample was taken. All times here are seconds since 1970.
@@ -157,15 +157,15 @@ impl Monitor {
             let (known, history) =
                 before.remove(&row.level).map(|it| (it.row.rejected, it.history)).unzip();
             self.is_scrape_behind |= known.unwrap_or(0) != row.rejected;
-            let known = known.filter(|_| !self.tells_servers_apart()).unwrap_or(row.rejected);
+            let known = known.filter(|_| !self.can_identify_servers()).unwrap_or(row.rejected);
             if known > row.rejected {
                 self.server_changed = Some(now);
             }
             rejections.push((row.level.clone(), row.rejected.saturating_sub(known)));
-            let level = Level { row, history: history.unwrap_or_default(), ..Level::default() };
+            let level = LevelState { row, history: history.unwrap_or_default(), ..LevelState::default() };
             self.levels.insert(level.row.level.clone(), level);
         }
-        self.place(queues, &requests);
+        self.record_seats_and_waits(queues, &requests);
         for (name, rejected) in rejections {
             let limit = self.limits(&name).map_or(0.0, |limits| limits.current);
             let Some(level) = self.levels.get_mut(&name) else { continue };
@@ -176,8 +176,8 @@ impl Monitor {
                 Point { limit, seats, waiting, rejected, mean_wait: 0.0 },
             );
         }
-        if !self.knows_rejections(now) {
-            self.forget_rejections();
+        if !self.has_reliable_rejection_counts(now) {
+            self.clear_rejection_counts();
         }
         let flow = |it: &RequestRow| [&it.level, &it.schema, &it.distinguisher].map(String::clone);
         self.flows.add(now, requests.iter().map(|request| (flow(request), request)));
@@ -199,20 +199,20 @@ impl Monitor {
 
     /// Whether 429s can be counted separately for each API server. That needs the process start
     /// time from `/metrics`.
-    pub(crate) fn tells_servers_apart(&self) -> bool {
+    pub(crate) fn can_identify_servers(&self) -> bool {
         self.metrics.started.is_some()
     }
 
     /// Whether the count of 429s is reliable. Without metrics it comes from the debug dumps. If a
     /// counter there decreases, another server has responded, and the count is unknown for the next
     /// `WINDOW` seconds.
-    pub(crate) fn knows_rejections(&self, now: u64) -> bool {
-        self.tells_servers_apart()
+    pub(crate) fn has_reliable_rejection_counts(&self, now: u64) -> bool {
+        self.can_identify_servers()
             || self.server_changed.is_none_or(|time| time + WINDOW as u64 <= now)
     }
 
-    fn forget_rejections(&mut self) {
-        self.levels.values_mut().for_each(|level| level.history.forget_rejections());
+    fn clear_rejection_counts(&mut self) {
+        self.levels.values_mut().for_each(|level| level.history.clear_rejection_counts());
     }
 
     /// Whether `/metrics` should be scraped now. A changed counter in the debug dumps means either
@@ -222,7 +222,7 @@ impl Monitor {
         self.is_scrape_behind && !self.problems.contains_key(&Source::Metrics)
     }
 
-    fn place(&mut self, queues: Vec<QueueRow>, requests: &[RequestRow]) {
+    fn record_seats_and_waits(&mut self, queues: Vec<QueueRow>, requests: &[RequestRow]) {
         for queue in queues {
             if let Some(level) = self.levels.get_mut(&queue.level) {
                 level.seats += queue.seats;
@@ -248,7 +248,7 @@ impl Monitor {
         self.problems.remove(&Source::Metrics);
         self.is_scrape_behind = false;
         match (self.metrics.started, metrics.started) {
-            (None, Some(_)) => self.forget_rejections(),
+            (None, Some(_)) => self.clear_rejection_counts(),
             (before, after) if before != after => self.server_changed = Some(now),
             _ => {}
         }
@@ -260,7 +260,7 @@ impl Monitor {
                 // These 429s were already counted from the dumps.
                 change.rejected = 0;
             }
-            level.history.scraped(limits.current, change);
+            level.history.record_scrape(limits.current, change);
         }
         self.metrics = metrics;
     }
@@ -273,7 +273,7 @@ impl Monitor {
 
     /// Records the Faults of a FaultList.
     pub fn rehearse(&mut self, list: &Value) {
-        let fault = |fault: &Value| Fault {
+        let fault = |fault: &Value| FaultCounters {
             name: fault.member("metadata").text("name").to_owned(),
             counts: ["matched", "fired", "holding"]
                 .map(|count| fault.member("status").int(count).unwrap_or(0)),
@@ -298,19 +298,19 @@ impl Monitor {
         self.metrics.levels.get(level)
     }
 
-    pub(crate) fn kind(&self, level: &str) -> Option<LevelKind> {
+    pub(crate) fn level_kind(&self, level: &str) -> Option<LevelKind> {
         let levels = self.linted.as_ref().map(|linted| linted.configuration.seating.levels());
         let configured = levels.and_then(|levels| levels.get(level)).map(|it| it.spec.kind);
         configured.or((level == EXEMPT).then_some(LevelKind::Exempt))
     }
 
     /// Like [`Self::heaviest_flows`], but groups requests by user, verb and resource.
-    pub(crate) fn heaviest_users(&self, count: usize) -> Vec<Flow<'_>> {
+    pub(crate) fn heaviest_users(&self, count: usize) -> Vec<FlowUsage<'_>> {
         self.users.heaviest(count)
     }
 
     /// The flows that held or wanted the most seats, heaviest first.
-    pub(crate) fn heaviest_flows(&self, count: usize) -> Vec<Flow<'_>> {
+    pub(crate) fn heaviest_flows(&self, count: usize) -> Vec<FlowUsage<'_>> {
         self.flows.heaviest(count)
     }
 }

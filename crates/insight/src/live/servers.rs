@@ -13,7 +13,7 @@ use crate::metrics::LevelMetrics;
 const KEPT: usize = 64;
 
 /// One API server process.
-pub(crate) struct Server {
+pub(crate) struct ScrapedServer {
     pub(crate) started: Option<f64>,
     pub(crate) scraped: u64,
     /// The 429s since the server was first scraped.
@@ -23,23 +23,23 @@ pub(crate) struct Server {
 
 /// The 429s and the mean wait of one level on one server, between two scrapes of `/metrics`.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Change {
+pub(super) struct ScrapeDelta {
     pub(super) seconds: u64,
     pub(super) rejected: u64,
     pub(super) mean_wait: f64,
 }
 
 #[derive(Default)]
-pub(crate) struct Servers {
+pub(crate) struct ScrapedServers {
     /// Ordered by the time of the latest response, oldest first.
-    pub(crate) known: VecDeque<Server>,
+    pub(crate) known: VecDeque<ScrapedServer>,
     pub(crate) seen: u64,
 }
 
-impl Servers {
+impl ScrapedServers {
     /// Records a scrape, and returns each level's change since that server's previous scrape.
     /// Returns no changes if the previous scrape is older than the window.
-    pub(super) fn take(&mut self, now: u64, metrics: &Metrics) -> BTreeMap<String, Change> {
+    pub(super) fn take(&mut self, now: u64, metrics: &Metrics) -> BTreeMap<String, ScrapeDelta> {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
         self.seen += u64::from(before.is_none());
@@ -49,7 +49,7 @@ impl Servers {
             let seconds = now.saturating_sub(server.scraped);
             for (name, after) in &metrics.levels {
                 let before = server.levels.get(name).copied().unwrap_or_default();
-                let change = Change::between(&before, after, seconds);
+                let change = ScrapeDelta::between(&before, after, seconds);
                 rejected = rejected.saturating_add(change.rejected);
                 changes.extend((seconds < WINDOW as u64).then(|| (name.clone(), change)));
             }
@@ -58,12 +58,12 @@ impl Servers {
             self.known.pop_front();
         }
         let (started, levels) = (metrics.started, metrics.levels.clone());
-        self.known.push_back(Server { started, scraped: now, rejected, levels });
+        self.known.push_back(ScrapedServer { started, scraped: now, rejected, levels });
         changes
     }
 }
 
-impl Change {
+impl ScrapeDelta {
     fn between(before: &LevelMetrics, after: &LevelMetrics, seconds: u64) -> Self {
         let (waited, waits) =
             (after.waited_seconds - before.waited_seconds, after.waits - before.waits);

@@ -4,7 +4,7 @@ use crate::page::live::content;
 const USER: &str = "<img src=x onerror=alert(1)>";
 
 /// The level `tight` has 3 seats in use and two requests waiting; `jail` has no queues.
-fn sample(rejected: u64) -> Sample {
+fn dumps_with_rejections(rejected: u64) -> Sample {
     let levels = format!(
         "PriorityLevelName, WaitingRequests, ExecutingRequests, RejectedRequests\n\
          jail, 0, 1, 0\ntight, 2, 1, {rejected}\n"
@@ -20,7 +20,7 @@ fn sample(rejected: u64) -> Sample {
     Sample::read(&levels, queues, &requests).unwrap()
 }
 
-fn scrape(started: u64, waited: u64, waits: u64) -> Metrics {
+fn metrics_with_waits(started: u64, waited: u64, waits: u64) -> Metrics {
     let name = "apiserver_flowcontrol_request_wait_duration_seconds";
     Metrics::parse(&format!(
         "process_start_time_seconds {started}\n\
@@ -32,9 +32,9 @@ fn scrape(started: u64, waited: u64, waits: u64) -> Metrics {
 }
 
 #[test]
-fn seats_come_from_queues_or_else_from_requests() {
+fn seats_in_use_are_summed_from_requests_if_a_level_has_no_queues() {
     let mut monitor = Monitor::default();
-    monitor.sample(100, sample(0));
+    monitor.sample(100, dumps_with_rejections(0));
     let [jail, tight] = ["jail", "tight"].map(|name| &monitor.levels[name]);
     assert_eq!((jail.seats, tight.seats, tight.longest_wait_seconds), (2, 3, 2.5));
     let heaviest = &monitor.heaviest_flows(1)[0];
@@ -42,10 +42,10 @@ fn seats_come_from_queues_or_else_from_requests() {
 }
 
 #[test]
-fn rejections_count_from_the_first_sample_and_for_five_minutes() {
+fn rejections_are_counted_since_the_first_sample_and_expire_after_five_minutes() {
     let mut monitor = Monitor::default();
     let mut rejected_after = |now, total| {
-        monitor.sample(now, sample(total));
+        monitor.sample(now, dumps_with_rejections(total));
         let history = &monitor.levels["tight"].history;
         (history.rejected(), history.points.len())
     };
@@ -58,23 +58,23 @@ fn rejections_count_from_the_first_sample_and_for_five_minutes() {
 }
 
 #[test]
-fn the_mean_wait_is_that_between_two_scrapes_of_one_process() {
+fn mean_wait_is_computed_between_two_scrapes_of_the_same_process() {
     let mut monitor = Monitor::default();
     let mut mean_after = |now, metrics| {
-        monitor.sample(now, sample(0));
+        monitor.sample(now, dumps_with_rejections(0));
         monitor.scrape(now, metrics);
         (monitor.levels["tight"].history.points.last().unwrap().mean_wait, monitor.server_changed)
     };
-    assert_eq!(mean_after(100, scrape(1, 50, 10)), (0.0, None));
-    assert_eq!(mean_after(110, scrape(1, 56, 14)), (1.5, None));
-    assert_eq!(mean_after(120, scrape(2, 90, 20)), (0.0, Some(120)));
+    assert_eq!(mean_after(100, metrics_with_waits(1, 50, 10)), (0.0, None));
+    assert_eq!(mean_after(110, metrics_with_waits(1, 56, 14)), (1.5, None));
+    assert_eq!(mean_after(120, metrics_with_waits(2, 90, 20)), (0.0, Some(120)));
 }
 
 #[test]
-fn the_page_keeps_names_as_text_and_says_what_cannot_be_read() {
+fn the_page_escapes_html_and_shows_fetch_errors() {
     let mut monitor = Monitor::default();
-    monitor.sample(100, sample(0));
-    monitor.scrape(100, scrape(1, 0, 0));
+    monitor.sample(100, dumps_with_rejections(0));
+    monitor.scrape(100, metrics_with_waits(1, 0, 0));
     monitor.fail(Source::Objects, "<b>forbidden".to_owned());
     let page = content(&monitor, "<i>prod", "", 100);
     for expected in ["&lt;img src=x", "&lt;b&gt;forbidden", "&lt;i&gt;prod", "borrows 1"] {
@@ -85,7 +85,7 @@ fn the_page_keeps_names_as_text_and_says_what_cannot_be_read() {
 }
 
 #[test]
-fn behind_a_balancer_each_server_is_compared_with_itself() {
+fn rejections_are_counted_per_server_behind_a_load_balancer() {
     let mut monitor = Monitor::default();
     let mut rejected_after = |now, started: f64, total: u64| {
         let name = "apiserver_flowcontrol_rejected_requests_total";
@@ -96,7 +96,7 @@ fn behind_a_balancer_each_server_is_compared_with_itself() {
             total / 2,
             total.div_ceil(2),
         );
-        monitor.sample(now, sample(total));
+        monitor.sample(now, dumps_with_rejections(total));
         monitor.scrape(now, Metrics::parse(&text).unwrap());
         monitor.levels["tight"].history.rejected()
     };
@@ -109,7 +109,7 @@ fn behind_a_balancer_each_server_is_compared_with_itself() {
     assert_eq!(rejected_after(900, 1.5, 500), 0);
     assert!(content(&monitor, "", "", 900).contains("2 API servers seen"));
     assert!(!monitor.wants_scrape());
-    monitor.sample(901, sample(501));
+    monitor.sample(901, dumps_with_rejections(501));
     assert!(monitor.wants_scrape());
 }
 
@@ -117,14 +117,14 @@ fn behind_a_balancer_each_server_is_compared_with_itself() {
 fn without_metrics_the_429s_of_several_servers_are_unknown() {
     let mut monitor = Monitor::default();
     for (now, total) in (100..).zip([0, 140, 0, 140]) {
-        monitor.sample(now, sample(total));
+        monitor.sample(now, dumps_with_rejections(total));
     }
     assert_eq!(monitor.levels["tight"].history.rejected(), 0);
     assert!(content(&monitor, "", "", 103).contains(">unknown</dd>"));
 }
 
 #[test]
-fn users_are_named_where_flows_are_namespaces() {
+fn heaviest_users_are_listed_even_if_flows_are_by_namespace() {
     let time = "2026-01-01T00:00:01Z";
     let row =
         |details: &str| format!("tight, all, shop, {time}, 2, 0, {time}, {USER}, {details}\n");
@@ -134,7 +134,7 @@ fn users_are_named_where_flows_are_namespaces() {
         + &row("list, /api/v1/pods, pods, ").repeat(2)
         + &row(&format!("get, {DUMPS}dump_requests, , "));
     let mut monitor = Monitor::default();
-    monitor.sample(100, Sample { senders: SenderRow::read(&requests).unwrap(), ..sample(0) });
+    monitor.sample(100, Sample { senders: SenderRow::read(&requests).unwrap(), ..dumps_with_rejections(0) });
     let [only] = &monitor.heaviest_users(5)[..] else { panic!("not one row") };
     assert_eq!(
         (only.key.each_ref().map(String::as_str), only.now.seats),

@@ -26,28 +26,28 @@ pub struct TimeAxis {
 }
 
 /// What one chart shows.
-struct Measure {
+struct ChartMetric {
     class: &'static str,
     title: &'static str,
     value: fn(&Point, TimeAxis) -> f64,
     has_limit: bool,
 }
 
-const MEASURES: [Measure; 4] = [
-    Measure { class: "seats", title: "Seats in use", value: |it, _| it.seats, has_limit: true },
-    Measure {
+const MEASURES: [ChartMetric; 4] = [
+    ChartMetric { class: "seats", title: "Seats in use", value: |it, _| it.seats, has_limit: true },
+    ChartMetric {
         class: "waiting",
         title: "Requests in queues",
         value: |it, _| it.waiting,
         has_limit: false,
     },
-    Measure {
+    ChartMetric {
         class: "rejected",
         title: "429s per second",
         value: |point, time| point.rejected as f64 / time.step_seconds,
         has_limit: false,
     },
-    Measure {
+    ChartMetric {
         class: "waiting",
         title: "Mean wait in seconds",
         value: |it, _| it.mean_wait,
@@ -69,14 +69,14 @@ pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String>
         let most = values.fold(0.0, f64::max);
         for (html, timeline) in charts.iter_mut().zip(timelines) {
             if most > 0.0 || measure.has_limit {
-                *html += &Chart { measure, timeline, time, top: round_up(most) }.figure();
+                *html += &Chart { measure, timeline, time, top: axis_maximum(most) }.render_figure();
             }
         }
     }
     charts
 }
 
-impl Measure {
+impl ChartMetric {
     fn shows_limit(&self, timeline: &LevelTimeline) -> bool {
         self.has_limit && !timeline.exempt
     }
@@ -84,21 +84,21 @@ impl Measure {
 
 /// Picks the top of the y axis: a round number above `value`. Half of it is round too, for the
 /// middle grid line.
-fn round_up(value: f64) -> f64 {
+fn axis_maximum(value: f64) -> f64 {
     let value = value.max(0.01);
     let unit = 10_f64.powf(value.log10().floor());
     let round = [1.2, 1.6, 2.0, 3.0, 4.0, 6.0, 8.0, 10.0].into_iter().find(|it| it * unit > value);
     round.unwrap_or(10.0) * unit
 }
 
-fn number(value: f64) -> String {
+fn format_number(value: f64) -> String {
     let digits = if value < 1.0 { 3 } else { usize::from(value < 100.0) };
     let text = format!("{value:.digits$}");
     if digits > 0 { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }
 
 struct Chart<'a> {
-    measure: &'a Measure,
+    measure: &'a ChartMetric,
     timeline: &'a LevelTimeline,
     time: TimeAxis,
     /// The value at the top of the plot.
@@ -106,14 +106,14 @@ struct Chart<'a> {
 }
 
 impl Chart<'_> {
-    fn figure(&self) -> String {
-        let Measure { class, title, value, .. } = self.measure;
-        let steps = self.steps(|point| value(point, self.time));
+    fn render_figure(&self) -> String {
+        let ChartMetric { class, title, value, .. } = self.measure;
+        let steps = self.step_line_path(|point| value(point, self.time));
         let (limit, legend) = match self.measure.shows_limit(self.timeline) {
             true => (
                 format!(
                     "<path class=\"limit\" d=\"M{LEFT} {}\"/>",
-                    self.steps(|point| point.limit)
+                    self.step_line_path(|point| point.limit)
                 ),
                 "<span class=\"key\">current limit</span>",
             ),
@@ -125,36 +125,36 @@ impl Chart<'_> {
              <path class=\"area\" d=\"M{LEFT} {steps}V{BOTTOM}H{LEFT}z\"/>\
              <path class=\"line\" d=\"M{LEFT} {steps}\"/>{limit}{}</svg></figure>\n",
             escape(&self.timeline.level),
-            self.axes(),
-            self.tooltips(),
+            self.render_axes(),
+            self.render_tooltips(),
         )
     }
 
-    fn x(&self, step: f64) -> f64 {
+    fn x_coordinate(&self, step: f64) -> f64 {
         LEFT + (RIGHT - LEFT) * step / self.timeline.points.len().max(1) as f64
     }
 
-    fn y(&self, value: f64) -> f64 {
+    fn y_coordinate(&self, value: f64) -> f64 {
         BOTTOM - (BOTTOM - TOP) * value / self.top
     }
 
     /// SVG path data for a step line. The caller puts `M` and the first x before it.
-    fn steps(&self, value: impl Fn(&Point) -> f64) -> String {
+    fn step_line_path(&self, value: impl Fn(&Point) -> f64) -> String {
         let steps = self.timeline.points.iter().enumerate().map(|(step, point)| {
-            let (y, x) = (self.y(value(point)), self.x(step as f64 + 1.0));
+            let (y, x) = (self.y_coordinate(value(point)), self.x_coordinate(step as f64 + 1.0));
             format!("{}{y:.1}H{x:.1}", if step == 0 { "" } else { "V" })
         });
         steps.collect()
     }
 
-    fn axes(&self) -> String {
+    fn render_axes(&self) -> String {
         let lines = [0.0, self.top / 2.0, self.top].map(|value| {
             format!(
                 "<path class=\"grid\" d=\"M{LEFT} {y:.1}H{RIGHT}\"/>\
                  <text class=\"y\" x=\"{}\" y=\"{y:.1}\">{}</text>",
                 LEFT - 6.0,
-                number(value),
-                y = self.y(value),
+                format_number(value),
+                y = self.y_coordinate(value),
             )
         });
         let span = (self.time.step_seconds * self.timeline.points.len() as f64) as u64;
@@ -162,24 +162,24 @@ impl Chart<'_> {
         let first = self.time.start.map_or(0, |start| (tick - start % tick) % tick);
         let first = if tick > 86_400 { 0 } else { first };
         let labels = (first..=span).step_by(tick as usize).map(|second| {
-            let x = self.x(second as f64 / self.time.step_seconds);
+            let x = self.x_coordinate(second as f64 / self.time.step_seconds);
             let label = self.time.label(second, tick);
             format!("<text class=\"x\" x=\"{x:.1}\" y=\"{}\">{label}</text>", HEIGHT - 5.0)
         });
         lines.into_iter().chain(labels).collect()
     }
 
-    fn tooltips(&self) -> String {
-        let width = self.x(1.0) - LEFT;
+    fn render_tooltips(&self) -> String {
+        let width = self.x_coordinate(1.0) - LEFT;
         let columns = self.timeline.points.iter().enumerate().map(|(step, point)| {
             let time = self.time.label((step as f64 * self.time.step_seconds) as u64, 1);
-            let mut value = number((self.measure.value)(point, self.time));
+            let mut value = format_number((self.measure.value)(point, self.time));
             if self.measure.shows_limit(self.timeline) {
-                value += &format!(" of {}", number(point.limit));
+                value += &format!(" of {}", format_number(point.limit));
             }
             format!(
                 "<rect x=\"{:.1}\" width=\"{width:.1}\" height=\"{BOTTOM}\"><title>{time}: {value}</title></rect>",
-                self.x(step as f64)
+                self.x_coordinate(step as f64)
             )
         });
         columns.collect()

@@ -7,7 +7,7 @@ use super::{TimeAxis, document, escape, level_charts};
 use crate::simulate::{
     Change, FlowRow, Forecast, LevelRow, LevelTimeline, Outcomes, PoolRow, Report, Verdict,
 };
-use crate::text::{counted, seconds};
+use crate::text::{count_with_noun, format_seconds};
 use crate::top::Top;
 
 const TITLE: &str = "Priority and Fairness simulation";
@@ -20,7 +20,7 @@ const TOP_ROWS: usize = 8;
 /// A report as a self-contained page.
 #[must_use]
 pub fn simulation(report: &Report) -> String {
-    forecast(&Forecast::bare(report.clone()))
+    forecast(&Forecast::from_report(report.clone()))
 }
 
 /// A forecast as a self-contained page.
@@ -29,7 +29,7 @@ pub fn forecast(forecast: &Forecast) -> String {
     let report = &forecast.report;
     let start = report.start.as_ref().map(|start| format!(", from {start}")).unwrap_or_default();
     let mut body =
-        format!("<h1>{TITLE}</h1>\n<p class=\"scope\">{}{start}</p>\n", forecast.scope());
+        format!("<h1>{TITLE}</h1>\n<p class=\"scope\">{}{start}</p>\n", forecast.summary_line());
     for why in &report.distrust {
         body += &format!("<p class=\"alert\"><b>Cannot be trusted:</b> {}</p>\n", escape(why));
     }
@@ -40,25 +40,25 @@ pub fn forecast(forecast: &Forecast) -> String {
             "<p class=\"{class}\"><b>{verdict}:</b> <code>{expectation}</code> ({found})</p>\n"
         );
     }
-    body += &changes(forecast);
-    body += &pools(&forecast.worker_pools);
-    body += &figures(forecast);
-    let (range, beyond) = (forecast.range_sentence(), forecast.extrapolation.as_deref());
+    body += &render_changes(forecast);
+    body += &render_worker_pools(&forecast.worker_pools);
+    body += &render_totals(forecast);
+    let (range, beyond) = (forecast.describe_rejection_range(), forecast.extrapolation.as_deref());
     body += &format!("<p class=\"note\">{range}. {}</p>\n", escape(beyond.unwrap_or_default()));
     if let Some(fix) = &forecast.fix {
         body += &format!("<p class=\"note\">{}</p>\n", escape(&fix.to_string()));
     }
     if !forecast.top.is_empty() {
         body += "<h2>Who used the seats in the log</h2>\n";
-        body.extend(forecast.top.iter().map(top));
+        body.extend(forecast.top.iter().map(render_seat_usage));
     }
     body += "<h2>Levels</h2>\n";
-    body.extend(report.levels.iter().take(LEVELS).map(|row| level(report, row)));
-    body += &omitted(report.levels.len(), LEVELS, "more level");
-    body += &format!("<h2>Flows</h2>\n{}", flows(forecast));
-    body += &omitted(report.flows.len(), FLOWS, "more flow");
+    body.extend(report.levels.iter().take(LEVELS).map(|row| render_level(report, row)));
+    body += &render_omitted_count(report.levels.len(), LEVELS, "more level");
+    body += &format!("<h2>Flows</h2>\n{}", render_flows(forecast));
+    body += &render_omitted_count(report.flows.len(), FLOWS, "more flow");
     for (heading, items) in
-        [("Input", &forecast.remarks()), ("Limits of this simulation", &report.limits)]
+        [("Input", &forecast.notes_on_input()), ("Limits of this simulation", &report.limits)]
     {
         let items: String =
             items.iter().map(|item| format!("<li>{}</li>\n", escape(item))).collect();
@@ -71,7 +71,7 @@ pub fn forecast(forecast: &Forecast) -> String {
 
 /// Renders an HTML table. Each row comes with a CSS class, which applies to all cells but the first
 /// two.
-fn table(
+fn render_table(
     columns: &[impl AsRef<str>],
     rows: impl Iterator<Item = (&'static str, Vec<String>)>,
 ) -> String {
@@ -91,8 +91,8 @@ fn table(
     )
 }
 
-fn changes(forecast: &Forecast) -> String {
-    let shown = forecast.first_changes(CHANGES);
+fn render_changes(forecast: &Forecast) -> String {
+    let shown = forecast.top_changes_per_verdict(CHANGES);
     if shown.is_empty() {
         return String::new();
     }
@@ -101,34 +101,34 @@ fn changes(forecast: &Forecast) -> String {
         Verdict::Loses => ("worse", change.cells()),
         Verdict::Jailed => ("same", change.cells()),
     });
-    let more = omitted(forecast.changes.len(), shown.len(), "more change");
-    format!("<h2>Who gains and who loses</h2>\n{}{more}", table(&Change::COLUMNS, rows))
+    let more = render_omitted_count(forecast.changes.len(), shown.len(), "more change");
+    format!("<h2>Who gains and who loses</h2>\n{}{more}", render_table(&Change::COLUMNS, rows))
 }
 
-fn pools(pools: &[PoolRow]) -> String {
+fn render_worker_pools(pools: &[PoolRow]) -> String {
     if pools.is_empty() {
         return String::new();
     }
     let rows = pools.iter().take(CHANGES).map(|pool| ("same", pool.cells()));
-    let more = omitted(pools.len(), CHANGES, "more pool");
-    format!("<h2>Clients that wait</h2>\n{}{more}", table(&PoolRow::COLUMNS, rows))
+    let more = render_omitted_count(pools.len(), CHANGES, "more pool");
+    format!("<h2>Clients that wait</h2>\n{}{more}", render_table(&PoolRow::COLUMNS, rows))
 }
 
-fn top(top: &Top) -> String {
+fn render_seat_usage(top: &Top) -> String {
     let rows = top.rows.iter().take(TOP_ROWS).chain([&top.total]);
-    table(&top.columns(), rows.map(|row| ("same", top.cells(row))))
+    render_table(&top.columns(), rows.map(|row| ("same", top.cells(row))))
 }
 
-fn omitted(all: usize, shown: usize, noun: &str) -> String {
+fn render_omitted_count(all: usize, shown: usize, noun: &str) -> String {
     match all.saturating_sub(shown) {
         0 => String::new(),
         more => {
-            format!("<p class=\"note\">{} in the JSON report.</p>\n", counted(more as u64, noun))
+            format!("<p class=\"note\">{} in the JSON report.</p>\n", count_with_noun(more as u64, noun))
         }
     }
 }
 
-fn change(base: f64, new: f64) -> &'static str {
+fn comparison_css_class(base: f64, new: f64) -> &'static str {
     match new.total_cmp(&base) {
         Ordering::Less => "better",
         Ordering::Equal => "same",
@@ -136,13 +136,13 @@ fn change(base: f64, new: f64) -> &'static str {
     }
 }
 
-fn figures(forecast: &Forecast) -> String {
+fn render_totals(forecast: &Forecast) -> String {
     let FlowRow { base, new, logged_rejected, .. } = &forecast.report.total;
     let figure = |name: &str, value: fn(&Outcomes) -> f64, text: fn(f64) -> String| {
         let after = new.iter().map(|new| {
             format!(
                 " → <span class=\"{}\">{}</span>",
-                change(value(base), value(new)),
+                comparison_css_class(value(base), value(new)),
                 text(value(new))
             )
         });
@@ -157,26 +157,26 @@ fn figures(forecast: &Forecast) -> String {
         .map(|it| format!("<div><dt>429s <small>logged</small></dt><dd>{it}</dd></div>\n"));
     // A level that throttles a user on purpose (a "jail") can raise the total of 429s, so the
     // throttled users are counted separately.
-    if let Some(([was, is], new)) = forecast.jailed().zip(*new) {
+    if let Some(([was, is], new)) = forecast.rejections_of_throttled_flows().zip(*new) {
         let (before, after) = (base.rejected - was, new.rejected - is);
         return format!(
             "<dl>\n{}<div><dt>429s outside the jail <small>simulated, base → new</small></dt>\
              <dd>{before} → <span class=\"{}\">{after}</span></dd></div>\n\
              <div><dt>429s of the jailed <small>simulated, base → new</small></dt><dd>{was} → {is}</dd></div>\n</dl>\n",
             logged.unwrap_or_default(),
-            change(before as f64, after as f64),
+            comparison_css_class(before as f64, after as f64),
         );
     }
     format!(
         "<dl>\n{}{}{}{}</dl>\n",
         logged.unwrap_or_default(),
         figure("429s", |side| side.rejected as f64, |count| count.to_string()),
-        figure("Median wait", |side| side.median_wait_seconds, seconds),
-        figure("p99 wait", |side| side.p99_wait_seconds, seconds),
+        figure("Median wait", |side| side.median_wait_seconds, format_seconds),
+        figure("p99 wait", |side| side.p99_wait_seconds, format_seconds),
     )
 }
 
-fn level(report: &Report, row: &LevelRow) -> String {
+fn render_level(report: &Report, row: &LevelRow) -> String {
     let timelines = &report.timelines;
     let start = report.start.as_ref().and_then(|start| start.parse::<jiff::Timestamp>().ok());
     let start = start.map(|start| start.as_second().rem_euclid(86_400).cast_unsigned());
@@ -192,9 +192,9 @@ fn level(report: &Report, row: &LevelRow) -> String {
         None => format!("<div><h4>{name}<span>no requests</span></h4></div>\n"),
         Some(outcomes) => format!(
             "<div><h4>{name}<span>{}; 429s: {}; p99 wait {}</span></h4>\n{}</div>\n",
-            counted(outcomes.requests, "request"),
-            outcomes.reasons(),
-            seconds(outcomes.p99_wait_seconds),
+            count_with_noun(outcomes.requests, "request"),
+            outcomes.format_rejection_reasons(),
+            format_seconds(outcomes.p99_wait_seconds),
             charts.next().unwrap_or_default(),
         ),
     });
@@ -206,7 +206,7 @@ fn level(report: &Report, row: &LevelRow) -> String {
     )
 }
 
-fn flows(forecast: &Forecast) -> String {
+fn render_flows(forecast: &Forecast) -> String {
     let report = &forecast.report;
     let jailed = forecast.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
     // The levels whose rows are not coloured as better or worse, because they throttle a user on
@@ -223,9 +223,9 @@ fn flows(forecast: &Forecast) -> String {
             let (base, new) = (flow.base, flow.new.unwrap_or(flow.base));
             let class = match column {
                 _ if jails.contains(flow.level.as_str()) => "same",
-                ("429s", "new") => change(base.rejected as f64, new.rejected as f64),
-                ("median wait", "new") => change(base.median_wait_seconds, new.median_wait_seconds),
-                ("p99 wait", "new") => change(base.p99_wait_seconds, new.p99_wait_seconds),
+                ("429s", "new") => comparison_css_class(base.rejected as f64, new.rejected as f64),
+                ("median wait", "new") => comparison_css_class(base.median_wait_seconds, new.median_wait_seconds),
+                ("p99 wait", "new") => comparison_css_class(base.p99_wait_seconds, new.p99_wait_seconds),
                 _ => "same",
             };
             format!("<td class=\"{class}\">{}</td>", escape(&cell))

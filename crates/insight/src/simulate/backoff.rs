@@ -11,13 +11,13 @@ pub(super) const GROWTH_SECONDS: u64 = 32;
 const FREQUENT: usize = 8;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Backoff {
+pub(super) struct RetryAfterState {
     retry_after: RetryAfter,
     /// The server's clock at the start, in microseconds.
     clock: u64,
 }
 
-impl Backoff {
+impl RetryAfterState {
     /// The state after `overloaded_seconds` of rejections. The simulation starts `phase`
     /// microseconds after a full second of the server's clock.
     pub(super) fn new(phase: u64, overloaded_seconds: u64) -> Self {

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use super::ServiceTimes;
-use super::habits::Habits;
-use super::plan::Plan;
-use super::summary::{Runs, classes_by, logged_rejections};
-use super::tally::Run;
-use crate::text::{counted, named};
+use super::habits::InferredClients;
+use super::plan::RoutingPlan;
+use super::summary::{ComparedRuns, group_classes_by, logged_rejections};
+use super::tally::RunResults;
+use crate::text::{count_with_noun, join_first_names};
 use crate::trace::{Outcome, SECOND, Trace};
 
 /// A difference of up to this many 429s is always tolerated.
@@ -22,10 +22,10 @@ const BORROWING: &str =
 /// Returns a warning if the replay of the base configuration disagrees with the logs about the
 /// number of 429s, and another if it disagrees about FlowSchemas. `replayed` is the replay's number
 /// of 429s.
-pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<String> {
+pub(super) fn replay_mismatch_warnings(trace: &Trace, base: &RoutingPlan<'_>, replayed: u64) -> Vec<String> {
     let logged: u64 = logged_rejections(trace).iter().sum();
     let rejections = (logged.abs_diff(replayed) > FEW_REJECTIONS.max(logged / 5)).then(|| {
-        let hint = clients_that_gave_up(trace, base, logged.saturating_sub(replayed));
+        let hint = cancelled_requests_hint(trace, base, logged.saturating_sub(replayed));
         format!(
             "the replay of the base configuration has {replayed} 429s, but the log has {logged}. {}",
             hint.as_deref().unwrap_or("Check --base, --seats, --servers and --metrics.")
@@ -41,7 +41,7 @@ pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<Str
         format!(
             "the server's log has other FlowSchemas than the base configuration for {}, such as \
              {logged} for {ours}. Check --base.",
-            counted(1 + others.count() as u64, "request")
+            count_with_noun(1 + others.count() as u64, "request")
         )
     });
     rejections.into_iter().chain(schemas).collect()
@@ -50,7 +50,7 @@ pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<Str
 /// The server also logs a 429 when a client cancels a queued request. Returns a hint that names
 /// such clients, if they explain most of the `missing` 429s: those that are in the log but not in
 /// the replay.
-fn clients_that_gave_up(trace: &Trace, base: &Plan<'_>, missing: u64) -> Option<String> {
+fn cancelled_requests_hint(trace: &Trace, base: &RoutingPlan<'_>, missing: u64) -> Option<String> {
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
     let abandoned = requests.filter(|request| {
         // A full queue rejects at once, and the server times out at the wait limit. A 429 in
@@ -64,13 +64,13 @@ fn clients_that_gave_up(trace: &Trace, base: &Plan<'_>, missing: u64) -> Option<
         format!(
             "Requests of {} left their queues early: either the client gave up, which the replay \
              does not reproduce, or the server has a shorter --request-timeout.",
-            named(&users(base, classes.into_iter()))
+            join_first_names(&user_names(base, classes.into_iter()))
         )
     })
 }
 
 /// Warns if the metrics were taken under a configuration other than the base.
-pub(super) fn other_configuration(base: &Plan<'_>) -> Option<String> {
+pub(super) fn metrics_mismatch_warning(base: &RoutingPlan<'_>) -> Option<String> {
     base.configuration.seating.levels().iter().find_map(|(name, level)| {
         let (measured, ours) =
             (base.metrics.levels.get(name)?.nominal as u64, level.limits.nominal);
@@ -83,8 +83,8 @@ pub(super) fn other_configuration(base: &Plan<'_>) -> Option<String> {
     })
 }
 
-pub(super) fn cut_short(runs: &Runs<'_>) -> Option<String> {
-    let (_, run) = [&runs.base, runs.last()].into_iter().find(|(_, run)| run.is_cut_short())?;
+pub(super) fn request_limit_warning(runs: &ComparedRuns<'_>) -> Option<String> {
+    let (_, run) = [&runs.base, runs.new_or_base()].into_iter().find(|(_, run)| run.exceeded_request_limit())?;
     Some(format!(
         "the simulation stopped after {} requests, because workers would send far more than in \
          the log. Take a shorter log.",
@@ -94,12 +94,12 @@ pub(super) fn cut_short(runs: &Runs<'_>) -> Option<String> {
 
 /// Warns if rejected lists would now be served, but the log lacks the watches that follow them. The
 /// replay adds such watches only for client-go's informers.
-pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
+pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
     let shape = |class: &usize| &plan.classes[*class].shape;
-    let resources = classes_by(plan, |it| (&plan.classes[it].user.name, &shape(&it).resource));
+    let resources = group_classes_by(plan, |it| (&plan.classes[it].user.name, &shape(&it).resource));
     let informers = resources.values().filter(|classes| {
-        let outcomes = |run: &Run, verb: &str| {
+        let outcomes = |run: &RunResults, verb: &str| {
             run.outcomes(&Vec::from_iter(
                 classes.iter().copied().filter(|it| shape(it).verb == verb),
             ))
@@ -115,52 +115,52 @@ pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
                     + watches.saturating_sub(watched)
                     + FEW_REJECTIONS.max(new.requests as u64 / 10)
     });
-    let users = users(plan, informers.flatten().copied());
+    let users = user_names(plan, informers.flatten().copied());
     (!users.is_empty()).then(|| {
         format!(
             "many more lists of {} would be served, and the log lacks the watches that follow them.",
-            named(&users)
+            join_first_names(&users)
         )
     })
 }
 
 /// Warns of clients that start a burst when the previous one ends. A new configuration would shift
 /// these bursts, but the replay keeps their logged times.
-pub(super) fn moved_bursts(habits: &Habits, runs: &Runs<'_>) -> Option<String> {
+pub(super) fn dependent_bursts_warning(habits: &InferredClients, runs: &ComparedRuns<'_>) -> Option<String> {
     let (plan, new) = runs.new.as_ref()?;
-    let classes = Vec::from_iter(habits.waiting_between_bursts());
+    let classes = Vec::from_iter(habits.classes_with_dependent_bursts());
     (new.outcomes(&classes).rejected > FEW_REJECTIONS.max(new.rejected() / 10)).then(|| {
         format!(
             "each burst of {} waits for the one before, but is replayed at its logged time.",
-            named(&users(plan, classes.into_iter()))
+            join_first_names(&user_names(plan, classes.into_iter()))
         )
     })
 }
 
 /// Returns sentences that explain why the seat times and waits computed from a log are inexact.
-pub(crate) fn limits_of_usage(base: &Plan<'_>, is_timed: bool) -> Vec<String> {
+pub(crate) fn seat_usage_caveats(base: &RoutingPlan<'_>, is_timed: bool) -> Vec<String> {
     if !is_timed {
         return vec!["The log has no durations, so seat times and waits are unknown.".to_owned()];
     }
     let inferred =
         "Levels, and waits that are not logged, follow from the configuration and its seats.";
-    [Some(inferred.to_owned()), sizes(base), other_configuration(base)]
+    [Some(inferred.to_owned()), unknown_object_sizes_caveat(base), metrics_mismatch_warning(base)]
         .into_iter()
         .flatten()
         .collect()
 }
 
-pub(super) fn of_log(
-    habits: &Habits,
-    base: &Plan<'_>,
+pub(super) fn log_replay_caveats(
+    habits: &InferredClients,
+    base: &RoutingPlan<'_>,
     service_times: &ServiceTimes,
 ) -> Vec<String> {
-    let loops = users(base, habits.pools().into_iter().flat_map(|pool| pool.classes));
+    let loops = user_names(base, habits.worker_pools().into_iter().flat_map(|pool| pool.classes));
     let loops = (!loops.is_empty()).then(|| {
         format!(
             "Closed loops, replayed as worker pools: {}. They send more when responses come \
              sooner. The range also covers workers that run out of work.",
-            named(&loops)
+            join_first_names(&loops)
         )
     });
     let means = (service_times.from_metrics > 0).then(|| {
@@ -172,22 +172,22 @@ pub(super) fn of_log(
         "What the audit policy drops is missing; compare with apiserver_flowcontrol_dispatched_requests_total.",
         BORROWING,
     ];
-    let particular = [loops, sizes(base), means].into_iter().flatten();
+    let particular = [loops, unknown_object_sizes_caveat(base), means].into_iter().flatten();
     particular.chain(always.map(str::to_owned)).collect()
 }
 
-pub(super) fn of_workload(base: &Plan<'_>) -> Vec<String> {
+pub(super) fn workload_caveats(base: &RoutingPlan<'_>) -> Vec<String> {
     let always = ["Only the described clients send requests.", LOAD, BORROWING];
-    sizes(base).into_iter().chain(always.map(str::to_owned)).collect()
+    unknown_object_sizes_caveat(base).into_iter().chain(always.map(str::to_owned)).collect()
 }
 
-fn sizes(plan: &Plan<'_>) -> Option<String> {
+fn unknown_object_sizes_caveat(plan: &RoutingPlan<'_>) -> Option<String> {
     let has_lists = plan.classes.iter().any(|class| matches!(&*class.shape.verb, "list" | "watch"));
     let text = "The sizes of objects are unknown, so lists take one seat; give --metrics.";
-    (has_lists && !plan.metrics.knows_objects()).then(|| text.to_owned())
+    (has_lists && !plan.metrics.has_object_counts()).then(|| text.to_owned())
 }
 
-fn users<'p>(plan: &Plan<'p>, classes: impl Iterator<Item = usize>) -> Vec<&'p str> {
+fn user_names<'p>(plan: &RoutingPlan<'p>, classes: impl Iterator<Item = usize>) -> Vec<&'p str> {
     let users: BTreeSet<_> = classes.map(|class| plan.classes[class].user.name.as_str()).collect();
     users.into_iter().collect()
 }

@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 
-use super::plan::Job;
+use super::plan::SimulatedRequest;
 use crate::trace::SECOND;
 
 /// How many times client-go retries a request after a 429.
@@ -18,7 +18,7 @@ pub(super) const UNLIMITED: usize = usize::MAX;
 
 pub(super) struct Client<'a> {
     /// Sorted by start time.
-    pub(super) tasks: Box<dyn Iterator<Item = Task<'a>> + 'a>,
+    pub(super) tasks: Box<dyn Iterator<Item = WorkerTask<'a>> + 'a>,
     /// The number of idle workers.
     pub(super) workers: usize,
     pub(super) extra_pause: ExtraPause,
@@ -45,12 +45,12 @@ impl ExtraPause {
 }
 
 /// A sequence of requests that one worker sends, each after the previous response.
-pub(super) struct Task<'a> {
+pub(super) struct WorkerTask<'a> {
     pub(super) start: u64,
     /// The current request.
-    pub(super) job: Job,
+    pub(super) job: SimulatedRequest,
     /// The remaining requests, each with the pause before it.
-    pub(super) rest: Box<dyn Iterator<Item = (u64, Job)> + 'a>,
+    pub(super) rest: Box<dyn Iterator<Item = (u64, SimulatedRequest)> + 'a>,
     /// None of the remaining requests starts at or after this time.
     pub(super) end: u64,
     /// When the client exits. The current request then leaves its queue, and is not retried.
@@ -62,8 +62,8 @@ pub(super) struct Task<'a> {
     pub(super) work_item: Option<u32>,
 }
 
-impl Task<'_> {
-    pub(super) fn single(start: u64, job: Job) -> Self {
+impl WorkerTask<'_> {
+    pub(super) fn single(start: u64, job: SimulatedRequest) -> Self {
         let rest = Box::new(std::iter::empty());
         Self {
             start,
@@ -79,13 +79,13 @@ impl Task<'_> {
 
 /// Whether a retry is due before the client exits. The margin is needed because a log shows an exit
 /// slightly late.
-pub(super) fn is_in_time(retry: u64, deadline: u64) -> bool {
+pub(super) fn is_retry_before_deadline(retry: u64, deadline: u64) -> bool {
     retry + SECOND / 20 < deadline
 }
 
 struct Worker<'a> {
     client: usize,
-    task: Task<'a>,
+    task: WorkerTask<'a>,
     /// When the current request was first sent.
     sent: u64,
     retries: u8,
@@ -95,7 +95,7 @@ struct Worker<'a> {
     is_resting: bool,
 }
 
-pub(super) struct Clients<'a> {
+pub(super) struct ClientScheduler<'a> {
     clients: Vec<Client<'a>>,
     /// For each client, the worker that is waiting for its task's start time. The client's next
     /// task is fetched only when that task starts.
@@ -105,12 +105,12 @@ pub(super) struct Clients<'a> {
     vacant: Vec<usize>,
     /// When each worker acts next, as (time, client, worker).
     due: BinaryHeap<Reverse<(u64, usize, usize)>>,
-    /// The (client, `Task::work_item`) pairs that are in flight or were served. Further attempts at
-    /// them are skipped.
+    /// The (client, `WorkerTask::work_item`) pairs that are in flight or were served. Further
+    /// attempts at them are skipped.
     accepted: BTreeSet<(usize, u32)>,
 }
 
-impl<'a> Clients<'a> {
+impl<'a> ClientScheduler<'a> {
     pub(super) fn new(clients: Vec<Client<'a>>) -> Self {
         let (workers, vacant, due, accepted) = Default::default();
         let mut all =
@@ -125,14 +125,14 @@ impl<'a> Clients<'a> {
 
     /// Removes the next arrival, and returns its worker and request; `None` if the worker has
     /// nothing to send.
-    pub(super) fn take(&mut self) -> Option<(usize, Job)> {
+    pub(super) fn pop_next_arrival(&mut self) -> Option<(usize, SimulatedRequest)> {
         let Reverse((now, client, worker)) = self.due.pop()?;
         if self.starting[client].take_if(|it| *it == worker).is_some() {
             self.assign_task(client, now);
         }
         let Worker { task, gives_up, is_resting, .. } = &mut self.workers[worker];
         if *is_resting || task.work_item.is_some_and(|item| !self.accepted.insert((client, item))) {
-            self.release(now, worker);
+            self.free_worker(now, worker);
             return None;
         }
         *gives_up = now.saturating_add(self.clients[client].timeout);
@@ -146,13 +146,13 @@ impl<'a> Clients<'a> {
 
     /// Records that the worker's request was served, and schedules its next request. Returns the
     /// latency since the first attempt.
-    pub(super) fn served(&mut self, now: u64, worker: usize) -> u64 {
+    pub(super) fn on_served(&mut self, now: u64, worker: usize) -> u64 {
         let latency = now - self.workers[worker].sent;
-        self.send_next(now, worker, false);
+        self.schedule_next_request(now, worker, false);
         latency
     }
 
-    pub(super) fn rejected(&mut self, now: u64, worker: usize, retry_after_seconds: u64) {
+    pub(super) fn on_rejected(&mut self, now: u64, worker: usize, retry_after_seconds: u64) {
         let Worker { client, sent, retries, task, gives_up, .. } = &mut self.workers[worker];
         if let Some(item) = task.work_item {
             self.accepted.remove(&(*client, item));
@@ -161,32 +161,32 @@ impl<'a> Clients<'a> {
         if *retries == RETRIES
             || now >= *gives_up
             || at - *sent > self.clients[*client].patience
-            || !is_in_time(at, task.deadline)
+            || !is_retry_before_deadline(at, task.deadline)
         {
-            return self.send_next(now, worker, true);
+            return self.schedule_next_request(now, worker, true);
         }
         *retries += 1;
-        self.send(at, worker);
+        self.schedule_worker(at, worker);
     }
 
-    fn send_next(&mut self, now: u64, number: usize, is_rejected: bool) {
+    fn schedule_next_request(&mut self, now: u64, number: usize, is_rejected: bool) {
         let worker = &mut self.workers[number];
         let client = worker.client;
         let ready = now + self.clients[client].extra_pause.after(is_rejected);
         match worker.task.rest.next().filter(|_| !(is_rejected && worker.task.needs_success)) {
             Some((pause, job)) if ready + pause < worker.task.end => {
                 (worker.sent, worker.retries, worker.task.job) = (ready + pause, 0, job);
-                self.send(ready + pause, number);
+                self.schedule_worker(ready + pause, number);
             }
             _ if ready > now => {
                 worker.is_resting = true;
-                self.send(ready, number);
+                self.schedule_worker(ready, number);
             }
-            _ => self.release(now, number),
+            _ => self.free_worker(now, number),
         }
     }
 
-    fn release(&mut self, now: u64, worker: usize) {
+    fn free_worker(&mut self, now: u64, worker: usize) {
         let client = self.workers[worker].client;
         self.vacant.push(worker);
         self.clients[client].workers += 1;
@@ -208,10 +208,10 @@ impl<'a> Clients<'a> {
         }
         self.clients[client].workers -= 1;
         self.starting[client] = Some(number);
-        self.send(sent, number);
+        self.schedule_worker(sent, number);
     }
 
-    fn send(&mut self, at: u64, worker: usize) {
+    fn schedule_worker(&mut self, at: u64, worker: usize) {
         let client = self.workers[worker].client;
         if at < self.clients[client].end {
             self.due.push(Reverse((at, client, worker)));

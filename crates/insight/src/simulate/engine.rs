@@ -10,11 +10,11 @@ use apf::moment::Moment;
 use apf::queueset::{Arrival, Arrived, Effect, Effects, Finished, RejectReason, RequestId};
 use apf::seating::Seating;
 
-use super::backoff::Backoff;
-use super::clients::Clients;
-use super::plan::{Job, Plan};
-use super::slowdown::Processor;
-use super::tally::Run;
+use super::backoff::RetryAfterState;
+use super::clients::ClientScheduler;
+use super::plan::{SimulatedRequest, RoutingPlan};
+use super::slowdown::ExecutingRequests;
+use super::tally::RunResults;
 
 pub(super) const PERIOD: u64 = ADJUSTMENT_PERIOD.as_micros() as u64;
 /// When the seat limits are first recomputed. The real server does so periodically, at an unknown
@@ -22,8 +22,8 @@ pub(super) const PERIOD: u64 = ADJUSTMENT_PERIOD.as_micros() as u64;
 pub(super) const FIRST_ADJUSTMENT: u64 = PERIOD / 2;
 
 #[derive(Debug, Clone, Copy)]
-struct Active {
-    job: Job,
+struct InFlightRequest {
+    job: SimulatedRequest,
     worker: usize,
     arrived: u64,
 }
@@ -37,36 +37,36 @@ enum Event {
     TimeOut(usize, RequestId),
 }
 
-struct Engine<'a, 'c> {
-    plan: &'a Plan<'a>,
-    traffic: Clients<'c>,
+struct ServerSimulator<'a, 'c> {
+    plan: &'a RoutingPlan<'a>,
+    traffic: ClientScheduler<'c>,
     /// The `Retry-After` state of each priority level.
-    backoffs: Vec<Backoff>,
+    backoffs: Vec<RetryAfterState>,
     /// The executing requests, each identified by (level index, request ID).
-    processor: Processor<'a, (usize, RequestId)>,
+    processor: ExecutingRequests<'a, (usize, RequestId)>,
     seating: Seating,
     /// In the same order as in `seating`. A level is created when its first request arrives.
-    levels: Vec<Option<Level<Active>>>,
+    levels: Vec<Option<Level<InFlightRequest>>>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     now: u64,
-    run: &'a mut Run,
+    run: &'a mut RunResults,
 }
 
-pub(super) fn moment(micros: u64) -> Moment {
+pub(super) fn moment_from_micros(micros: u64) -> Moment {
     Moment::ZERO + Duration::from_micros(micros)
 }
 
 /// Converts to microseconds since the start. Rounds up, so that an event never fires early.
-pub(super) fn micros(moment: Moment) -> u64 {
+pub(super) fn moment_to_micros(moment: Moment) -> u64 {
     moment.since(Moment::ZERO).as_nanos().div_ceil(1000) as u64
 }
 
 /// Simulates one server, starting idle, until every request is answered. Adds the outcome to `run`.
-pub(super) fn run(
-    plan: &Plan<'_>,
-    (traffic, backoff): (Clients<'_>, Backoff),
-    processor: Processor<'_, (usize, RequestId)>,
-    run: &mut Run,
+pub(super) fn simulate_server(
+    plan: &RoutingPlan<'_>,
+    (traffic, backoff): (ClientScheduler<'_>, RetryAfterState),
+    processor: ExecutingRequests<'_, (usize, RequestId)>,
+    run: &mut RunResults,
 ) {
     let seating = plan.configuration.seating.clone();
     let levels = seating.levels().iter().map(|_| None).collect();
@@ -74,9 +74,9 @@ pub(super) fn run(
     let backoffs = vec![backoff; seating.levels().len()];
     let events = BinaryHeap::new();
     let mut engine =
-        Engine { plan, traffic, backoffs, processor, seating, levels, events, now: 0, run };
+        ServerSimulator { plan, traffic, backoffs, processor, seating, levels, events, now: 0, run };
     let mut adjustment = FIRST_ADJUSTMENT;
-    while !engine.run.is_cut_short() {
+    while !engine.run.exceeded_request_limit() {
         let event = engine.events.peek().map(|Reverse((at, _))| *at);
         let end = engine.processor.next_end();
         let Some(next) = [end, event, engine.traffic.next_arrival()].into_iter().flatten().min()
@@ -86,16 +86,16 @@ pub(super) fn run(
         engine.now = next.min(adjustment);
         engine.processor.advance(engine.now, &mut engine.run.usage);
         if adjustment < next {
-            engine.adjust();
+            engine.adjust_seat_limits();
             adjustment += PERIOD;
         } else if end == Some(next)
             && let Some((index, id)) = engine.processor.finish()
         {
-            engine.handle(Event::Finish(index, id));
+            engine.handle_event(Event::Finish(index, id));
         } else if event == Some(next)
             && let Some(Reverse((_, event))) = engine.events.pop()
         {
-            engine.handle(event);
+            engine.handle_event(event);
         } else {
             engine.next_arrival();
         }
@@ -103,21 +103,21 @@ pub(super) fn run(
     engine.run.timeline.end_server();
 }
 
-impl Engine<'_, '_> {
+impl ServerSimulator<'_, '_> {
     fn next_arrival(&mut self) {
-        let Some((worker, job)) = self.traffic.take() else { return };
+        let Some((worker, job)) = self.traffic.pop_next_arrival() else { return };
         self.run.requests += 1;
         let route = self.plan.route(job.class);
-        let (index, now) = (route.placed.level_index, moment(self.now));
+        let (index, now) = (route.placed.level_index, moment_from_micros(self.now));
         let level = self.levels[index].get_or_insert_with(|| {
             // Create the level as of the last seat adjustment, so that the time since then counts
             // as zero demand.
             let adjusted = self.now.saturating_sub((self.now + PERIOD - FIRST_ADJUSTMENT) % PERIOD);
             let configuration = self.seating.levels()[route.placed.level_name()].configuration();
-            Level::new(moment(adjusted), configuration)
+            Level::new(moment_from_micros(adjusted), configuration)
         });
-        let (work, hash) = (self.plan.work(&job), route.placed.route.flow_hash);
-        let (data, mut effects) = (Active { job, worker, arrived: self.now }, Effects::new());
+        let (work, hash) = (self.plan.work_estimate(&job), route.placed.route.flow_hash);
+        let (data, mut effects) = (InFlightRequest { job, worker, arrived: self.now }, Effects::new());
         match level.arrive(now, Arrival { work, hash, data }, &mut effects) {
             Arrived::Executing(_) => {}
             Arrived::Queued(id) => {
@@ -127,22 +127,22 @@ impl Engine<'_, '_> {
             }
             Arrived::Rejected(reason, _) => self.reject(index, data, reason),
         }
-        self.settle(index, &effects);
+        self.start_dispatched_requests(index, &effects);
     }
 
-    fn handle(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         let (Event::Finish(index, _) | Event::FreeLingeringSeats(index) | Event::TimeOut(index, _)) =
             event;
         let Some(level) = &mut self.levels[index] else { return };
-        let (now, mut effects) = (moment(self.now), Effects::new());
+        let (now, mut effects) = (moment_from_micros(self.now), Effects::new());
         match event {
             Event::Finish(_, id) => {
                 if let Some(active) = level.data_mut(id) {
-                    let latency = self.traffic.served(self.now, active.worker);
+                    let latency = self.traffic.on_served(self.now, active.worker);
                     self.run.finish(active.job.class, self.now, latency);
                 }
                 if let Finished::Lingering { until } = level.finish(now, id, &mut effects) {
-                    self.events.push(Reverse((micros(until), Event::FreeLingeringSeats(index))));
+                    self.events.push(Reverse((moment_to_micros(until), Event::FreeLingeringSeats(index))));
                 }
             }
             Event::FreeLingeringSeats(_) => level.advance(now, &mut effects),
@@ -151,11 +151,11 @@ impl Engine<'_, '_> {
                 None => return,
             },
         }
-        self.settle(index, &effects);
+        self.start_dispatched_requests(index, &effects);
     }
 
-    fn adjust(&mut self) {
-        let now = moment(self.now);
+    fn adjust_seat_limits(&mut self) {
+        let now = moment_from_micros(self.now);
         let mut levels = self.levels.iter_mut();
         self.seating.adjust(|_| match levels.next() {
             Some(Some(level)) => level.end_period(now),
@@ -168,25 +168,25 @@ impl Engine<'_, '_> {
             if let Some(level) = &mut self.levels[index] {
                 let mut effects = Effects::new();
                 level.reconfigure(now, configuration, &mut effects);
-                self.settle(index, &effects);
+                self.start_dispatched_requests(index, &effects);
             }
         }
     }
 
-    fn reject(&mut self, index: usize, Active { job, worker, .. }: Active, reason: RejectReason) {
-        self.traffic.rejected(self.now, worker, self.backoffs[index].reject(self.now));
+    fn reject(&mut self, index: usize, InFlightRequest { job, worker, .. }: InFlightRequest, reason: RejectReason) {
+        self.traffic.on_rejected(self.now, worker, self.backoffs[index].reject(self.now));
         self.run.tallies[job.class as usize].reject(reason);
         self.run.timeline.reject(index, self.now);
     }
 
     /// Starts the requests that were dispatched.
-    fn settle(&mut self, index: usize, effects: &Effects<Active>) {
+    fn start_dispatched_requests(&mut self, index: usize, effects: &Effects<InFlightRequest>) {
         let Some(level) = &mut self.levels[index] else { return };
         for effect in effects {
             if let Effect::Dispatched { id, .. } = *effect
-                && let Some(Active { job, arrived, .. }) = level.data_mut(id)
+                && let Some(InFlightRequest { job, arrived, .. }) = level.data_mut(id)
             {
-                self.run.tallies[job.class as usize].serve(self.now - *arrived);
+                self.run.tallies[job.class as usize].record_dispatch(self.now - *arrived);
                 self.processor.start(job, (index, id));
             }
         }

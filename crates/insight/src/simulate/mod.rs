@@ -27,21 +27,21 @@ mod text;
 mod timeline;
 mod workload;
 
-use self::backoff::Backoff;
-use self::slowdown::{Estimate, Processor, Slowdown};
-use self::summary::Runs;
-use self::tally::Run;
-use crate::trace::{Class, REQUESTS_MAX, Trace};
+use self::backoff::RetryAfterState;
+use self::slowdown::{ServiceTimeEstimate, ExecutingRequests, SlowdownModel};
+use self::summary::ComparedRuns;
+use self::tally::RunResults;
+use crate::trace::{RequestClass, REQUESTS_MAX, Trace};
 use crate::{Configuration, Metrics};
-pub(crate) use caveats::limits_of_usage;
+pub(crate) use caveats::seat_usage_caveats;
 pub use expectation::{Expectation, Judged};
 pub(crate) use forecast::PoolRow;
 pub use forecast::{Change, Forecast, Range, Slowed, Verdict};
-pub(crate) use plan::Plan;
-pub(crate) use replayer::Replayer;
+pub(crate) use plan::RoutingPlan;
+pub(crate) use replayer::LogReplayer;
 pub use report::{FlowRow, LevelRow, Outcomes, Report, Sensitivity, ServiceTimes};
 pub use selector::{Scale, SyntaxError};
-pub(crate) use service::executed;
+pub(crate) use service::execution_times;
 pub use timeline::{LevelTimeline, Point, Timelines};
 pub use workload::{Workload, WorkloadError};
 
@@ -65,8 +65,8 @@ pub struct Simulation<'a> {
 }
 
 impl<'a> Simulation<'a> {
-    fn plans(&self, metrics: &'a Metrics, classes: &'a [Class]) -> (Plan<'a>, Option<Plan<'a>>) {
-        let plan = |configuration| Plan::new(configuration, metrics, classes);
+    fn routing_plans(&self, metrics: &'a Metrics, classes: &'a [RequestClass]) -> (RoutingPlan<'a>, Option<RoutingPlan<'a>>) {
+        let plan = |configuration| RoutingPlan::new(configuration, metrics, classes);
         (plan(self.base), self.new.map(plan))
     }
 }
@@ -94,9 +94,9 @@ pub enum Error {
 ///
 /// [`Error`]
 pub fn log(simulation: &Simulation<'_>, trace: &Trace) -> Result<Report, Error> {
-    let (base, new) = simulation.plans(simulation.metrics, &trace.classes);
-    let mut replayer = Replayer::new(trace, &base, simulation.seed)?;
-    let (_, report) = replayer.compare(simulation, &base, new.as_ref())?;
+    let (base, new) = simulation.routing_plans(simulation.metrics, &trace.classes);
+    let mut replayer = LogReplayer::new(trace, &base, simulation.seed)?;
+    let (_, report) = replayer.compare_configurations(simulation, &base, new.as_ref())?;
     Ok(report)
 }
 
@@ -112,37 +112,37 @@ pub fn workload(simulation: &Simulation<'_>, workload: &Workload) -> Result<Repo
 fn run_workload<T>(
     simulation: &Simulation<'_>,
     workload: &Workload,
-    finish: impl FnOnce(Report, &Runs<'_>) -> T,
+    finish: impl FnOnce(Report, &ComparedRuns<'_>) -> T,
 ) -> Result<T, Error> {
-    let metrics = workload.objects_over(simulation.metrics);
-    let (base, new) = simulation.plans(&metrics, &workload.classes);
-    let factors = selector::factors(simulation.scales, new.as_ref().unwrap_or(&base))?;
-    let runs = compare(&base, new.as_ref(), |plan, estimate| {
+    let metrics = workload.override_object_metrics(simulation.metrics);
+    let (base, new) = simulation.routing_plans(&metrics, &workload.classes);
+    let factors = selector::scale_factors_by_class(simulation.scales, new.as_ref().unwrap_or(&base))?;
+    let runs = run_base_and_new(&base, new.as_ref(), |plan, estimate| {
         let clients = workload.clients(&metrics, factors.as_deref(), simulation.seed)?;
         let (slowdown, mut run) =
-            (Slowdown::default(), Run::new(plan, workload.duration, REQUESTS_MAX));
-        engine::run(
+            (SlowdownModel::default(), RunResults::new(plan, workload.duration, REQUESTS_MAX));
+        engine::simulate_server(
             plan,
-            (clients, Backoff::default()),
-            Processor::new(&slowdown, estimate),
+            (clients, RetryAfterState::default()),
+            ExecutingRequests::new(&slowdown, estimate),
             &mut run,
         );
-        if run.is_cut_short() { Err(Error::TooMany) } else { Ok(run) }
+        if run.exceeded_request_limit() { Err(Error::TooMany) } else { Ok(run) }
     })?;
     let mut report = runs.report(None, simulation.expectations)?;
-    report.limits = caveats::of_workload(&base);
+    report.limits = caveats::workload_caveats(&base);
     Ok(finish(report, &runs))
 }
 
-fn compare<'p>(
-    base: &'p Plan<'p>,
-    new: Option<&'p Plan<'p>>,
-    run: impl Fn(&'p Plan<'p>, Estimate) -> Result<Run, Error>,
-) -> Result<Runs<'p>, Error> {
+fn run_base_and_new<'p>(
+    base: &'p RoutingPlan<'p>,
+    new: Option<&'p RoutingPlan<'p>>,
+    run: impl Fn(&'p RoutingPlan<'p>, ServiceTimeEstimate) -> Result<RunResults, Error>,
+) -> Result<ComparedRuns<'p>, Error> {
     let rejected =
-        |stretch| run(new.unwrap_or(base), Estimate::Likely(stretch)).map(|run| run.rejected());
+        |stretch| run(new.unwrap_or(base), ServiceTimeEstimate::Likely(stretch)).map(|run| run.rejected());
     let sensitivity =
         Sensitivity { shorter: rejected(SENSITIVITY[0])?, longer: rejected(SENSITIVITY[1])? };
-    let new = new.map(|new| Ok((new, run(new, Estimate::LIKELY)?))).transpose()?;
-    Ok(Runs { base: (base, run(base, Estimate::LIKELY)?), new, sensitivity })
+    let new = new.map(|new| Ok((new, run(new, ServiceTimeEstimate::LIKELY)?))).transpose()?;
+    Ok(ComparedRuns { base: (base, run(base, ServiceTimeEstimate::LIKELY)?), new, sensitivity })
 }

@@ -7,20 +7,20 @@
 
 use apf::estimate::WorkEstimate;
 
-use crate::configuration::Placed;
-use crate::trace::{Class, Logged, SECOND};
+use crate::configuration::Classification;
+use crate::trace::{RequestClass, LoggedRequest, SECOND};
 use crate::{Configuration, Metrics};
 
-pub(crate) struct Plan<'a> {
+pub(crate) struct RoutingPlan<'a> {
     pub(super) configuration: &'a Configuration,
     pub(super) metrics: &'a Metrics,
-    pub(super) classes: &'a [Class],
+    pub(super) classes: &'a [RequestClass],
     /// The classification and cost of each entry in `classes`.
-    pub(super) routes: Vec<Routed<'a>>,
+    pub(super) routes: Vec<ClassRoute<'a>>,
 }
 
-pub(super) struct Routed<'a> {
-    pub(super) placed: Placed<'a>,
+pub(super) struct ClassRoute<'a> {
+    pub(super) placed: Classification<'a>,
     /// How long the request may wait in a queue, in microseconds.
     pub(super) wait_limit: u64,
     /// The cost of the request if nobody watches.
@@ -29,7 +29,7 @@ pub(super) struct Routed<'a> {
 
 /// A request to simulate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Job {
+pub(super) struct SimulatedRequest {
     pub(super) class: u32,
     /// The execution time in microseconds, before any slowdown by concurrent requests.
     pub(super) service: u32,
@@ -39,25 +39,25 @@ pub(super) struct Job {
     pub(super) logged_seats: u8,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> RoutingPlan<'a> {
     pub(crate) fn new(
         configuration: &'a Configuration,
         metrics: &'a Metrics,
-        classes: &'a [Class],
+        classes: &'a [RequestClass],
     ) -> Self {
         let routes = classes.iter().map(|class| {
             let (digest, shape) = (class.digest(), &class.shape);
-            let placed = configuration.place(&digest);
-            Routed {
+            let placed = configuration.classify(&digest);
+            ClassRoute {
                 placed,
                 wait_limit: configuration.wait_limit(shape.timeout).as_micros() as u64,
-                work: metrics.estimate(placed.allotment, &digest.target, &shape.query, 0),
+                work: metrics.estimate_work(placed.allotment, &digest.target, &shape.query, 0),
             }
         });
         Self { configuration, metrics, classes, routes: routes.collect() }
     }
 
-    pub(super) fn route(&self, class: u32) -> &Routed<'a> {
+    pub(super) fn route(&self, class: u32) -> &ClassRoute<'a> {
         &self.routes[class as usize]
     }
 
@@ -65,27 +65,27 @@ impl<'a> Plan<'a> {
         self.route(class).placed.level_name()
     }
 
-    pub(super) fn job(&self, request: &Logged) -> Job {
-        let Logged { class, service, seats: logged_seats, .. } = *request;
+    pub(super) fn simulated_request(&self, request: &LoggedRequest) -> SimulatedRequest {
+        let LoggedRequest { class, service, seats: logged_seats, .. } = *request;
         let watchers =
             if self.classes[class as usize].shape.is_write() { request.watch } else { 0 };
-        Job { class, service, watchers, logged_seats }
+        SimulatedRequest { class, service, watchers, logged_seats }
     }
 
     /// The seat time of a request that executed for `service` microseconds.
-    pub(crate) fn seat_seconds(&self, request: &Logged, service: u32) -> f64 {
-        let work = self.work(&self.job(request));
+    pub(crate) fn seat_seconds(&self, request: &LoggedRequest, service: u32) -> f64 {
+        let work = self.work_estimate(&self.simulated_request(request));
         let seconds = f64::from(service) / SECOND as f64 + work.additional_latency.as_secs_f64();
         work.max_seats() as f64 * seconds
     }
 
-    pub(super) fn work(&self, job: &Job) -> WorkEstimate {
-        let Routed { placed, work, .. } = self.route(job.class);
+    pub(super) fn work_estimate(&self, job: &SimulatedRequest) -> WorkEstimate {
+        let ClassRoute { placed, work, .. } = self.route(job.class);
         if job.watchers > 0 {
             let target = self.classes[job.class as usize].shape.target();
-            return self.metrics.estimate(placed.allotment, &target, "", job.watchers.into());
+            return self.metrics.estimate_work(placed.allotment, &target, "", job.watchers.into());
         }
-        if job.logged_seats > 1 && !self.metrics.knows_objects() {
+        if job.logged_seats > 1 && !self.metrics.has_object_counts() {
             let most = placed.allotment.max_seats.unwrap_or(u64::MAX);
             return WorkEstimate { initial_seats: most.min(job.logged_seats.into()), ..*work };
         }

@@ -4,7 +4,7 @@
 use std::str::FromStr;
 
 use super::Error;
-use super::plan::Plan;
+use super::plan::RoutingPlan;
 
 /// Why a `Scale` or an `Expectation` cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -21,7 +21,7 @@ pub enum SyntaxError {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Key {
+enum SelectorKey {
     Level,
     Schema,
     User,
@@ -31,22 +31,22 @@ enum Key {
     Resource,
 }
 
-const KEYS: [(&str, Key); 7] = [
-    ("level", Key::Level),
-    ("schema", Key::Schema),
-    ("user", Key::User),
-    ("group", Key::Group),
-    ("namespace", Key::Namespace),
-    ("verb", Key::Verb),
-    ("resource", Key::Resource),
+const KEYS: [(&str, SelectorKey); 7] = [
+    ("level", SelectorKey::Level),
+    ("schema", SelectorKey::Schema),
+    ("user", SelectorKey::User),
+    ("group", SelectorKey::Group),
+    ("namespace", SelectorKey::Namespace),
+    ("verb", SelectorKey::Verb),
+    ("resource", SelectorKey::Resource),
 ];
 
 /// A list of `KEY=VALUE` terms. A request is selected if it matches all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Selector(Vec<(Key, String)>);
+pub(super) struct Selector(Vec<(SelectorKey, String)>);
 
 impl Selector {
-    pub(super) fn add(&mut self, term: &str) -> Result<(), SyntaxError> {
+    pub(super) fn add_term(&mut self, term: &str) -> Result<(), SyntaxError> {
         let known = term.split_once('=').and_then(|(name, value)| {
             Some((KEYS.iter().find(|(key, _)| *key == name.trim())?.1, value.trim().to_owned()))
         });
@@ -56,17 +56,17 @@ impl Selector {
 
     /// Returns the indexes of the matching request classes. Fails with an error that quotes `text`
     /// if none matches.
-    pub(super) fn classes(&self, plan: &Plan<'_>, text: &str) -> Result<Vec<usize>, Error> {
+    pub(super) fn matching_classes(&self, plan: &RoutingPlan<'_>, text: &str) -> Result<Vec<usize>, Error> {
         let selects = |number: &usize| {
             let (class, placed) = (&plan.classes[*number], plan.routes[*number].placed);
             self.0.iter().all(|(key, value)| match key {
-                Key::Level => placed.level_name() == value,
-                Key::Schema => placed.schema_name() == value,
-                Key::User => class.user.name == *value,
-                Key::Group => class.user.is_in(value),
-                Key::Namespace => class.shape.namespace == *value,
-                Key::Verb => class.shape.verb == *value,
-                Key::Resource => class.shape.resource == *value,
+                SelectorKey::Level => placed.level_name() == value,
+                SelectorKey::Schema => placed.schema_name() == value,
+                SelectorKey::User => class.user.name == *value,
+                SelectorKey::Group => class.user.is_in(value),
+                SelectorKey::Namespace => class.shape.namespace == *value,
+                SelectorKey::Verb => class.shape.verb == *value,
+                SelectorKey::Resource => class.shape.resource == *value,
             })
         };
         let classes: Vec<_> = (0..plan.classes.len()).filter(selects).collect();
@@ -90,16 +90,16 @@ impl FromStr for Scale {
         let number = factor.trim().parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0);
         let factor = number.ok_or_else(|| SyntaxError::Factor(factor.to_owned()))?;
         let mut selector = Selector::default();
-        terms.split_terminator(',').try_for_each(|term| selector.add(term))?;
+        terms.split_terminator(',').try_for_each(|term| selector.add_term(term))?;
         Ok(Self { text: text.to_owned(), selector, factor })
     }
 }
 
 /// Returns the traffic multiplier of each request class; `None` if `scales` is empty.
-pub(super) fn factors(scales: &[Scale], plan: &Plan<'_>) -> Result<Option<Vec<f64>>, Error> {
+pub(super) fn scale_factors_by_class(scales: &[Scale], plan: &RoutingPlan<'_>) -> Result<Option<Vec<f64>>, Error> {
     let mut factors = vec![1.0; plan.classes.len()];
     for Scale { text, selector, factor } in scales {
-        selector.classes(plan, text)?.into_iter().for_each(|class| factors[class] *= factor);
+        selector.matching_classes(plan, text)?.into_iter().for_each(|class| factors[class] *= factor);
     }
     Ok((!scales.is_empty()).then_some(factors))
 }

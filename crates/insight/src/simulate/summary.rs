@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::plan::Plan;
-use super::tally::Run;
+use super::plan::RoutingPlan;
+use super::tally::RunResults;
 use super::{Error, Expectation, FlowRow, LevelRow, Outcomes, Report, Sensitivity, Timelines};
 use crate::trace::{Outcome, Trace};
 
-pub(super) struct Runs<'p> {
-    pub(super) base: (&'p Plan<'p>, Run),
-    pub(super) new: Option<(&'p Plan<'p>, Run)>,
+pub(super) struct ComparedRuns<'p> {
+    pub(super) base: (&'p RoutingPlan<'p>, RunResults),
+    pub(super) new: Option<(&'p RoutingPlan<'p>, RunResults)>,
     pub(super) sensitivity: Sensitivity,
 }
 
@@ -17,14 +17,14 @@ pub(super) struct Runs<'p> {
 /// configuration].
 type FlowKey<'a> = [&'a str; 4];
 
-impl<'p> Runs<'p> {
+impl<'p> ComparedRuns<'p> {
     /// The run under the new configuration, or under the base if there is no new one.
-    pub(super) fn last(&self) -> &(&'p Plan<'p>, Run) {
+    pub(super) fn new_or_base(&self) -> &(&'p RoutingPlan<'p>, RunResults) {
         self.new.as_ref().unwrap_or(&self.base)
     }
 
-    pub(super) fn flow(&self, class: usize) -> FlowKey<'p> {
-        let (plan, _) = self.last();
+    pub(super) fn flow_key(&self, class: usize) -> FlowKey<'p> {
+        let (plan, _) = self.new_or_base();
         let (placed, base) = (plan.routes[class].placed, self.base.0.routes[class].placed);
         let distinguisher = placed.distinguisher(&plan.classes[class].digest());
         [placed.schema_name(), distinguisher, placed.level_name(), base.level_name()]
@@ -36,11 +36,11 @@ impl<'p> Runs<'p> {
         trace: Option<&Trace>,
         expectations: &[Expectation],
     ) -> Result<Report, Error> {
-        let (plan, run) = self.last();
+        let (plan, run) = self.new_or_base();
         let logged = trace.map(logged_rejections);
         let all: Vec<usize> = (0..plan.classes.len()).collect();
         let start = trace.and_then(|trace| jiff::Timestamp::from_microsecond(trace.start).ok());
-        let expectations = expectations.iter().map(|expectation| expectation.judge(plan, run));
+        let expectations = expectations.iter().map(|expectation| expectation.evaluate(plan, run));
         Ok(Report {
             distrust: Vec::new(),
             servers: trace.map_or(1, |trace| trace.servers.len()),
@@ -49,8 +49,8 @@ impl<'p> Runs<'p> {
             seconds: run.timeline.span_seconds(),
             log: trace.map(|trace| trace.reading.clone()),
             service_times: None,
-            total: self.row([""; 4], &all, logged.as_deref()),
-            flows: self.flows(logged.as_deref()),
+            total: self.flow_row([""; 4], &all, logged.as_deref()),
+            flows: self.flow_rows(logged.as_deref()),
             levels: self.levels(),
             sensitivity: self.sensitivity,
             expectations: expectations.collect::<Result<_, _>>()?,
@@ -63,7 +63,7 @@ impl<'p> Runs<'p> {
         })
     }
 
-    pub(super) fn row(
+    pub(super) fn flow_row(
         &self,
         key: FlowKey<'_>,
         classes: &[usize],
@@ -81,18 +81,18 @@ impl<'p> Runs<'p> {
         }
     }
 
-    fn flows(&self, logged: Option<&[u64]>) -> Vec<FlowRow> {
-        let flows = classes_by(self.base.0, |class| self.flow(class));
-        let rows = flows.iter().map(|(key, classes)| self.row(*key, classes, logged));
+    fn flow_rows(&self, logged: Option<&[u64]>) -> Vec<FlowRow> {
+        let flows = group_classes_by(self.base.0, |class| self.flow_key(class));
+        let rows = flows.iter().map(|(key, classes)| self.flow_row(*key, classes, logged));
         let mut rows: Vec<_> = rows.filter(|row| row.base.requests > 0).collect();
-        rows.sort_by_key(|row| worst_first([Some(row.base), row.new], row.logged_rejected));
+        rows.sort_by_key(|row| worst_first_sort_key([Some(row.base), row.new], row.logged_rejected));
         rows
     }
 
     fn levels(&self) -> Vec<LevelRow> {
         let mut levels: BTreeMap<&str, [Option<Outcomes>; 2]> = BTreeMap::new();
         for (side, (plan, run)) in [&self.base].into_iter().chain(&self.new).enumerate() {
-            for (level, classes) in classes_by(plan, |class| plan.routes[class].placed.level_name())
+            for (level, classes) in group_classes_by(plan, |class| plan.routes[class].placed.level_name())
             {
                 let outcomes = run.outcomes(&classes);
                 if outcomes.requests > 0 {
@@ -106,13 +106,13 @@ impl<'p> Runs<'p> {
             new,
         });
         let mut rows: Vec<_> = rows.collect();
-        rows.sort_by_key(|row| worst_first([row.base, row.new], None));
+        rows.sort_by_key(|row| worst_first_sort_key([row.base, row.new], None));
         rows
     }
 }
 
-pub(super) fn classes_by<K: Ord>(
-    plan: &Plan<'_>,
+pub(super) fn group_classes_by<K: Ord>(
+    plan: &RoutingPlan<'_>,
     key: impl Fn(usize) -> K,
 ) -> BTreeMap<K, Vec<usize>> {
     let mut groups: BTreeMap<K, Vec<usize>> = BTreeMap::new();
@@ -120,7 +120,7 @@ pub(super) fn classes_by<K: Ord>(
     groups
 }
 
-fn worst_first(sides: [Option<Outcomes>; 2], logged: Option<u64>) -> impl Ord + use<> {
+fn worst_first_sort_key(sides: [Option<Outcomes>; 2], logged: Option<u64>) -> impl Ord + use<> {
     let keys = sides.into_iter().flatten().map(|side| {
         (
             side.rejected.max(logged.unwrap_or(0)),

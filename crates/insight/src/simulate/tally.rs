@@ -5,23 +5,23 @@ use std::collections::BTreeSet;
 use apf::queueset::RejectReason;
 
 use super::Outcomes;
-use super::plan::Plan;
-use super::slowdown::Usage;
-use super::timeline::Recorder;
+use super::plan::RoutingPlan;
+use super::slowdown::ExecutionTotals;
+use super::timeline::TimelineRecorder;
 use crate::trace::SECOND;
 
-pub(super) struct Run {
+pub(super) struct RunResults {
     /// The counters of each request class.
-    pub(super) tallies: Vec<Tally>,
-    pub(super) timeline: Recorder,
+    pub(super) tallies: Vec<OutcomeCounters>,
+    pub(super) timeline: TimelineRecorder,
     pub(super) requests: usize,
     requests_max: usize,
     span: u64,
-    pub(super) usage: Usage,
+    pub(super) usage: ExecutionTotals,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Tally {
+pub(super) struct OutcomeCounters {
     /// How many requests were served without waiting. `waits` has the wait of every other served
     /// request, in microseconds.
     immediate: usize,
@@ -34,20 +34,20 @@ pub(super) struct Tally {
     latency: u64,
 }
 
-impl Run {
-    pub(super) fn new(plan: &Plan<'_>, span: u64, requests_max: usize) -> Self {
-        let tallies = vec![Tally::default(); plan.classes.len()];
+impl RunResults {
+    pub(super) fn new(plan: &RoutingPlan<'_>, span: u64, requests_max: usize) -> Self {
+        let tallies = vec![OutcomeCounters::default(); plan.classes.len()];
         Self {
             tallies,
-            timeline: Recorder::new(plan, span),
+            timeline: TimelineRecorder::new(plan, span),
             requests: 0,
             requests_max,
             span,
-            usage: Usage::default(),
+            usage: ExecutionTotals::default(),
         }
     }
 
-    pub(super) fn is_cut_short(&self) -> bool {
+    pub(super) fn exceeded_request_limit(&self) -> bool {
         self.requests > self.requests_max
     }
 
@@ -58,8 +58,8 @@ impl Run {
     }
 
     /// The throughput of these classes in requests per second, and their mean latency in seconds.
-    pub(super) fn progress(&self, classes: &BTreeSet<usize>) -> (f64, f64) {
-        let sum = |of: fn(&Tally) -> u64| {
+    pub(super) fn throughput_and_latency(&self, classes: &BTreeSet<usize>) -> (f64, f64) {
+        let sum = |of: fn(&OutcomeCounters) -> u64| {
             classes.iter().map(|it| of(&self.tallies[*it])).sum::<u64>() as f64
         };
         let served = sum(|tally| (tally.immediate + tally.waits.len()) as u64);
@@ -102,18 +102,18 @@ impl Run {
     }
 }
 
-impl Tally {
+impl OutcomeCounters {
     pub(super) fn has_rejections(&self) -> bool {
         self.rejected != [0; 3]
     }
 
     /// Whether a request may have been in a queue for longer than `micros`.
-    pub(super) fn has_waited(&self, micros: u64) -> bool {
+    pub(super) fn may_have_waited_longer_than(&self, micros: u64) -> bool {
         self.rejected[RejectReason::TimeOut as usize] > 0
             || self.waits.iter().any(|wait| u64::from(*wait) > micros)
     }
 
-    pub(super) fn serve(&mut self, wait: u64) {
+    pub(super) fn record_dispatch(&mut self, wait: u64) {
         match wait {
             0 => self.immediate += 1,
             _ => self.waits.push(u32::try_from(wait).unwrap_or(u32::MAX)),

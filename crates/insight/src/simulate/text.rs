@@ -3,14 +3,14 @@
 use std::fmt;
 
 use super::{FlowRow, Forecast, LevelTimeline, Outcomes, Report};
-use crate::text::{counted, row, seconds, table};
+use crate::text::{count_with_noun, row, format_seconds, write_table};
 
 /// How many flows are listed, unless the format is `{:#}`.
 const FLOWS: usize = 20;
 
 impl Report {
     /// Notes about the input, such as the sources of its service times.
-    pub(crate) fn remarks(&self) -> Vec<String> {
+    pub(crate) fn notes_on_input(&self) -> Vec<String> {
         let service_times = self.service_times.map(|times| {
             let sources = [
                 (times.server_log, "from the server's log"),
@@ -24,7 +24,7 @@ impl Report {
             let used: Vec<_> = used.map(|(count, source)| format!("{count} {source}")).collect();
             format!("service times: {}", used.join(", "))
         });
-        service_times.into_iter().chain(self.log.iter().flat_map(|log| log.remarks())).collect()
+        service_times.into_iter().chain(self.log.iter().flat_map(|log| log.notes_on_input())).collect()
     }
 
     /// The column headings for [`FlowRow::cells`], each as (heading, subheading), such as
@@ -51,15 +51,15 @@ impl FlowRow {
         cells.extend(sides().map(|side| side.requests.to_string()));
         let rejected = self.logged_rejected.into_iter().chain(sides().map(|side| side.rejected));
         cells.extend(rejected.map(|count| count.to_string()));
-        cells.extend(sides().map(|side| seconds(side.median_wait_seconds)));
-        cells.extend(sides().map(|side| seconds(side.p99_wait_seconds)));
+        cells.extend(sides().map(|side| format_seconds(side.median_wait_seconds)));
+        cells.extend(sides().map(|side| format_seconds(side.p99_wait_seconds)));
         cells
     }
 }
 
 impl Outcomes {
     /// Formats the 429s by reason, as in `12 queue-full, 3 time-out`.
-    pub(crate) fn reasons(&self) -> String {
+    pub(crate) fn format_rejection_reasons(&self) -> String {
         let counts = [self.queue_full, self.concurrency_limit, self.time_out];
         let reasons = apf::queueset::RejectReason::ALL.iter().zip(counts).filter(|(_, it)| *it > 0);
         let reasons: Vec<_> =
@@ -69,7 +69,7 @@ impl Outcomes {
 }
 
 /// Formats the range of a level's seat limit over time, as in `10..25`.
-fn limits(timelines: &[LevelTimeline], level: &str) -> String {
+fn format_seat_limit_range(timelines: &[LevelTimeline], level: &str) -> String {
     let found = timelines.binary_search_by(|timeline| timeline.level.as_str().cmp(level));
     let Some(timeline) = found.ok().map(|at| &timelines[at]).filter(|it| !it.exempt) else {
         return "-".to_owned();
@@ -84,7 +84,7 @@ fn limits(timelines: &[LevelTimeline], level: &str) -> String {
 /// The alternate form, `{:#}`, lists all flows.
 impl fmt::Display for Report {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Forecast::bare(self.clone()).fmt(out)
+        Forecast::from_report(self.clone()).fmt(out)
     }
 }
 
@@ -96,9 +96,9 @@ impl Report {
             vec![groups.collect(), columns.iter().map(|(_, name)| (*name).to_owned()).collect()];
         let shown = if out.alternate() { self.flows.len() } else { self.flows.len().min(FLOWS) };
         rows.extend(self.flows[..shown].iter().chain([&self.total]).map(FlowRow::cells));
-        table(out, &format!("<<{}", ">".repeat(columns.len() - 2)), &rows)?;
+        write_table(out, &format!("<<{}", ">".repeat(columns.len() - 2)), &rows)?;
         if shown < self.flows.len() {
-            let hidden = counted((self.flows.len() - shown) as u64, "more flow");
+            let hidden = count_with_noun((self.flows.len() - shown) as u64, "more flow");
             writeln!(out, "{hidden}; --all shows them")?;
         }
         Ok(())
@@ -110,9 +110,9 @@ impl Report {
         for level in &self.levels {
             let sides = [("base", level.base, &*self.timelines.base), ("new", level.new, new)];
             rows.extend(sides.into_iter().filter_map(|(side, outcomes, timelines)| {
-                Some(row![level.level, side, limits(timelines, &level.level), outcomes?.reasons()])
+                Some(row![level.level, side, format_seat_limit_range(timelines, &level.level), outcomes?.format_rejection_reasons()])
             }));
         }
-        table(out, "<<><", &rows)
+        write_table(out, "<<><", &rows)
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use apf::queueset::Totals;
 use serde::Serialize;
 
-use super::plan::Plan;
+use super::plan::RoutingPlan;
 use crate::trace::SECOND;
 
 /// The maximum number of points in a timeline.
@@ -58,14 +58,14 @@ pub struct Point {
     pub mean_wait: f64,
 }
 
-pub(super) struct Recorder {
+pub(super) struct TimelineRecorder {
     step: u64,
     end: u64,
     /// The recording of each priority level; `None` for a level that gets no request.
-    tracks: Vec<Option<Track>>,
+    tracks: Vec<Option<LevelRecording>>,
 }
 
-struct Track {
+struct LevelRecording {
     /// The result so far. Servers are simulated one after another, and each adds its values to
     /// these points.
     timeline: LevelTimeline,
@@ -74,8 +74,8 @@ struct Track {
     since: u64,
 }
 
-impl Recorder {
-    pub(super) fn new(plan: &Plan<'_>, span: u64) -> Self {
+impl TimelineRecorder {
+    pub(super) fn new(plan: &RoutingPlan<'_>, span: u64) -> Self {
         let step =
             STEPS.into_iter().map(|millis| millis * 1000).find(|step| span <= step * STEPS_MAX);
         let step = step.unwrap_or(span.div_ceil(STEPS_MAX));
@@ -87,7 +87,7 @@ impl Recorder {
             used.contains(&index).then(|| {
                 let (exempt, points) = (level.spec.is_exempt(), vec![Point::default(); steps]);
                 let timeline = LevelTimeline { level: name.clone(), exempt, points };
-                Track { timeline, state: Point::default(), since: 0 }
+                LevelRecording { timeline, state: Point::default(), since: 0 }
             })
         });
         Self { step, end, tracks: tracks.collect() }
@@ -109,28 +109,28 @@ impl Recorder {
     }
 
     pub(super) fn end_server(&mut self) {
-        (0..self.tracks.len()).for_each(|level| self.change(level, self.end, |_| {}));
+        (0..self.tracks.len()).for_each(|level| self.update_level_state(level, self.end, |_| {}));
     }
 
     pub(super) fn set_limit(&mut self, level: usize, now: u64, limit: u64) {
-        self.change(level, now, |state| state.limit = limit as f64);
+        self.update_level_state(level, now, |state| state.limit = limit as f64);
     }
 
     pub(super) fn set_totals(&mut self, level: usize, now: u64, totals: &Totals) {
         let (seats, waiting) = (totals.seats_in_use as f64, totals.waiting as f64);
-        self.change(level, now, |state| (state.seats, state.waiting) = (seats, waiting));
+        self.update_level_state(level, now, |state| (state.seats, state.waiting) = (seats, waiting));
     }
 
     pub(super) fn reject(&mut self, level: usize, now: u64) {
-        if let Some(Track { timeline: LevelTimeline { points, .. }, .. }) = &mut self.tracks[level]
+        if let Some(LevelRecording { timeline: LevelTimeline { points, .. }, .. }) = &mut self.tracks[level]
         {
             let last = points.len() - 1;
             points[last.min((now / self.step) as usize)].rejected += 1;
         }
     }
 
-    fn change(&mut self, level: usize, now: u64, change: impl FnOnce(&mut Point)) {
-        let Some(Track { timeline, state, since }) = &mut self.tracks[level] else { return };
+    fn update_level_state(&mut self, level: usize, now: u64, change: impl FnOnce(&mut Point)) {
+        let Some(LevelRecording { timeline, state, since }) = &mut self.tracks[level] else { return };
         let (now, last) = (now.min(self.end), timeline.points.len() as u64 - 1);
         while *since < now {
             let index = last.min(*since / self.step);

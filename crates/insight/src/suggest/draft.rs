@@ -15,7 +15,7 @@ const JAIL_QUEUE_LENGTH: u32 = 50;
 /// `workload-low`.
 const PROTECTED_QUEUE_LENGTH: u32 = 300;
 
-pub(super) struct Draft<'a> {
+pub(super) struct SuggestionDraft<'a> {
     pub(super) goal: Goal,
     pub(super) user: &'a str,
     /// The configuration that the objects are added to.
@@ -27,7 +27,7 @@ pub(super) struct Draft<'a> {
     pub(super) lease_precedence: Option<i32>,
 }
 
-fn object(kind: &str, name: &str, spec: &Value) -> Value {
+fn build_manifest(kind: &str, name: &str, spec: &Value) -> Value {
     json!({
         "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
         "kind": kind,
@@ -36,11 +36,11 @@ fn object(kind: &str, name: &str, spec: &Value) -> Value {
     })
 }
 
-pub(super) fn lease_schema(name: &str) -> String {
+pub(super) fn lease_schema_name(name: &str) -> String {
     format!("{name}-leases")
 }
 
-impl Draft<'_> {
+impl SuggestionDraft<'_> {
     pub(super) fn manifests(&self, shares: u32) -> Vec<Value> {
         let all = ["*"];
         let everything = json!({
@@ -55,15 +55,15 @@ impl Draft<'_> {
                 "verbs": LEASE_VERBS, "apiGroups": ["coordination.k8s.io"],
                 "resources": ["leases"], "namespaces": all,
             }] });
-            self.schema(&lease_schema(&self.name), LEADER_ELECTION, precedence, rule)
+            self.schema_manifest(&lease_schema_name(&self.name), LEADER_ELECTION, precedence, rule)
         });
-        let schema = self.schema(&self.name, &self.name, self.precedence, everything);
+        let schema = self.schema_manifest(&self.name, &self.name, self.precedence, everything);
         // The FlowSchema for Leases comes before the general one, so that no Lease renewal goes to
         // the new level while the objects are being applied.
-        [self.level(shares)].into_iter().chain(leases).chain([schema]).collect()
+        [self.level_manifest(shares)].into_iter().chain(leases).chain([schema]).collect()
     }
 
-    fn level(&self, shares: u32) -> Value {
+    fn level_manifest(&self, shares: u32) -> Value {
         let mut limited = json!({ "nominalConcurrencyShares": shares, "lendablePercent": 0 });
         let length = match self.goal {
             Goal::Jail => {
@@ -75,10 +75,10 @@ impl Draft<'_> {
         let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": length });
         limited["limitResponse"] = json!({ "type": "Queue", "queuing": queuing });
         let spec = json!({ "type": "Limited", "limited": limited });
-        object("PriorityLevelConfiguration", &self.name, &spec)
+        build_manifest("PriorityLevelConfiguration", &self.name, &spec)
     }
 
-    fn schema(&self, name: &str, level: &str, precedence: i32, mut rule: Value) -> Value {
+    fn schema_manifest(&self, name: &str, level: &str, precedence: i32, mut rule: Value) -> Value {
         rule["subjects"] = match ServiceAccountName::from_user_name(self.user) {
             Some(account) => json!([{
                 "kind": "ServiceAccount",
@@ -92,10 +92,10 @@ impl Draft<'_> {
             "distinguisherMethod": { "type": "ByUser" },
             "rules": [rule],
         });
-        object("FlowSchema", name, &spec)
+        build_manifest("FlowSchema", name, &spec)
     }
 
-    pub(super) fn applied(&self, shares: u32) -> Result<Configuration, Error> {
+    pub(super) fn resulting_configuration(&self, shares: u32) -> Result<Configuration, Error> {
         let mut objects = Objects::default();
         for manifest in self.manifests(shares) {
             match manifest["kind"] == "FlowSchema" {
@@ -106,7 +106,8 @@ impl Draft<'_> {
         Ok(Configuration::new(self.before.objects.with(&objects), self.before.server))
     }
 
-    /// The suggested level's nominal seats. `applied` must come from [`Self::applied`].
+    /// The suggested level's nominal seats. `applied` must come from
+    /// [`Self::resulting_configuration`].
     pub(super) fn seats(&self, applied: &Configuration) -> u64 {
         applied.seating.levels()[&self.name].limits.nominal
     }

@@ -11,11 +11,11 @@ use features::Release;
 use serde::Serialize;
 use serde_json::Value;
 
-use self::draft::Draft;
+use self::draft::SuggestionDraft;
 use crate::Configuration;
 use crate::lint::{self, Policy};
 use crate::simulate::{self, Forecast, Simulation};
-use crate::text::{counted, line};
+use crate::text::{count_with_noun, write_line};
 use crate::trace::Trace;
 
 /// The purpose of giving a user a dedicated priority level.
@@ -58,7 +58,7 @@ pub enum Error {
     Name(String),
     /// The log has no request from this user. The second field is a similar user name from the log,
     /// if any.
-    #[error("the log has no request of {0:?}: {hint}", hint = hint(.1.as_deref()))]
+    #[error("the log has no request of {0:?}: {hint}", hint = similar_user_hint(.1.as_deref()))]
     NotInLog(String, Option<String>),
     /// The user is in `system:masters`.
     #[error("{0:?} is in system:masters, which flow control never limits")]
@@ -80,7 +80,7 @@ pub enum Error {
     Lint(#[from] lint::TooLarge),
 }
 
-fn hint(similar: Option<&str>) -> String {
+fn similar_user_hint(similar: Option<&str>) -> String {
     similar.map_or("`apiserver apf top` lists its users".to_owned(), |it| {
         format!("did you mean {it:?}?")
     })
@@ -103,18 +103,18 @@ pub fn suggest(
     }
     let before = simulation.new.unwrap_or(simulation.base);
     let mut notes = Vec::new();
-    let draft = place::draft(goal, user, before, trace, &mut notes)?;
+    let draft = place::choose_name_and_precedences(goal, user, before, trace, &mut notes)?;
     let shares = match trace {
-        Some(trace) => size::by_simulation(&draft, simulation, trace)?,
+        Some(trace) => size::best_shares_by_simulation(&draft, simulation, trace)?,
         None => {
             notes.push(
                 "The size is a guess: --audit sizes the level and predicts its effect.".into(),
             );
-            size::by_default(&draft)?
+            size::default_shares(&draft)?
         }
     };
-    let new = draft.applied(shares)?;
-    notes.extend(new_findings(simulation.metrics.release, before, &new)?);
+    let new = draft.resulting_configuration(shares)?;
+    notes.extend(new_lint_findings(simulation.metrics.release, before, &new)?);
     let simulation = Simulation { new: Some(&new), ..*simulation };
     Ok(Suggestion {
         goal,
@@ -127,7 +127,7 @@ pub fn suggest(
 }
 
 /// The lint findings that the suggestion causes, such as an older FlowSchema that is now shadowed.
-fn new_findings(
+fn new_lint_findings(
     release: Release,
     before: &Configuration,
     new: &Configuration,
@@ -143,16 +143,16 @@ fn new_findings(
 
 impl fmt::Display for Suggestion {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (user, seats) = (&self.user, counted(self.seats, "seat"));
+        let (user, seats) = (&self.user, count_with_noun(self.seats, "seat"));
         let title = match self.goal {
             Goal::Jail => format!("Limits {user} to {seats} on each server."),
             Goal::Protect => format!("Keeps {seats} on each server for {user}."),
         };
-        [&title].into_iter().chain(&self.notes).try_for_each(|text| line(out, text))?;
+        [&title].into_iter().chain(&self.notes).try_for_each(|text| write_line(out, text))?;
         let Some(forecast) = &self.forecast else { return Ok(()) };
         writeln!(out)?;
         forecast.write_summary(out)?;
-        let mut remarks = forecast.report.log.iter().flat_map(|log| log.remarks());
-        remarks.try_for_each(|remark| line(out, &remark))
+        let mut remarks = forecast.report.log.iter().flat_map(|log| log.notes_on_input());
+        remarks.try_for_each(|remark| write_line(out, &remark))
     }
 }

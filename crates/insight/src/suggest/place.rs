@@ -10,12 +10,12 @@ use apf::config::EXEMPT;
 use api::flowcontrol::v1::FlowSchema;
 use auth::user::ServiceAccountName;
 
-use super::draft::{LEADER_ELECTION, LEASE_VERBS, lease_schema};
-use super::{Draft, Error, Goal};
+use super::draft::{LEADER_ELECTION, LEASE_VERBS, lease_schema_name};
+use super::{SuggestionDraft, Error, Goal};
 use crate::Configuration;
 use crate::configuration::level_name;
-use crate::request::least_user;
-use crate::trace::{Class, Trace};
+use crate::request::user_with_implied_groups;
+use crate::trace::{RequestClass, Trace};
 
 /// The default `matchingPrecedence`. Suggested values are lower, so that they also win over
 /// FlowSchemas that are added later with the default.
@@ -28,16 +28,16 @@ const NAME_CHARACTERS: usize = 48;
 /// needs one request every two seconds.
 const LEASE_RATE_MAX: u64 = 10;
 
-pub(super) fn draft<'a>(
+pub(super) fn choose_name_and_precedences<'a>(
     goal: Goal,
     user: &'a str,
     before: &'a Configuration,
     trace: Option<&Trace>,
     notes: &mut Vec<String>,
-) -> Result<Draft<'a>, Error> {
+) -> Result<SuggestionDraft<'a>, Error> {
     let groups = match trace {
         Some(trace) => logged_groups(user, trace)?,
-        None => least_user(user, &[]).groups,
+        None => user_with_implied_groups(user, &[]).groups,
     };
     let knows_groups = trace.is_some_and(|trace| trace.reading.without_groups == 0)
         || ServiceAccountName::from_user_name(user).is_some();
@@ -45,8 +45,8 @@ pub(super) fn draft<'a>(
         SubjectMatcher::Group(group) if !knows_groups && !group.starts_with("system:") => true,
         _ => subject.matches(user, &groups),
     };
-    let name = name(goal, user, before);
-    let own = [name.clone(), lease_schema(&name)];
+    let name = choose_object_name(goal, user, before);
+    let own = [name.clone(), lease_schema_name(&name)];
     let others =
         || before.objects.schemas.values().filter(|it| !own.contains(&it.object.metadata.name));
     let first = others()
@@ -69,7 +69,7 @@ pub(super) fn draft<'a>(
     let lease_precedence = if !before.objects.levels.contains_key(LEADER_ELECTION) {
         notes.push(format!("Leases are not kept apart: there is no level {LEADER_ELECTION}."));
         None
-    } else if trace.is_some_and(|trace| floods_leases(user, trace)) {
+    } else if trace.is_some_and(|trace| exceeds_lease_rate(user, trace)) {
         notes.push(format!("Leases are not kept apart: so many would crowd {LEADER_ELECTION}."));
         None
     } else if has_lease_schema(user, &groups, before, precedence, &own) {
@@ -77,7 +77,7 @@ pub(super) fn draft<'a>(
     } else {
         Some(next()?)
     };
-    Ok(Draft { goal, user, before, name, precedence, lease_precedence })
+    Ok(SuggestionDraft { goal, user, before, name, precedence, lease_precedence })
 }
 
 fn subjects(schema: &FlowSchema) -> impl Iterator<Item = SubjectMatcher> {
@@ -98,8 +98,8 @@ fn logged_groups(user: &str, trace: &Trace) -> Result<Vec<String>, Error> {
     Ok(own().flat_map(|it| &it.groups).collect::<BTreeSet<_>>().into_iter().cloned().collect())
 }
 
-fn floods_leases(user: &str, trace: &Trace) -> bool {
-    let is_renewal = |Class { user: sender, shape, .. }: &Class| {
+fn exceeds_lease_rate(user: &str, trace: &Trace) -> bool {
+    let is_renewal = |RequestClass { user: sender, shape, .. }: &RequestClass| {
         sender.name == user && shape.resource == "leases" && LEASE_VERBS.contains(&&*shape.verb)
     };
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
@@ -118,14 +118,14 @@ fn has_lease_schema(
 ) -> bool {
     let uri = "/apis/coordination.k8s.io/v1/namespaces/-/leases/-";
     crate::Request::new(user, groups, "PUT", uri).is_ok_and(|renewal| {
-        let schema = before.place(&renewal.digest()).schema;
+        let schema = before.classify(&renewal.digest()).schema;
         schema.spec.matching_precedence < precedence && !own.contains(&schema.metadata.name)
     })
 }
 
 /// Chooses a name such as `jail-ci-bot`. The name of an earlier suggestion for the same user is
 /// reused. A number is appended if FlowSchemas for other subjects, or their levels, have the name.
-fn name(goal: Goal, user: &str, before: &Configuration) -> String {
+fn choose_object_name(goal: Goal, user: &str, before: &Configuration) -> String {
     let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
     let short = user.trim_start_matches("system:").trim_start_matches("serviceaccount:");
     let short: String = short.to_ascii_lowercase().chars().take(NAME_CHARACTERS).collect();
@@ -137,7 +137,7 @@ fn name(goal: Goal, user: &str, before: &Configuration) -> String {
     let taken: BTreeSet<&str> =
         of_others.flat_map(|it| [it.metadata.name.as_str(), level_name(it)]).collect();
     let (mut name, mut number) = (stem.clone(), 1);
-    while taken.contains(&*name) || taken.contains(&*lease_schema(&name)) {
+    while taken.contains(&*name) || taken.contains(&*lease_schema_name(&name)) {
         number += 1;
         name = format!("{stem}-{number}");
     }

@@ -4,9 +4,9 @@
 //! ranked by the 429s and the p99 wait of those who should benefit: the protected user, or everyone
 //! but the throttled user. The remaining users' 429s break ties.
 
-use super::{Draft, Error, Goal};
+use super::{SuggestionDraft, Error, Goal};
 use crate::Configuration;
-use crate::simulate::{Outcomes, Plan, Replayer, Simulation};
+use crate::simulate::{Outcomes, RoutingPlan, LogReplayer, Simulation};
 use crate::trace::Trace;
 
 /// The values of `nominalConcurrencyShares` to try. A throttled user gets no more shares than the
@@ -22,11 +22,11 @@ const WAIT_SECONDS: f64 = 0.05;
 
 /// Returns the share counts that cost no other level more than 10 % of its seats, each with the
 /// resulting configuration. Falls back to one share if none qualifies.
-fn candidates(draft: &Draft<'_>) -> Result<Vec<(u32, Configuration)>, Error> {
+fn candidate_shares(draft: &SuggestionDraft<'_>) -> Result<Vec<(u32, Configuration)>, Error> {
     let sizes: &[u32] = if draft.goal == Goal::Jail { &JAIL_SHARES } else { &PROTECTED_SHARES };
     let mut candidates = Vec::new();
     for shares in sizes.iter().copied() {
-        let applied = draft.applied(shares)?;
+        let applied = draft.resulting_configuration(shares)?;
         let dilutes = draft.before.seating.levels().iter().any(|(name, was)| {
             *name != draft.name
                 && applied.seating.levels()[name].limits.nominal * 10 < was.limits.nominal * 9
@@ -36,28 +36,28 @@ fn candidates(draft: &Draft<'_>) -> Result<Vec<(u32, Configuration)>, Error> {
         }
     }
     if candidates.is_empty() {
-        candidates.push((1, draft.applied(1)?));
+        candidates.push((1, draft.resulting_configuration(1)?));
     }
     Ok(candidates)
 }
 
-pub(super) fn by_default(draft: &Draft<'_>) -> Result<u32, Error> {
-    Ok(candidates(draft)?.iter().take(DEFAULT + 1).next_back().map_or(1, |(shares, _)| *shares))
+pub(super) fn default_shares(draft: &SuggestionDraft<'_>) -> Result<u32, Error> {
+    Ok(candidate_shares(draft)?.iter().take(DEFAULT + 1).next_back().map_or(1, |(shares, _)| *shares))
 }
 
 /// Returns the fewest shares that give the best simulated result for the users who should benefit.
 /// The other users' 429s break ties.
-pub(super) fn by_simulation(
-    draft: &Draft<'_>,
+pub(super) fn best_shares_by_simulation(
+    draft: &SuggestionDraft<'_>,
     simulation: &Simulation<'_>,
     trace: &Trace,
 ) -> Result<u32, Error> {
     let Simulation { base, metrics, seed, .. } = *simulation;
-    let replayer = Replayer::new(trace, &Plan::new(base, metrics, &trace.classes), seed)?;
+    let replayer = LogReplayer::new(trace, &RoutingPlan::new(base, metrics, &trace.classes), seed)?;
     let mut tried = Vec::new();
-    for (shares, applied) in candidates(draft)? {
-        let plan = Plan::new(&applied, metrics, &trace.classes);
-        let [own, others] = replayer.at_worst(&plan, draft.user);
+    for (shares, applied) in candidate_shares(draft)? {
+        let plan = RoutingPlan::new(&applied, metrics, &trace.classes);
+        let [own, others] = replayer.worst_case_outcomes(&plan, draft.user);
         tried.push((shares, if draft.goal == Goal::Jail { [others, own] } else { [own, others] }));
     }
     let mut keep_best = |measure: fn(&[Outcomes; 2]) -> f64, slack: f64| {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::simulate::{self, Plan};
+use crate::simulate::{self, RoutingPlan};
 use crate::trace::{Outcome, Reading, SECOND, Trace};
 use crate::{Configuration, Metrics};
 pub use query::{By, Moment, Order, Query, QueryError};
@@ -56,7 +56,7 @@ pub struct Row {
 }
 
 #[derive(Default)]
-struct Sum<'a> {
+struct RowTotals<'a> {
     levels: BTreeMap<&'a str, u64>,
     rejected: u64,
     seat_seconds: f64,
@@ -75,42 +75,42 @@ pub fn log(
     metrics: &Metrics,
     query: &Query,
 ) -> Result<Top, QueryError> {
-    if query.window(trace).is_empty() {
+    if query.time_window(trace).is_empty() {
         return Err(QueryError::Backwards);
     }
-    let plan = Plan::new(configuration, metrics, &trace.classes);
-    let mut top = of_usage(trace, &plan, &simulate::executed(trace, &plan), query);
-    if let Some(cause) = trace.untimed_streaming_lists(configuration) {
+    let plan = RoutingPlan::new(configuration, metrics, &trace.classes);
+    let mut top = aggregate_requests(trace, &plan, &simulate::execution_times(trace, &plan), query);
+    if let Some(cause) = trace.untimed_streaming_lists_warning(configuration) {
         top.limits.insert(0, format!("The shares may be wrong: {cause}"));
     }
-    top.limits.extend(trace.untimed_watches(configuration));
-    top.limits.extend(trace.averaged_streaming_lists(configuration));
+    top.limits.extend(trace.untimed_watches_warning(configuration));
+    top.limits.extend(trace.averaged_streaming_lists_warning(configuration));
     match top.total.requests {
-        0 => Err(QueryError::Empty(time(trace, 0), time(trace, trace.span))),
+        0 => Err(QueryError::Empty(timestamp_at_offset(trace, 0), timestamp_at_offset(trace, trace.span))),
         _ => Ok(top),
     }
 }
 
-fn time(trace: &Trace, micros: u64) -> Timestamp {
+fn timestamp_at_offset(trace: &Trace, micros: u64) -> Timestamp {
     Timestamp::from_microsecond(trace.start.saturating_add_unsigned(micros)).unwrap_or_default()
 }
 
 /// Groups and sums a log's requests as `query` asks. `executed` has the service time of each
 /// request of each server.
-pub(crate) fn of_usage(
+pub(crate) fn aggregate_requests(
     trace: &Trace,
-    plan: &Plan<'_>,
+    plan: &RoutingPlan<'_>,
     executed: &[Vec<u32>],
     query: &Query,
 ) -> Top {
     let mut numbers = BTreeMap::new();
     let row_of = trace.classes.iter().map(|class| {
-        let (names, next) = (query.by.iter().map(|by| by.name_of(class)), numbers.len());
+        let (names, next) = (query.by.iter().map(|by| by.value_for(class)), numbers.len());
         *numbers.entry(names.collect::<Vec<_>>()).or_insert(next)
     });
     let row_of: Vec<usize> = row_of.collect();
-    let mut sums: Vec<_> = numbers.iter().map(|_| Sum::default()).collect();
-    let (window, mut total, mut span) = (query.window(trace), Sum::default(), (u64::MAX, 0));
+    let mut sums: Vec<_> = numbers.iter().map(|_| RowTotals::default()).collect();
+    let (window, mut total, mut span) = (query.time_window(trace), RowTotals::default(), (u64::MAX, 0));
     let requests = || trace.servers.iter().flat_map(|server| &server.requests);
     for (request, &service) in requests().zip(executed.iter().flatten()) {
         if !window.contains(&request.arrival.cast_signed()) {
@@ -129,20 +129,20 @@ pub(crate) fn of_usage(
     let is_timed = requests().any(|request| request.duration.is_some());
     let rows = numbers.into_iter().map(|(names, number)| sums[number].row(names, is_timed));
     let mut rows: Vec<_> = rows.filter(|row| row.requests > 0).collect();
-    let measure = |row: &Row| query.order.measure(row);
+    let measure = |row: &Row| query.order.sort_value(row);
     rows.sort_by(|a, b| measure(b).total_cmp(&measure(a)).then(b.requests.cmp(&a.requests)));
     Top {
         by: query.by.clone(),
-        start: time(trace, span.0),
-        end: time(trace, span.1),
+        start: timestamp_at_offset(trace, span.0),
+        end: timestamp_at_offset(trace, span.1),
         rows,
         total: Row { level: String::new(), ..total.row(Vec::new(), is_timed) },
         log: trace.reading.clone(),
-        limits: simulate::limits_of_usage(plan, is_timed),
+        limits: simulate::seat_usage_caveats(plan, is_timed),
     }
 }
 
-impl Sum<'_> {
+impl RowTotals<'_> {
     fn row(&mut self, names: Vec<String>, is_timed: bool) -> Row {
         let mut percentile = |percent: usize| {
             let rank = Some(self.waits.len() * percent / 100).filter(|_| !self.waits.is_empty())?;

@@ -9,7 +9,7 @@ use jiff::tz::Offset;
 use serde::Serialize;
 
 use super::Row;
-use crate::trace::{Class, Trace};
+use crate::trace::{RequestClass, Trace};
 
 const DAY: i64 = 86_400_000_000;
 
@@ -95,7 +95,7 @@ impl Query {
     }
 
     /// The selected period, in microseconds from the log's start.
-    pub(super) fn window(&self, trace: &Trace) -> Range<i64> {
+    pub(super) fn time_window(&self, trace: &Trace) -> Range<i64> {
         let offset = |moment| match moment {
             Moment::At(time) => time.as_microsecond() - trace.start,
             Moment::OfDay(time) => {
@@ -109,7 +109,7 @@ impl Query {
 }
 
 impl By {
-    pub(crate) fn word(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::User => "user",
             Self::Verb => "verb",
@@ -119,7 +119,7 @@ impl By {
         }
     }
 
-    pub(super) fn name_of(self, class: &Class) -> String {
+    pub(super) fn value_for(self, class: &RequestClass) -> String {
         match self {
             Self::User => class.user.name.clone(),
             Self::Verb => class.shape.verb.clone(),
@@ -131,7 +131,7 @@ impl By {
 }
 
 impl Order {
-    pub(super) fn measure(self, row: &Row) -> f64 {
+    pub(super) fn sort_value(self, row: &Row) -> f64 {
         match self {
             Self::Seats => row.seat_seconds.unwrap_or(0.0),
             Self::Requests => row.requests as f64,
@@ -141,7 +141,7 @@ impl Order {
     }
 }
 
-fn one_of<T: Copy>(text: &str, all: &[(&'static str, T)]) -> Result<T, QueryError> {
+fn parse_keyword<T: Copy>(text: &str, all: &[(&'static str, T)]) -> Result<T, QueryError> {
     let found = all.iter().find(|(word, _)| *word == text).map(|(_, value)| *value);
     found.ok_or_else(|| QueryError::Unknown(all.iter().map(|(word, _)| *word).collect()))
 }
@@ -151,7 +151,7 @@ impl FromStr for By {
 
     fn from_str(text: &str) -> Result<Self, QueryError> {
         let all = [Self::User, Self::Verb, Self::Resource, Self::Namespace, Self::UserAgent];
-        one_of(text, &all.map(|by| (by.word(), by)))
+        parse_keyword(text, &all.map(|by| (by.as_str(), by)))
     }
 }
 
@@ -165,7 +165,7 @@ impl FromStr for Order {
             ("wait", Self::Wait),
             ("429s", Self::Rejected),
         ];
-        one_of(text, &all)
+        parse_keyword(text, &all)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Row, Top};
-use crate::text::{counted, line, row, seconds, table};
+use crate::text::{count_with_noun, write_line, row, format_seconds, write_table};
 
 /// How many rows are listed, unless the format is `{:#}`.
 const ROWS: usize = 20;
@@ -12,7 +12,7 @@ impl Top {
     pub(crate) fn columns(&self) -> Vec<String> {
         let measures =
             row!["LEVEL", "requests", "seat time", "share", "median wait", "p99 wait", "429s"];
-        self.by.iter().map(|by| by.word().to_uppercase()).chain(measures).collect()
+        self.by.iter().map(|by| by.as_str().to_uppercase()).chain(measures).collect()
     }
 
     pub(crate) fn cells(&self, row: &Row) -> Vec<String> {
@@ -22,7 +22,7 @@ impl Top {
             None if at == 0 => "all",
             None => "",
         });
-        let time = |time: Option<f64>| time.map_or("-".to_owned(), seconds);
+        let time = |time: Option<f64>| time.map_or("-".to_owned(), format_seconds);
         let share = match row.seat_seconds.zip(self.total.seat_seconds) {
             Some((own, all)) if all > 0.0 => format!("{:.0}%", 100.0 * own / all),
             _ => "-".to_owned(),
@@ -43,18 +43,18 @@ impl Top {
 /// The alternate form, `{:#}`, lists all rows.
 impl fmt::Display for Top {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let requests = counted(self.total.requests, "request");
+        let requests = count_with_noun(self.total.requests, "request");
         writeln!(out, "{requests} from {:.0} to {:.0}", self.start, self.end)?;
-        self.log.remarks().iter().try_for_each(|remark| line(out, remark))?;
+        self.log.notes_on_input().iter().try_for_each(|remark| write_line(out, remark))?;
         writeln!(out)?;
         let shown = if out.alternate() { self.rows.len() } else { self.rows.len().min(ROWS) };
         let mut rows = vec![self.columns()];
         rows.extend(self.rows[..shown].iter().chain([&self.total]).map(|row| self.cells(row)));
-        table(out, &format!("{}<>>>>>>", "<".repeat(self.by.len())), &rows)?;
+        write_table(out, &format!("{}<>>>>>>", "<".repeat(self.by.len())), &rows)?;
         if let hidden @ 1.. = self.rows.len() - shown {
-            writeln!(out, "{}; --all shows them", counted(hidden as u64, "more row"))?;
+            writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more row"))?;
         }
         writeln!(out)?;
-        self.limits.iter().try_for_each(|limit| line(out, limit))
+        self.limits.iter().try_for_each(|limit| write_line(out, limit))
     }
 }

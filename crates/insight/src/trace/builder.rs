@@ -11,10 +11,10 @@ use foldhash::fast::RandomState;
 use indexmap::{IndexMap, IndexSet};
 
 use super::server_log::ServerLog;
-use super::servers::{self, Source};
-use super::{Basis, Class, Logged, Outcome, Reading, SECOND, Shape, Trace, watchers};
+use super::servers::{self, LogSource};
+use super::{ServiceTimeSource, RequestClass, LoggedRequest, Outcome, Reading, SECOND, RequestShape, Trace, watchers};
 use crate::Metrics;
-use crate::request::{least_user, method_of, resolve};
+use crate::request::{user_with_implied_groups, http_method_for_verb, parse_request};
 
 /// The maximum number of requests in a trace or a simulation.
 pub const REQUESTS_MAX: usize = 20_000_000;
@@ -30,7 +30,7 @@ pub enum TraceError {
     #[error("{0}: {1}")]
     Unreadable(String, #[source] io::Error),
     /// No logged request reached flow control.
-    #[error("the log has no request that reached flow control{}", explained(.0))]
+    #[error("the log has no request that reached flow control{}", format_input_notes(.0))]
     Empty(Reading),
     /// The logs have more than [`REQUESTS_MAX`] requests.
     #[error("the log has more than the limit of {REQUESTS_MAX} requests: take a shorter time")]
@@ -46,8 +46,8 @@ pub enum TraceError {
     UnrelatedServerLog,
 }
 
-fn explained(reading: &Reading) -> String {
-    reading.remarks().iter().map(|remark| format!("; {remark}")).collect()
+fn format_input_notes(reading: &Reading) -> String {
+    reading.notes_on_input().iter().map(|remark| format!("; {remark}")).collect()
 }
 
 /// Collects the events of any number of files.
@@ -57,11 +57,11 @@ pub struct Builder {
     groups: Vec<(String, String)>,
     /// The key is the user's name and groups, each followed by a zero byte.
     users: IndexMap<String, Arc<User>, RandomState>,
-    shapes: IndexSet<Arc<Shape>, RandomState>,
+    shapes: IndexSet<Arc<RequestShape>, RandomState>,
     agents: IndexSet<Arc<str>, RandomState>,
     /// Each class as indexes into `users`, `shapes` and `agents`.
     classes: IndexSet<(usize, usize, usize), RandomState>,
-    servers: IndexMap<String, Source, RandomState>,
+    servers: IndexMap<String, LogSource, RandomState>,
     requests: usize,
     server_log: Option<ServerLog>,
     reading: Reading,
@@ -88,7 +88,7 @@ impl Builder {
     pub fn read(&mut self, file: &str, input: impl Read) -> Result<(), TraceError> {
         let read = audit::read::files(input, |member, input| match member {
             None => self.read_file(file, input),
-            Some(member) => self.read_member(file, member, input),
+            Some(member) => self.read_archive_member(file, member, input),
         });
         match read {
             Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => {
@@ -101,13 +101,13 @@ impl Builder {
     }
 
     fn read_file(&mut self, file: &str, input: &mut dyn Read) -> io::Result<()> {
-        (self.file, self.server_of_file) = (file.to_owned(), servers::of_file(file));
+        (self.file, self.server_of_file) = (file.to_owned(), servers::server_name_from_path(file));
         audit::read::read(input, self)
     }
 
     /// Reads one file of an archive. Skips unrelated files, such as other API servers' logs in
     /// OpenShift's must-gather.
-    fn read_member(&mut self, archive: &str, path: &str, input: &mut dyn Read) -> io::Result<()> {
+    fn read_archive_member(&mut self, archive: &str, path: &str, input: &mut dyn Read) -> io::Result<()> {
         let name = path.rsplit('/').next().unwrap_or(path);
         let folder = path.split_once("audit_logs/").and_then(|(_, rest)| rest.split_once('/'));
         let is_of_another = |folder: &str| {
@@ -144,19 +144,19 @@ impl Builder {
     ///
     /// [`TraceError`]
     pub fn finish(self, servers: Option<u16>, metrics: &Metrics) -> Result<Trace, TraceError> {
-        let classes = self.classes.iter().map(|(user, shape, agent)| Class {
+        let classes = self.classes.iter().map(|(user, shape, agent)| RequestClass {
             agent: Arc::clone(&self.agents[*agent]),
             user: Arc::clone(&self.users[*user]),
             shape: Arc::clone(&self.shapes[*shape]),
         });
-        let classes: Vec<Class> = classes.collect();
-        let mut servers = servers::of_sources(self.servers.into_iter().collect(), servers)?;
-        servers.iter_mut().for_each(|server| join_stages(&mut server.requests));
+        let classes: Vec<RequestClass> = classes.collect();
+        let mut servers = servers::group_by_server(self.servers.into_iter().collect(), servers)?;
+        servers.iter_mut().for_each(|server| merge_events_per_request(&mut server.requests));
         let all = || servers.iter().flat_map(|server| &server.requests);
         // If only a watch's final event is logged, the watch began before the log did. Ignore it
         // when looking for the log's start time.
         let is_timed =
-            |it: &&Logged| it.duration.is_some() || !classes[it.class as usize].shape.is_watch();
+            |it: &&LoggedRequest| it.duration.is_some() || !classes[it.class as usize].shape.is_watch();
         let start = all().filter(is_timed).map(|request| request.arrival).min();
         let start = start.or_else(|| all().map(|request| request.arrival).min());
         let Some(start) = start else { return Err(TraceError::Empty(self.reading)) };
@@ -165,19 +165,19 @@ impl Builder {
             return Err(TraceError::TooLong(span.div_ceil(86_400 * SECOND)));
         }
         for server in &mut servers {
-            watchers::count(&mut server.requests, &classes, metrics);
+            watchers::count_watchers_per_write(&mut server.requests, &classes, metrics);
             server.requests.retain(|request| request.arrival >= start);
             server.requests.iter_mut().for_each(|request| request.arrival -= start);
         }
         let logged_schemas = match self.server_log {
-            Some(log) => log.apply(&mut servers, &classes).ok_or(TraceError::UnrelatedServerLog)?,
+            Some(log) => log.annotate_requests(&mut servers, &classes).ok_or(TraceError::UnrelatedServerLog)?,
             None => Vec::new(),
         };
         let (start, reading) = (start.cast_signed(), self.reading);
         Ok(Trace { classes, servers, start, span, logged_schemas, reading })
     }
 
-    fn user(&mut self, record: &Record<'_>) -> usize {
+    fn intern_user(&mut self, record: &Record<'_>) -> usize {
         let groups = || record.groups.unwrap_or_default().iter().map(|group| &*group.0);
         self.key.clear();
         self.key.extend([record.user].into_iter().chain(groups()).flat_map(|part| [part, "\0"]));
@@ -187,16 +187,16 @@ impl Builder {
                 User::new(record.user).with_groups(groups())
             } else {
                 let given = self.groups.iter().filter(|(user, _)| user == record.user);
-                least_user(record.user, &given.map(|(_, group)| group.clone()).collect::<Vec<_>>())
+                user_with_implied_groups(record.user, &given.map(|(_, group)| group.clone()).collect::<Vec<_>>())
             };
             self.users.insert_full(self.key.clone(), Arc::new(user)).0
         })
     }
 
-    fn class(&mut self, record: &Record<'_>, shape: Shape, agent: &str) -> u32 {
+    fn intern_class(&mut self, record: &Record<'_>, shape: RequestShape, agent: &str) -> u32 {
         let known = self.shapes.get_index_of(&shape);
         let shape = known.unwrap_or_else(|| self.shapes.insert_full(Arc::new(shape)).0);
-        let user = self.user(record);
+        let user = self.intern_user(record);
         let known = self.agents.get_index_of(agent);
         let agent = known.unwrap_or_else(|| self.agents.insert_full(agent.into()).0);
         self.classes.insert_full((user, shape, agent)).0 as u32
@@ -222,15 +222,15 @@ impl Sink for Builder {
             .map_err(|_| RecordError::Invalid("requestReceivedTimestamp", "before 1970".into()))?;
         let is_turned_away =
             record.code == 401 || (record.code == 403 && !record.reached_authorization);
-        let resolved = resolve(method_of(record.verb), record.uri).ok();
+        let resolved = parse_request(http_method_for_verb(record.verb), record.uri).ok();
         let Some((info, query)) =
             resolved.filter(|(info, _)| info.is_subject_to_flow_control() && !is_turned_away)
         else {
             self.reading.bypassed += 1;
             return Ok(());
         };
-        let name = if info.name.is_empty() { 0 } else { hash(&info.name) as u32 | 1 };
-        let shape = Shape::new(info, query);
+        let name = if info.name.is_empty() { 0 } else { stable_hash(&info.name) as u32 | 1 };
+        let shape = RequestShape::new(info, query);
         let is_rejected = record.code == 429 && !record.has_reason && !record.reached_authorization;
         let elapsed = record.stage_time.map(|end| end.saturating_sub(record.received).max(0));
         let small = |number: i64| u32::try_from(number).unwrap_or(u32::MAX);
@@ -241,16 +241,16 @@ impl Sink for Builder {
         };
         let waited = duration.zip(record.queue_wait).filter(|_| !is_rejected);
         let service = waited.map(|(all, wait)| u64::from(all).saturating_sub(wait) as u32);
-        let request = Logged {
+        let request = LoggedRequest {
             arrival,
-            id: hash(record.id),
-            class: self.class(record, shape, agent),
+            id: stable_hash(record.id),
+            class: self.intern_class(record, shape, agent),
             duration,
             service: service.unwrap_or_default(),
-            basis: if service.is_some() { Basis::Annotation } else { Basis::Unknown },
+            basis: if service.is_some() { ServiceTimeSource::Annotation } else { ServiceTimeSource::Unknown },
             name,
             watch,
-            client: hash(&(record.user, record.source)) as u16,
+            client: stable_hash(&(record.user, record.source)) as u16,
             schema: 0,
             seats: 0,
             outcome: if is_rejected { Outcome::Rejected } else { Outcome::Served },
@@ -259,10 +259,10 @@ impl Sink for Builder {
         let unnamed = if record.groups.is_none() { "" } else { &self.server_of_file };
         // In the output of `grep`, each line is prefixed with its file's name. Derive the server
         // from that name.
-        let grepped = record.server.filter(|name| name.contains(".log")).map(servers::of_file);
+        let grepped = record.server.filter(|name| name.contains(".log")).map(servers::server_name_from_path);
         let name = grepped.as_deref().or(record.server).unwrap_or(unnamed);
         let index = self.servers.get_index_of(name).unwrap_or_else(|| {
-            self.servers.insert_full(name.to_owned(), Source::new(record.server.is_some())).0
+            self.servers.insert_full(name.to_owned(), LogSource::new(record.server.is_some())).0
         });
         self.servers[index].add(request, record.stage_time.unwrap_or(record.received));
         self.requests += 1;
@@ -288,7 +288,7 @@ impl Sink for Builder {
 }
 
 /// A hash that is the same in every run, unlike the randomly seeded hash of the maps.
-pub(super) fn hash<T: Hash + ?Sized>(value: &T) -> u64 {
+pub(super) fn stable_hash<T: Hash + ?Sized>(value: &T) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
@@ -296,7 +296,7 @@ pub(super) fn hash<T: Hash + ?Sized>(value: &T) -> u64 {
 
 /// Merges the events of one request: the two stages of a watch, and duplicates from overlapping
 /// exports.
-fn join_stages(requests: &mut Vec<Logged>) {
+fn merge_events_per_request(requests: &mut Vec<LoggedRequest>) {
     requests.sort_unstable_by_key(|request| (request.arrival, request.id, request.class));
     requests.dedup_by(|later, kept| {
         let is_same = (later.arrival, later.id, later.class) == (kept.arrival, kept.id, kept.class);

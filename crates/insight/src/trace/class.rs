@@ -9,16 +9,16 @@ use apf::estimate::ListQuery;
 use auth::User;
 use auth::request_info::RequestInfo;
 
-use crate::request::timeout;
+use crate::request::timeout_parameter;
 
 const FROM_REVISION: &str = "&resourceVersion=1";
 const SEND_INITIAL_EVENTS: &str = "&sendInitialEvents=true";
 
 /// A set of requests with the same user, user agent, verb, target and cost-relevant parameters.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Class {
+pub(crate) struct RequestClass {
     pub(crate) user: Arc<User>,
-    pub(crate) shape: Arc<Shape>,
+    pub(crate) shape: Arc<RequestShape>,
     /// The audit event's `userAgent`.
     pub(crate) agent: Arc<str>,
 }
@@ -26,7 +26,7 @@ pub(crate) struct Class {
 /// A request's verb, target and parameters. Omits the object's name and any value that does not
 /// affect the request's cost.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Shape {
+pub(crate) struct RequestShape {
     pub(crate) verb: String,
     /// Set only for non-resource requests.
     pub(crate) path: Option<String>,
@@ -41,20 +41,20 @@ pub(crate) struct Shape {
     pub(crate) timeout: Option<Duration>,
 }
 
-impl Class {
+impl RequestClass {
     pub(crate) fn digest(&self) -> RequestDigest<'_> {
         let User { name, groups, .. } = &*self.user;
         RequestDigest { user_name: name, groups, target: self.shape.target() }
     }
 }
 
-impl Shape {
+impl RequestShape {
     pub(crate) fn new(info: RequestInfo, query: &str) -> Self {
         let is_watch = info.verb == "watch";
         let node = is_watch.then(|| info.required_field("spec.nodeName")).flatten();
         Self {
-            timeout: timeout(&info, query),
-            query: if is_watch || info.verb == "list" { plain_query(query) } else { String::new() },
+            timeout: timeout_parameter(&info, query),
+            query: if is_watch || info.verb == "list" { normalize_list_query(query) } else { String::new() },
             is_of_one_node: node.is_some_and(|node| !node.is_empty()),
             has_name: !info.name.is_empty(),
             verb: info.verb,
@@ -109,7 +109,7 @@ impl Shape {
 
 /// Normalises a list's query without changing its seat estimate. Continue tokens, resource versions
 /// and selectors, which vary between requests, become placeholders.
-fn plain_query(query: &str) -> String {
+fn normalize_list_query(query: &str) -> String {
     let Ok(query) = ListQuery::decode(query) else { return "limit=invalid".to_owned() };
     let version = match query.resource_version.as_str() {
         "" => "",

@@ -10,9 +10,9 @@ mod watchers;
 use serde::Serialize;
 
 pub use builder::{Builder, REQUESTS_MAX, SPAN_DAYS_MAX, TraceError};
-pub(crate) use class::{Class, Shape};
+pub(crate) use class::{RequestClass, RequestShape};
 
-use crate::text::counted;
+use crate::text::count_with_noun;
 
 /// One second. Times and durations are whole microseconds, as in audit events.
 pub(crate) const SECOND: u64 = 1_000_000;
@@ -20,14 +20,14 @@ pub(crate) const SECOND: u64 = 1_000_000;
 /// The requests in a set of audit logs that reached flow control, grouped by API server.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Trace {
-    pub(crate) classes: Vec<Class>,
+    pub(crate) classes: Vec<RequestClass>,
     pub(crate) servers: Vec<ServerTrace>,
     /// The first arrival, in microseconds since 1970.
     pub(crate) start: i64,
     /// The time from the first arrival to the last, in microseconds.
     pub(crate) span: u64,
-    /// The FlowSchema names from kube-apiserver's own log. [`Logged::schema`] is a 1-based index
-    /// into this list.
+    /// The FlowSchema names from kube-apiserver's own log. [`LoggedRequest::schema`] is a 1-based
+    /// index into this list.
     pub(crate) logged_schemas: Vec<String>,
     pub(crate) reading: Reading,
 }
@@ -35,12 +35,12 @@ pub struct Trace {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ServerTrace {
     pub(crate) name: String,
-    pub(crate) requests: Vec<Logged>,
+    pub(crate) requests: Vec<LoggedRequest>,
 }
 
 /// One request from an audit log.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Logged {
+pub(crate) struct LoggedRequest {
     /// The arrival time in microseconds. It counts from 1970 while logs are being read, and from
     /// [`Trace::start`] in the finished trace.
     pub(crate) arrival: u64,
@@ -51,7 +51,7 @@ pub(crate) struct Logged {
     pub(crate) duration: Option<u32>,
     /// The part of `duration` in which the request executed.
     pub(crate) service: u32,
-    pub(crate) basis: Basis,
+    pub(crate) basis: ServiceTimeSource,
     /// A hash of the requested object's name; 0 if the request names no object.
     pub(crate) name: u32,
     /// For a watch, its length in milliseconds. For a write, how many watches it notifies.
@@ -65,7 +65,7 @@ pub(crate) struct Logged {
     pub(crate) outcome: Outcome,
 }
 
-impl Logged {
+impl LoggedRequest {
     pub(crate) fn watch_end(&self) -> u64 {
         self.arrival + u64::from(self.watch) * 1000
     }
@@ -79,7 +79,7 @@ pub(crate) enum Outcome {
 
 /// The source of a service time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Basis {
+pub(crate) enum ServiceTimeSource {
     Unknown,
     ServerLog,
     Annotation,
@@ -105,12 +105,12 @@ pub struct Reading {
 
 impl Reading {
     /// Notes for the user about skipped and incomplete records.
-    pub(crate) fn remarks(&self) -> Vec<String> {
+    pub(crate) fn notes_on_input(&self) -> Vec<String> {
         let unreadable = self.first_unreadable.iter().map(|first| {
-            format!("{}; the first is {first}", counted(self.unreadable, "unreadable record"))
+            format!("{}; the first is {first}", count_with_noun(self.unreadable, "unreadable record"))
         });
         let bypassed = (self.bypassed > 0).then(|| {
-            format!("{} of requests that never reach flow control", counted(self.bypassed, "event"))
+            format!("{} of requests that never reach flow control", count_with_noun(self.bypassed, "event"))
         });
         let groups = (self.without_groups > 0).then(|| {
             "the log has no groups: they follow from the users' names and --groups".to_owned()

@@ -7,16 +7,16 @@ use audit::read::{LINE_BYTES_MAX, plain_text};
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
-use super::builder::{REQUESTS_MAX, hash};
-use super::{Basis, Class, Outcome, ServerTrace};
+use super::builder::{REQUESTS_MAX, stable_hash};
+use super::{ServiceTimeSource, RequestClass, Outcome, ServerTrace};
 
 #[derive(Default)]
 pub(super) struct ServerLog {
-    lines: Vec<Line>,
+    lines: Vec<RequestLogLine>,
     schemas: IndexSet<String, RandomState>,
 }
 
-struct Line {
+struct RequestLogLine {
     id: u64,
     service: Option<u32>,
     schema: u16,
@@ -41,38 +41,38 @@ impl ServerLog {
         Err(io::Error::other(format!("more than the limit of {REQUESTS_MAX} requests")))
     }
 
-    fn parse(&mut self, line: &str) -> Option<Line> {
-        let (id, schema) = (field(line, "audit-ID")?, field(line, "apf_fs")?);
-        let nanos = field(line, "apf_execution_time").map(api::time::parse_go_duration);
+    fn parse(&mut self, line: &str) -> Option<RequestLogLine> {
+        let (id, schema) = (last_field_value(line, "audit-ID")?, last_field_value(line, "apf_fs")?);
+        let nanos = last_field_value(line, "apf_execution_time").map(api::time::parse_go_duration);
         let number = self.schemas.get_index_of(schema);
         let number = number.unwrap_or_else(|| self.schemas.insert_full(schema.to_owned()).0);
-        Some(Line {
-            id: hash(id),
+        Some(RequestLogLine {
+            id: stable_hash(id),
             service: nanos.and_then(|nanos| u32::try_from(nanos.ok()? / 1000).ok()),
             schema: u16::try_from(number + 1).unwrap_or(0),
-            seats: field(line, "apf_iseats").and_then(|seats| seats.parse().ok()).unwrap_or(0),
+            seats: last_field_value(line, "apf_iseats").and_then(|seats| seats.parse().ok()).unwrap_or(0),
         })
     }
 
     /// Copies service times, seats and FlowSchemas to the requests, and returns the FlowSchemas'
     /// names. Returns `None` if no request is in the server's log.
-    pub(super) fn apply(
+    pub(super) fn annotate_requests(
         mut self,
         servers: &mut [ServerTrace],
-        classes: &[Class],
+        classes: &[RequestClass],
     ) -> Option<Vec<String>> {
         self.lines.sort_by_key(|line| line.id);
         let mut knows_any = false;
         for request in servers.iter_mut().flat_map(|server| &mut server.requests) {
             let Ok(at) = self.lines.binary_search_by_key(&request.id, |it| it.id) else { continue };
-            let Line { service, schema, seats, .. } = self.lines[at];
+            let RequestLogLine { service, schema, seats, .. } = self.lines[at];
             (request.schema, request.seats, knows_any) = (schema, seats, true);
             let (Some(service), Outcome::Served) = (service, request.outcome) else { continue };
             if classes[request.class as usize].shape.sends_initial_events() {
-                request.set_seat_time_of_watch(service, Basis::ServerLog);
+                request.set_seat_time_of_watch(service, ServiceTimeSource::ServerLog);
             } else {
                 request.service = service;
-                request.basis = Basis::ServerLog;
+                request.basis = ServiceTimeSource::ServerLog;
             }
         }
         knows_any.then(|| self.schemas.into_iter().collect())
@@ -81,7 +81,7 @@ impl ServerLog {
 
 /// Extracts the value of `name=value` or `"name":value`. Uses the last occurrence, because the URI
 /// and the user agent come earlier in the line and could contain the same text.
-fn field<'l>(line: &'l str, name: &str) -> Option<&'l str> {
+fn last_field_value<'l>(line: &'l str, name: &str) -> Option<&'l str> {
     let rest = line.rmatch_indices(name).find_map(|(at, _)| {
         let rest = &line[at + name.len()..];
         rest.strip_prefix('=').or_else(|| rest.strip_prefix("\":"))

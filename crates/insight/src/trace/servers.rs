@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::{Logged, ServerTrace, TraceError};
+use super::{LoggedRequest, ServerTrace, TraceError};
 
 /// Words in a file name that do not identify a server. A number after such a word, as in `part-2`,
 /// numbers the file and not the server.
@@ -14,19 +14,19 @@ const COMMON_WORDS: [&str; 12] = [
 
 /// The events with the same server name. The name comes from the metadata that a logging service
 /// wraps around each event (the envelope), or from the file name.
-pub(super) struct Source {
+pub(super) struct LogSource {
     is_named_by_envelope: bool,
-    requests: Vec<Logged>,
+    requests: Vec<LoggedRequest>,
     /// When the first and the last event were written.
     written: (i64, i64),
 }
 
-impl Source {
+impl LogSource {
     pub(super) fn new(is_named_by_envelope: bool) -> Self {
         Self { is_named_by_envelope, requests: Vec::new(), written: (i64::MAX, i64::MIN) }
     }
 
-    pub(super) fn add(&mut self, request: Logged, written: i64) {
+    pub(super) fn add(&mut self, request: LoggedRequest, written: i64) {
         self.requests.push(request);
         self.written = (self.written.0.min(written), self.written.1.max(written));
     }
@@ -35,15 +35,15 @@ impl Source {
 /// Derives a server name from a log file's path, by removing what log rotation and splitting add.
 /// `a/audit-2026-01-01T00.log.gz` becomes `a/audit`, and `a/000001.gz` becomes `a/`. `node-1.log`
 /// keeps its number.
-pub(super) fn of_file(path: &str) -> String {
+pub(super) fn server_name_from_path(path: &str) -> String {
     let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     let is_number = |word: &str| word.chars().all(|it| it.is_ascii_digit() || "TZ".contains(it));
-    let (mut kept, mut counts_parts) = (Vec::new(), !has_address(name));
+    let (mut kept, mut counts_parts) = (Vec::new(), !contains_ipv4_address(name));
     for word in name.split(|it: char| !it.is_alphanumeric()).filter(|word| !word.is_empty()) {
         let stem = word.trim_end_matches(|it: char| it.is_ascii_digit());
         if COMMON_WORDS.contains(&stem) {
             kept.extend((stem == "audit").then_some(stem));
-            counts_parts = stem != "audit" || !has_address(name) || kept.len() > 1;
+            counts_parts = stem != "audit" || !contains_ipv4_address(name) || kept.len() > 1;
         } else if !is_number(word) {
             kept.push(word);
             counts_parts = false;
@@ -56,45 +56,45 @@ pub(super) fn of_file(path: &str) -> String {
     format!("{directory}{}", kept.join("-"))
 }
 
-fn has_address(name: &str) -> bool {
+fn contains_ipv4_address(name: &str) -> bool {
     let mut numbers = name.split(|it: char| !it.is_ascii_digit() && it != '.');
     numbers.any(|it| it.trim_matches('.').parse::<std::net::Ipv4Addr>().is_ok())
 }
 
 /// Whether the file seems to be one server's own log and not part of an export: its name ends in
 /// `audit`, and its folder is not a date.
-fn is_original(name: &str) -> bool {
+fn is_apiserver_audit_file(name: &str) -> bool {
     let folder = name.rsplit('/').nth(1);
     name.ends_with("audit") && folder.is_none_or(|it| it.contains(char::is_alphabetic))
 }
 
 /// Assigns the events of all sources to API servers. `count` is the number of servers, if the user
 /// gave it.
-pub(super) fn of_sources(
-    sources: Vec<(String, Source)>,
+pub(super) fn group_by_server(
+    sources: Vec<(String, LogSource)>,
     count: Option<u16>,
 ) -> Result<Vec<ServerTrace>, TraceError> {
     let named = sources.iter().filter(|(_, source)| source.is_named_by_envelope).count();
     let are_as_said = count.map(usize::from) == Some(sources.len());
     let (whole, parts): (Vec<_>, Vec<_>) = sources
         .into_iter()
-        .partition(|(name, it)| are_as_said || it.is_named_by_envelope || is_original(name));
-    let all = join_overlapping(whole.into_iter().chain(join_consecutive(parts)).collect());
+        .partition(|(name, it)| are_as_said || it.is_named_by_envelope || is_apiserver_audit_file(name));
+    let all = merge_overlapping_files(whole.into_iter().chain(merge_consecutive_files(parts)).collect());
     let mut servers: Vec<_> = all.filter(|server| !server.requests.is_empty()).collect();
     servers.sort_by(|a, b| a.name.cmp(&b.name));
     match count {
         Some(count) if usize::from(count) == servers.len() => Ok(servers),
         Some(2..) if named > 1 => Err(TraceError::HasServers(named)),
-        Some(count) => Ok(spread(servers, count.max(1))),
+        Some(count) => Ok(distribute_clients_over_servers(servers, count.max(1))),
         None => Ok(servers),
     }
 }
 
 /// Merges files whose periods follow each other, because they are taken to be parts of one server's
 /// log.
-fn join_consecutive(mut parts: Vec<(String, Source)>) -> Vec<(String, Source)> {
+fn merge_consecutive_files(mut parts: Vec<(String, LogSource)>) -> Vec<(String, LogSource)> {
     parts.sort_by_key(|(_, part)| part.written);
-    let (mut joined, mut ends) = (Vec::<(String, Source)>::new(), BinaryHeap::new());
+    let (mut joined, mut ends) = (Vec::<(String, LogSource)>::new(), BinaryHeap::new());
     for (name, mut part) in parts {
         let (first, last) = part.written;
         // Allow a small overlap, because lines are not written in exact timestamp order.
@@ -102,7 +102,7 @@ fn join_consecutive(mut parts: Vec<(String, Source)>) -> Vec<(String, Source)> {
         let index = match ends.peek() {
             Some(&Reverse((end, index))) if end < first + slack => {
                 ends.pop();
-                let (_, earlier): &mut (String, Source) = &mut joined[index];
+                let (_, earlier): &mut (String, LogSource) = &mut joined[index];
                 earlier.requests.append(&mut part.requests);
                 index
             }
@@ -117,7 +117,7 @@ fn join_consecutive(mut parts: Vec<(String, Source)>) -> Vec<(String, Source)> {
 }
 
 /// Merges files that have a request in common, because they are overlapping exports of one log.
-fn join_overlapping(mut all: Vec<(String, Source)>) -> impl Iterator<Item = ServerTrace> {
+fn merge_overlapping_files(mut all: Vec<(String, LogSource)>) -> impl Iterator<Item = ServerTrace> {
     let files = || all.iter().enumerate().filter(|(_, (_, it))| !it.is_named_by_envelope);
     let mut requests = Vec::new();
     if files().nth(1).is_some() {
@@ -129,12 +129,12 @@ fn join_overlapping(mut all: Vec<(String, Source)>) -> impl Iterator<Item = Serv
     // Union-find: each file points to an earlier file of the same log.
     let mut parents: Vec<usize> = (0..all.len()).collect();
     for pair in requests.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-        let (one, other) = (root(&mut parents, pair[0].1), root(&mut parents, pair[1].1));
+        let (one, other) = (union_find_root(&mut parents, pair[0].1), union_find_root(&mut parents, pair[1].1));
         parents[one.max(other)] = one.min(other);
     }
     for index in 0..all.len() {
         if let Ok([(_, first), (_, file)]) =
-            all.get_disjoint_mut([root(&mut parents, index), index])
+            all.get_disjoint_mut([union_find_root(&mut parents, index), index])
         {
             first.requests.append(&mut file.requests);
         }
@@ -142,7 +142,7 @@ fn join_overlapping(mut all: Vec<(String, Source)>) -> impl Iterator<Item = Serv
     all.into_iter().map(|(name, source)| ServerTrace { name, requests: source.requests })
 }
 
-fn root(parents: &mut [usize], mut index: usize) -> usize {
+fn union_find_root(parents: &mut [usize], mut index: usize) -> usize {
     while parents[index] != index {
         parents[index] = parents[parents[index]];
         index = parents[index];
@@ -150,7 +150,7 @@ fn root(parents: &mut [usize], mut index: usize) -> usize {
     index
 }
 
-fn spread(named: Vec<ServerTrace>, count: u16) -> Vec<ServerTrace> {
+fn distribute_clients_over_servers(named: Vec<ServerTrace>, count: u16) -> Vec<ServerTrace> {
     let new = |number| ServerTrace { name: format!("server {number}"), requests: Vec::new() };
     let mut servers: Vec<_> = (1..=count).map(new).collect();
     for request in named.into_iter().flat_map(|server| server.requests) {

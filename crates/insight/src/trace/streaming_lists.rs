@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use apf::config::EXEMPT;
 
-use super::{Basis, Logged, Outcome, SECOND, Shape, Trace};
+use super::{ServiceTimeSource, LoggedRequest, Outcome, SECOND, RequestShape, Trace};
 use crate::metrics::ExecutionTime;
-use crate::text::named;
+use crate::text::join_first_names;
 use crate::{Configuration, Metrics};
 
 const IS_UNKNOWN: &str = "is unknown, because an audit log does not show when their initial \
@@ -24,7 +24,7 @@ struct LoggedWatches<'t> {
     /// own log.
     known_micros: f64,
     /// The watches that send initial events and whose seat time is still unknown.
-    untimed: Vec<&'t mut Logged>,
+    untimed: Vec<&'t mut LoggedRequest>,
 }
 
 impl Trace {
@@ -33,7 +33,7 @@ impl Trace {
     /// the seat time is unknown.
     pub fn time_streaming_lists(&mut self, configuration: &Configuration, metrics: &Metrics) {
         let watch_routes = self.classes.iter().map(|class| {
-            let placed = class.shape.is_watch().then(|| configuration.place(&class.digest()))?;
+            let placed = class.shape.is_watch().then(|| configuration.classify(&class.digest()))?;
             Some((placed.schema_name(), placed.level_name()))
         });
         let watch_routes: Vec<_> = watch_routes.collect();
@@ -53,15 +53,15 @@ impl Trace {
             }
         }
         for ((schema, level), watches) in by_route {
-            if let Some(measured) = metrics.execution_of_watches(schema, level) {
-                watches.share_out(measured, servers);
+            if let Some(measured) = metrics.watch_execution_time(schema, level) {
+                watches.distribute_seat_time(measured, servers);
             }
         }
     }
 
     /// Returns a warning that names the users whose streaming lists held seats for an unknown time.
-    pub(crate) fn untimed_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
-        let users = self.limited_users(configuration, Shape::is_streaming_list, |basis| {
+    pub(crate) fn untimed_streaming_lists_warning(&self, configuration: &Configuration) -> Option<String> {
+        let users = self.matching_non_exempt_users(configuration, RequestShape::is_streaming_list, |basis| {
             !basis.includes_initial_events()
         })?;
         Some(format!("the seat time of the streaming lists of {users} {IS_UNKNOWN}"))
@@ -69,19 +69,19 @@ impl Trace {
 
     /// Returns a warning that names the users whose watches held seats for an unknown time. Covers
     /// watches that send initial events but are not streaming lists.
-    pub(crate) fn untimed_watches(&self, configuration: &Configuration) -> Option<String> {
+    pub(crate) fn untimed_watches_warning(&self, configuration: &Configuration) -> Option<String> {
         let is_ordinary =
-            |shape: &Shape| shape.sends_initial_events() && !shape.is_streaming_list();
+            |shape: &RequestShape| shape.sends_initial_events() && !shape.is_streaming_list();
         let users = self
-            .limited_users(configuration, is_ordinary, |basis| !basis.includes_initial_events())?;
+            .matching_non_exempt_users(configuration, is_ordinary, |basis| !basis.includes_initial_events())?;
         Some(format!("The seat time of the watches of {users} {IS_UNKNOWN}"))
     }
 
     /// Returns a warning that names the users whose streaming lists were given an average seat time
     /// from the metrics.
-    pub(crate) fn averaged_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
-        let users = self.limited_users(configuration, Shape::is_streaming_list, |basis| {
-            basis == Basis::WatchMetrics
+    pub(crate) fn averaged_streaming_lists_warning(&self, configuration: &Configuration) -> Option<String> {
+        let users = self.matching_non_exempt_users(configuration, RequestShape::is_streaming_list, |basis| {
+            basis == ServiceTimeSource::WatchMetrics
         })?;
         Some(format!(
             "The seat time of the streaming lists of {users} is their FlowSchema's average since \
@@ -91,11 +91,11 @@ impl Trace {
 
     /// Formats the names of the users who have served, non-exempt requests that satisfy both
     /// `has_shape` and `has_basis`.
-    fn limited_users(
+    fn matching_non_exempt_users(
         &self,
         configuration: &Configuration,
-        has_shape: impl Fn(&Shape) -> bool,
-        has_basis: impl Fn(Basis) -> bool,
+        has_shape: impl Fn(&RequestShape) -> bool,
+        has_basis: impl Fn(ServiceTimeSource) -> bool,
     ) -> Option<String> {
         let mut is_selected = vec![false; self.classes.len()];
         for request in self.servers.iter().flat_map(|server| &server.requests) {
@@ -107,19 +107,19 @@ impl Trace {
         for (class, is_selected) in self.classes.iter().zip(is_selected) {
             if is_selected
                 && has_shape(&class.shape)
-                && configuration.place(&class.digest()).level_name() != EXEMPT
+                && configuration.classify(&class.digest()).level_name() != EXEMPT
             {
                 users.insert(class.user.name.as_str());
             }
         }
-        (!users.is_empty()).then(|| named(&Vec::from_iter(users)))
+        (!users.is_empty()).then(|| join_first_names(&Vec::from_iter(users)))
     }
 }
 
 impl LoggedWatches<'_> {
     /// Divides the execution time from the metrics equally among the `untimed` watches. No watch
     /// gets more time than it was open.
-    fn share_out(mut self, measured: ExecutionTime, servers: usize) {
+    fn distribute_seat_time(mut self, measured: ExecutionTime, servers: usize) {
         let mean = measured.seconds / measured.requests * SECOND as f64;
         // The mean includes resumed watches, which hold seats for almost no time. That can be
         // corrected only if the log contains most of the watches that the metrics count. The
@@ -133,33 +133,33 @@ impl LoggedWatches<'_> {
         self.untimed.sort_by_key(|watch| watch.longest_seat_time());
         for (sharers, watch) in (1..=self.untimed.len()).rev().zip(self.untimed) {
             let micros = watch.longest_seat_time().min((left / sharers as f64) as u32);
-            watch.set_seat_time_of_watch(micros, Basis::WatchMetrics);
+            watch.set_seat_time_of_watch(micros, ServiceTimeSource::WatchMetrics);
             left -= f64::from(micros);
         }
     }
 }
 
-impl Basis {
+impl ServiceTimeSource {
     fn includes_initial_events(self) -> bool {
         matches!(self, Self::ServerLog | Self::WatchMetrics)
     }
 }
 
-impl Logged {
+impl LoggedRequest {
     /// How long a watch was queued. Its response starts right after its dispatch, so the time until
     /// then counts as waiting.
-    fn wait_of_watch(&self) -> u32 {
+    fn watch_queue_wait(&self) -> u32 {
         self.duration.unwrap_or(0).saturating_sub(self.service)
     }
 
     fn longest_seat_time(&self) -> u32 {
-        self.watch.saturating_mul(1000).saturating_sub(self.wait_of_watch())
+        self.watch.saturating_mul(1000).saturating_sub(self.watch_queue_wait())
     }
 
-    pub(super) fn set_seat_time_of_watch(&mut self, micros: u32, basis: Basis) {
+    pub(super) fn set_seat_time_of_watch(&mut self, micros: u32, basis: ServiceTimeSource) {
         let log_has_durations = self.duration.is_some() || self.watch < u32::MAX;
         if log_has_durations {
-            self.duration = Some(self.wait_of_watch().saturating_add(micros));
+            self.duration = Some(self.watch_queue_wait().saturating_add(micros));
         }
         self.service = micros;
         self.basis = basis;

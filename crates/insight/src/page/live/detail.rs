@@ -4,26 +4,26 @@ use apf::config::{LevelKind, LimitResponse};
 use apf::dump::QueueRow;
 
 use super::{escape, levels};
-use crate::live::{Level, Monitor};
+use crate::live::{LevelState, Monitor};
 use crate::page::{TimeAxis, level_charts};
 use crate::simulate::LevelTimeline;
-use crate::text::counted;
+use crate::text::count_with_noun;
 
 const QUEUES_SHOWN: usize = 1024;
 
-pub(super) fn section(monitor: &Monitor, level: &Level) -> String {
+pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> String {
     let (name, points) = (&level.row.level, level.history.points.clone());
     let first = (monitor.sampled.unwrap_or(0) + 1).saturating_sub(points.len() as u64);
     let time = TimeAxis { step_seconds: 1.0, start: Some(first % 86_400) };
     let exempt = levels::is_exempt(monitor, level) || monitor.limits(name).is_none();
     let charts =
         level_charts(&[&LevelTimeline { level: name.clone(), exempt, points }], time).concat();
-    let (response, length_limit) = match monitor.kind(name) {
+    let (response, length_limit) = match monitor.level_kind(name) {
         Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
-            let queues = counted(level.queues.len() as u64, "queue");
+            let queues = count_with_noun(level.queues.len() as u64, "queue");
             let length = u64::from(queuing.queue_length_limit);
-            let requests = counted(length, "request");
-            let hand = counted(queuing.dealer.deal(0).cards().len() as u64, "queue");
+            let requests = count_with_noun(length, "request");
+            let hand = count_with_noun(queuing.dealer.deal(0).cards().len() as u64, "queue");
             let text = format!(
                 "{queues} of up to {requests}. One flow, such as a user, can wait in {hand}. "
             );
@@ -43,11 +43,11 @@ pub(super) fn section(monitor: &Monitor, level: &Level) -> String {
         "<h2>Level {}</h2><section id=\"detail\"><p class=\"about\">{response}{}</p><div class=\"sides\">{charts}</div>{}</section>",
         escape(name),
         limits.unwrap_or_default(),
-        queues(&level.queues, length_limit),
+        render_queues(&level.queues, length_limit),
     )
 }
 
-fn queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {
+fn render_queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {
     if queues.is_empty() {
         return String::new();
     }
@@ -59,7 +59,7 @@ fn queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {
             _ => "queued",
         };
         let text = if *waiting > 0 { waiting.to_string() } else { String::new() };
-        let seats = counted(*seats, "seat");
+        let seats = count_with_noun(*seats, "seat");
         format!(
             "<span class=\"{class}\" title=\"queue {index}: {waiting} waiting, {seats} in use\">{text}</span>"
         )

@@ -2,23 +2,23 @@
 
 use apf::config::LevelKind;
 
-use super::{escape, rejections, span};
-use crate::live::{Level, Monitor};
+use super::{escape, format_rejection_count, format_history_length};
+use crate::live::{LevelState, Monitor};
 use crate::metrics::LevelMetrics;
-use crate::text::seconds;
+use crate::text::format_seconds;
 
 const LEGEND: &str = "<p class=\"legend\"><span class=\"used\">seats in use</span>\
     <span class=\"full\">all seats in use</span>\
     <span class=\"current\">current limit</span><span class=\"nominal\">nominal limit</span>\
     <span class=\"least\">never lent</span><span>Each bar has its own scale.</span></p>";
 
-pub(super) fn is_exempt(monitor: &Monitor, level: &Level) -> bool {
-    monitor.kind(&level.row.level) == Some(LevelKind::Exempt)
+pub(super) fn is_exempt(monitor: &Monitor, level: &LevelState) -> bool {
+    monitor.level_kind(&level.row.level) == Some(LevelKind::Exempt)
 }
 
 /// The level named `chosen`, or else the level that rejects, queues or serves the most.
-pub(super) fn shown<'m>(monitor: &'m Monitor, chosen: &str) -> Option<&'m Level> {
-    let trouble = |level: &&Level| {
+pub(super) fn selected_level<'m>(monitor: &'m Monitor, chosen: &str) -> Option<&'m LevelState> {
+    let trouble = |level: &&LevelState| {
         let sums =
             level.history.points.iter().map(|point| (point.waiting as u64, point.seats as u64));
         let (waiting, seats) = sums.fold((0, 0), |sum, each| (sum.0 + each.0, sum.1 + each.1));
@@ -27,29 +27,29 @@ pub(super) fn shown<'m>(monitor: &'m Monitor, chosen: &str) -> Option<&'m Level>
     monitor.levels.get(chosen).or_else(|| monitor.levels.values().max_by_key(trouble))
 }
 
-pub(super) fn table(monitor: &Monitor, shown: &Level) -> String {
+pub(super) fn render_table(monitor: &Monitor, shown: &LevelState) -> String {
     let rows: String = monitor
         .levels
         .values()
-        .map(|level| row(monitor, level, std::ptr::eq(level, shown)))
+        .map(|level| render_row(monitor, level, std::ptr::eq(level, shown)))
         .collect();
     format!(
         "<h2>Priority levels</h2><section><table class=\"levels\"><thead><tr><th>Level</th><th></th>\
          <th>Seats</th><th>Borrowing</th><th>Waiting</th><th>Longest wait</th><th>429s in {}</th></tr></thead>\
          <tbody>{rows}</tbody></table>{LEGEND}</section>",
-        span(monitor)
+        format_history_length(monitor)
     )
 }
 
-fn row(monitor: &Monitor, level: &Level, is_shown: bool) -> String {
+fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
     let (name, seats, waiting) = (escape(&level.row.level), level.seats, level.row.waiting);
     let is_exempt = is_exempt(monitor, level);
     let limits = monitor.limits(&level.row.level).filter(|_| !is_exempt);
     let (bar, limit, borrowing) = match limits {
         Some(limits) => (
-            bar(level, limits),
+            render_seat_bar(level, limits),
             format!(" of <span data-limit>{}</span>", limits.current),
-            borrowing(limits),
+            describe_borrowing(limits),
         ),
         None if is_exempt => ("<small>no limit</small>".to_owned(), String::new(), String::new()),
         None => ("<small>limit unknown</small>".to_owned(), String::new(), String::new()),
@@ -68,13 +68,13 @@ fn row(monitor: &Monitor, level: &Level, is_shown: bool) -> String {
             "longest",
             "waiting",
             waiting,
-            if waiting > 0 { seconds(longest) } else { "–".to_owned() }
+            if waiting > 0 { format_seconds(longest) } else { "–".to_owned() }
         ),
-        cell("429s", "rejected", rejected, rejections(monitor, rejected)),
+        cell("429s", "rejected", rejected, format_rejection_count(monitor, rejected)),
     )
 }
 
-fn borrowing(limits: &LevelMetrics) -> String {
+fn describe_borrowing(limits: &LevelMetrics) -> String {
     match limits.current - limits.nominal {
         more if more > 0.0 => format!("borrows {more}"),
         more if more < 0.0 => format!("lends {}", -more),
@@ -82,7 +82,7 @@ fn borrowing(limits: &LevelMetrics) -> String {
     }
 }
 
-fn bar(level: &Level, limits: &LevelMetrics) -> String {
+fn render_seat_bar(level: &LevelState, limits: &LevelMetrics) -> String {
     let LevelMetrics { least, nominal, current, .. } = *limits;
     let seats = level.seats as f64;
     let scale = nominal.max(current).max(1.0);

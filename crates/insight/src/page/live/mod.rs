@@ -6,7 +6,7 @@ mod tables;
 
 use super::escape;
 use crate::live::{Monitor, Source};
-use crate::text::{counted, seconds};
+use crate::text::{count_with_noun, format_seconds};
 
 /// The static HTML frame of the page, which the script fills in. It loads `view.css` and `view.js`.
 pub const SHELL: &str = include_str!("shell.html");
@@ -27,26 +27,26 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
     let is_live = age.is_some_and(|age| age <= FRESH_SECONDS)
         && !monitor.problems.contains_key(&Source::Dumps);
     let (class, state) = match monitor.sampled.zip(age) {
-        Some((sampled, _)) if is_live => ("live", format!("live, {}", clock(sampled))),
+        Some((sampled, _)) if is_live => ("live", format!("live, {}", format_time_of_day(sampled))),
         Some((sampled, age)) => {
-            ("stale", format!("last read at {}, {} ago", clock(sampled), counted(age, "second")))
+            ("stale", format!("last read at {}, {} ago", format_time_of_day(sampled), count_with_noun(age, "second")))
         }
         None => ("stale", "nothing read yet".to_owned()),
     };
-    let servers = match monitor.tells_servers_apart() {
-        true => format!(", {} seen", counted(monitor.servers.seen, "API server")),
+    let servers = match monitor.can_identify_servers() {
+        true => format!(", {} seen", count_with_noun(monitor.servers.seen, "API server")),
         false => String::new(),
     };
-    let numbers = match levels::shown(monitor, chosen) {
+    let numbers = match levels::selected_level(monitor, chosen) {
         None => String::new(),
         Some(level) => [
-            totals(monitor),
-            levels::table(monitor, level),
-            detail::section(monitor, level),
-            tables::users(monitor),
-            tables::flows(monitor),
-            tables::servers(monitor),
-            tables::faults(monitor),
+            render_totals(monitor),
+            levels::render_table(monitor, level),
+            detail::render_level_detail(monitor, level),
+            tables::render_users(monitor),
+            tables::render_flows(monitor),
+            tables::render_servers(monitor),
+            tables::render_faults(monitor),
         ]
         .concat(),
     };
@@ -54,16 +54,16 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         "<p class=\"scope\"><b>{}</b> <span class=\"state {class}\">{state}{servers}</span></p>\
          <div role=\"alert\">{}</div><div class=\"numbers {class}\">{numbers}</div><div>{}</div>",
         escape(cluster),
-        notices(monitor, now),
-        tables::findings(monitor),
+        render_alerts(monitor, now),
+        tables::render_findings(monitor),
     )
 }
 
-fn clock(time: u64) -> String {
+fn format_time_of_day(time: u64) -> String {
     format!("{:02}:{:02}:{:02} UTC", time / 3600 % 24, time / 60 % 60, time % 60)
 }
 
-fn notices(monitor: &Monitor, now: u64) -> String {
+fn render_alerts(monitor: &Monitor, now: u64) -> String {
     let notice =
         |what: &str, why: &str| format!("<p class=\"alert\"><b>{what}</b> {}</p>", escape(why));
     // A lost connection gives every source the same error, which is shown only once.
@@ -74,7 +74,7 @@ fn notices(monitor: &Monitor, now: u64) -> String {
         .filter(|(source, why)| **source == Source::Dumps || of_dumps != Some(why));
     let problems = problems.map(|(source, why)| match source {
         Source::Dumps => notice("Seats and queues cannot be read.", why),
-        Source::Metrics if monitor.tells_servers_apart() => {
+        Source::Metrics if monitor.can_identify_servers() => {
             notice("Limits, mean waits and new 429s cannot be read.", why)
         }
         Source::Metrics => notice(
@@ -87,17 +87,17 @@ fn notices(monitor: &Monitor, now: u64) -> String {
     });
     let changed = monitor.server_changed.filter(|time| now < time + SERVER_CHANGE_SHOWN_SECONDS);
     let changed = changed.map(|time| {
-        let counts = match monitor.tells_servers_apart() {
+        let counts = match monitor.can_identify_servers() {
             true => "429s are summed over all that were read twice.",
             false => "429s cannot be counted.",
         };
-        let what = format!("Another API server responded at {}.", clock(time));
+        let what = format!("Another API server responded at {}.", format_time_of_day(time));
         notice(&what, &format!("Seats, limits and queues are of one server at a time; {counts}"))
     });
     problems.chain(changed).collect()
 }
 
-fn totals(monitor: &Monitor) -> String {
+fn render_totals(monitor: &Monitor) -> String {
     let levels = || monitor.levels.values();
     let seats: u64 =
         levels().filter(|level| !levels::is_exempt(monitor, level)).map(|level| level.seats).sum();
@@ -117,25 +117,25 @@ fn totals(monitor: &Monitor) -> String {
         tile(
             "Longest wait now",
             waits,
-            if waiting > 0 { seconds(longest) } else { "none".to_owned() }
+            if waiting > 0 { format_seconds(longest) } else { "none".to_owned() }
         ),
         tile(
-            &format!("429s in {}", span(monitor)),
+            &format!("429s in {}", format_history_length(monitor)),
             if rejected > 0 { "rejected" } else { "" },
-            rejections(monitor, rejected)
+            format_rejection_count(monitor, rejected)
         ),
     )
 }
 
-fn rejections(monitor: &Monitor, count: u64) -> String {
-    match monitor.knows_rejections(monitor.sampled.unwrap_or(0)) {
+fn format_rejection_count(monitor: &Monitor, count: u64) -> String {
+    match monitor.has_reliable_rejection_counts(monitor.sampled.unwrap_or(0)) {
         true => count.to_string(),
         false => "unknown".to_owned(),
     }
 }
 
 /// The length of the recorded history, as text.
-fn span(monitor: &Monitor) -> String {
+fn format_history_length(monitor: &Monitor) -> String {
     match monitor.levels.values().map(|level| level.history.points.len()).max().unwrap_or(0) {
         seconds @ ..120 => format!("{seconds} s"),
         seconds => format!("{} min", (seconds + 30) / 60),

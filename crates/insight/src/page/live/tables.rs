@@ -3,15 +3,15 @@
 use apf::config::{LevelKind, LimitResponse};
 use apf::shuffle_shard::flow_hash;
 
-use super::{clock, escape, span};
+use super::{format_time_of_day, escape, format_history_length};
 use crate::lint::{Finding, Severity};
-use crate::live::{Fault, Flow, Monitor};
+use crate::live::{FaultCounters, FlowUsage, Monitor};
 
 const FLOWS: usize = 10;
 const FINDINGS: usize = 50;
 
-pub(super) fn users(monitor: &Monitor) -> String {
-    let row = |Flow { key, now, mean_seats, mean_waiting }: Flow<'_>| {
+pub(super) fn render_users(monitor: &Monitor) -> String {
+    let row = |FlowUsage { key, now, mean_seats, mean_waiting }: FlowUsage<'_>| {
         format!(
             "<tr>{}<td>{}</td><td class=\"{}\">{}</td><td>{mean_seats:.1}</td><td>{mean_waiting:.1}</td></tr>",
             key.each_ref().map(|name| format!("<td>{}</td>", escape(name))).concat(),
@@ -29,14 +29,14 @@ pub(super) fn users(monitor: &Monitor) -> String {
          <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th></tr>\
          <tr><th>User</th><th>Request</th><th>Level</th><th>Seats</th><th>Waiting</th><th>Seats</th>\
          <th>Waiting</th></tr></thead><tbody>{rows}</tbody></table></section>",
-        span(monitor),
+        format_history_length(monitor),
     )
 }
 
-pub(super) fn servers(monitor: &Monitor) -> String {
+pub(super) fn render_servers(monitor: &Monitor) -> String {
     let rows = monitor.servers.known.iter().filter_map(|server| {
         let started = jiff::Timestamp::from_second(server.started? as i64).ok()?;
-        let (started, read) = (started.strftime("%F %T UTC"), clock(server.scraped));
+        let (started, read) = (started.strftime("%F %T UTC"), format_time_of_day(server.scraped));
         Some(format!("<tr><td>{started}</td><td>{read}</td><td>{}</td></tr>", server.rejected))
     });
     let mut rows: Vec<_> = rows.collect();
@@ -51,10 +51,10 @@ pub(super) fn servers(monitor: &Monitor) -> String {
     )
 }
 
-pub(super) fn flows(monitor: &Monitor) -> String {
+pub(super) fn render_flows(monitor: &Monitor) -> String {
     let row =
-        |Flow { key: [level, schema, distinguisher], now, mean_seats, mean_waiting }: Flow<'_>| {
-            let mut hand = match monitor.kind(level) {
+        |FlowUsage { key: [level, schema, distinguisher], now, mean_seats, mean_waiting }: FlowUsage<'_>| {
+            let mut hand = match monitor.level_kind(level) {
                 Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
                     queuing.dealer.deal(flow_hash(schema, distinguisher)).cards().to_vec()
                 }
@@ -83,16 +83,16 @@ pub(super) fn flows(monitor: &Monitor) -> String {
          <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th><th></th></tr>\
          <tr><th>User or namespace</th><th>FlowSchema</th><th>Level</th><th>Seats</th><th>Waiting</th>\
          <th>Seats</th><th>Waiting</th><th>Its queues</th></tr></thead><tbody>{}</tbody></table></section>",
-        span(monitor),
+        format_history_length(monitor),
         monitor.heaviest_flows(FLOWS).into_iter().map(row).collect::<String>(),
     )
 }
 
-pub(super) fn faults(monitor: &Monitor) -> String {
+pub(super) fn render_faults(monitor: &Monitor) -> String {
     if monitor.faults.is_empty() {
         return String::new();
     }
-    let row = |Fault { name, counts }: &Fault| {
+    let row = |FaultCounters { name, counts }: &FaultCounters| {
         format!(
             "<tr><td>{}</td>{}</tr>",
             escape(name),
@@ -106,7 +106,7 @@ pub(super) fn faults(monitor: &Monitor) -> String {
     )
 }
 
-pub(super) fn findings(monitor: &Monitor) -> String {
+pub(super) fn render_findings(monitor: &Monitor) -> String {
     let item = |finding: &&Finding| {
         let (class, severity) = match finding.severity {
             Severity::Error => ("rejected", "error"),

@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use super::Range;
 use crate::simulate::Outcomes;
-use crate::simulate::summary::{Runs, classes_by};
-use crate::simulate::tally::Run;
+use crate::simulate::summary::{ComparedRuns, group_classes_by};
+use crate::simulate::tally::RunResults;
 
 /// The p99 wait counts as changed only if it differs by both this many seconds and this factor.
 const WAIT_SECONDS_MIN: f64 = 0.05;
@@ -54,18 +54,18 @@ pub enum Verdict {
 
 /// Compares each user's outcomes under the two configurations. `ends` are the runs under less
 /// likely assumptions, which give the range of 429s.
-pub(super) fn all(runs: &Runs<'_>, ends: &[Run]) -> Vec<Change> {
+pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, ends: &[RunResults]) -> Vec<Change> {
     let Some((plan, run)) = &runs.new else { return Vec::new() };
     let flows =
-        classes_by(plan, |class| (runs.flow(class), plan.classes[class].user.name.as_str()));
+        group_classes_by(plan, |class| (runs.flow_key(class), plan.classes[class].user.name.as_str()));
     let mut users = BTreeMap::<&str, BTreeSet<&str>>::new();
     for ([_, _, level, _], user) in flows.keys() {
         users.entry(level).or_default().insert(user);
     }
     let old_levels: BTreeSet<&str> = flows.keys().map(|([.., was], _)| *was).collect();
     let judged = flows.iter().filter_map(|((key, user), classes)| {
-        let row = runs.row(*key, classes, None);
-        Some((verdict(&row.base, &row.new?)?, row, user, classes))
+        let row = runs.flow_row(*key, classes, None);
+        Some((compare_outcomes(&row.base, &row.new?)?, row, user, classes))
     });
     let judged: Vec<_> = judged.collect();
     let others_gain = judged
@@ -98,7 +98,7 @@ pub(super) fn all(runs: &Runs<'_>, ends: &[Run]) -> Vec<Change> {
     changes
 }
 
-fn verdict(base: &Outcomes, new: &Outcomes) -> Option<Verdict> {
+fn compare_outcomes(base: &Outcomes, new: &Outcomes) -> Option<Verdict> {
     let rate = |side: &Outcomes| side.rejected as f64 / side.requests.max(1) as f64;
     let compared = |base: f64, new: f64, factor: f64, least: f64| {
         let (low, high) = (base.min(new), base.max(new));

@@ -4,17 +4,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::simulate::caveats::FEW_REJECTIONS;
-use crate::simulate::habits::{Habits, LogReading};
-use crate::simulate::plan::Plan;
-use crate::simulate::tally::Run;
-use crate::text::named;
+use crate::simulate::habits::{InferredClients, ClientAssumptions};
+use crate::simulate::plan::RoutingPlan;
+use crate::simulate::tally::RunResults;
+use crate::text::join_first_names;
 
 /// Whether two counts of 429s differ by enough to be worth reporting.
-fn differ(least: u64, most: u64) -> bool {
+fn differ_significantly(least: u64, most: u64) -> bool {
     most.saturating_sub(least) > FEW_REJECTIONS.max(most / 5)
 }
 
-fn about(run: &Run) -> String {
+fn format_approximate_rejections(run: &RunResults) -> String {
     match run.rejected() {
         0 => "0".to_owned(),
         count => format!("about {count}"),
@@ -23,13 +23,13 @@ fn about(run: &Run) -> String {
 
 /// Explains how service times affect the 429s; `None` if they hardly do. `runs` are the run with
 /// the longest times and the run with the shortest.
-pub(super) fn of_service_times(runs: &[Run]) -> Option<String> {
+pub(super) fn explain_service_time_uncertainty(runs: &[RunResults]) -> Option<String> {
     let [long, short] = runs else { return None };
-    differ(short.rejected(), long.rejected()).then(|| {
+    differ_significantly(short.rejected(), long.rejected()).then(|| {
         format!(
             "Expect {} with the shortest service times that fit the log, {} with the longest.",
-            about(short),
-            about(long)
+            format_approximate_rejections(short),
+            format_approximate_rejections(long)
         )
     })
 }
@@ -37,15 +37,15 @@ pub(super) fn of_service_times(runs: &[Run]) -> Option<String> {
 /// Explains how the assumptions about clients affect the 429s; `None` if they hardly do. `runs`
 /// must start with the likeliest assumptions, and be sorted by how many assumptions differ from
 /// those.
-pub(super) fn of_clients(
-    habits: &Habits,
-    plan: &Plan<'_>,
-    runs: &[(LogReading, &Run)],
+pub(super) fn explain_client_uncertainty(
+    habits: &InferredClients,
+    plan: &RoutingPlan<'_>,
+    runs: &[(ClientAssumptions, &RunResults)],
 ) -> Option<String> {
     let counts = || runs.iter().map(|(_, run)| run.rejected());
     let least = counts().min()?;
     let most = counts().max()?;
-    if !differ(least, most) {
+    if !differ_significantly(least, most) {
         return None;
     }
     // Pick a run with few 429s and a run with many that differ in as few assumptions as possible,
@@ -56,9 +56,9 @@ pub(super) fn of_clients(
     };
     let pairs = near(least).flat_map(|low| near(most).map(move |high| (*low, *high)));
     let ((low_reading, low), (high_reading, high)) =
-        pairs.min_by_key(|(low, high)| low.0.distance(high.0))?;
+        pairs.min_by_key(|(low, high)| low.0.count_differences(high.0))?;
 
-    let clients = habits.contrasts([low_reading, high_reading]).map(|contrast| {
+    let clients = habits.behaviour_differences([low_reading, high_reading]).map(|contrast| {
         let classes = Vec::from_iter(contrast.classes.iter().copied());
         let [low, high] = [low, high].map(|run| run.outcomes(&classes));
         let effect = (low.rejected.abs_diff(high.rejected), low.requests.abs_diff(high.requests));
@@ -71,10 +71,10 @@ pub(super) fn of_clients(
         clients.iter().filter(|(effect, other, _)| other != user && 2 * effect.0 > greatest.0);
     let others: BTreeSet<_> = others.map(|(_, other, _)| *other).collect();
 
-    let [low, high] = [low, high].map(about);
+    let [low, high] = [low, high].map(format_approximate_rejections);
     let mut text = format!("Expect {low} if {user} {if_low}, {high} if it {if_high}.");
     if !others.is_empty() {
-        text += &format!(" The log is also unclear about {}.", named(&Vec::from_iter(others)));
+        text += &format!(" The log is also unclear about {}.", join_first_names(&Vec::from_iter(others)));
     }
     Some(text)
 }

@@ -7,12 +7,12 @@ use std::iter::successors;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::simulate::Replayer;
-use crate::simulate::plan::Plan;
-use crate::simulate::slowdown::Estimate;
-use crate::simulate::summary::classes_by;
-use crate::simulate::tally::Run;
-use crate::text::counted;
+use crate::simulate::LogReplayer;
+use crate::simulate::plan::RoutingPlan;
+use crate::simulate::slowdown::ServiceTimeEstimate;
+use crate::simulate::summary::group_classes_by;
+use crate::simulate::tally::RunResults;
+use crate::text::count_with_noun;
 use crate::{Configuration, Objects};
 
 /// The name of the trial objects. It is invalid, so it cannot clash with a user's object.
@@ -35,36 +35,36 @@ pub(crate) struct DedicatedLevel {
 impl DedicatedLevel {
     /// Finds a level for the user with the most 429s in any of the runs. The level must not raise
     /// the 429s of the other users.
-    pub(super) fn find(replayer: &Replayer<'_>, plan: &Plan<'_>, runs: &[&Run]) -> Option<Self> {
+    pub(super) fn find(replayer: &LogReplayer<'_>, plan: &RoutingPlan<'_>, runs: &[&RunResults]) -> Option<Self> {
         let most_rejected =
             |classes: &[usize]| runs.iter().map(|run| run.outcomes(classes).rejected).max();
-        let users = classes_by(plan, |class| plan.classes[class].user.name.as_str());
+        let users = group_classes_by(plan, |class| plan.classes[class].user.name.as_str());
         let (user, classes) = users.iter().max_by_key(|(_, classes)| most_rejected(classes))?;
         if most_rejected(classes)? == 0 {
             return None;
         }
         let of_others =
             runs.iter().map(|run| run.rejected() - run.outcomes(classes).rejected).max()?;
-        let holds = |run: &Run| {
-            !run.is_cut_short()
+        let holds = |run: &RunResults| {
+            !run.exceeded_request_limit()
                 && run.outcomes(classes).rejected == 0
                 && run.rejected() <= of_others
         };
 
-        let in_flight = replayer.habits.most_in_flight(&classes.iter().copied().collect());
+        let in_flight = replayer.habits.max_concurrent_calls(&classes.iter().copied().collect());
         let queue_length = in_flight.max(QUEUE_LENGTH_MIN);
         // Start from the seats that the user can use now, because a smaller level would reduce its
         // throughput.
         let worst_class = classes.iter().max_by_key(|class| most_rejected(&[**class]))?;
         let present = plan.routes[*worst_class].placed.allotment.limits.nominal;
-        sizes(plan.configuration, present.min(in_flight as u64)).find_map(|shares| {
-            let configuration = with_level(plan.configuration, user, shares, queue_length).ok()?;
+        candidate_shares(plan.configuration, present.min(in_flight as u64)).find_map(|shares| {
+            let configuration = with_dedicated_level(plan.configuration, user, shares, queue_length).ok()?;
             let seats = configuration.seating.levels().get(NAME)?.limits.nominal;
-            let trial = Plan::new(&configuration, plan.metrics, plan.classes);
-            let likely = replayer.run(&trial, Estimate::LIKELY);
+            let trial = RoutingPlan::new(&configuration, plan.metrics, plan.classes);
+            let likely = replayer.run(&trial, ServiceTimeEstimate::LIKELY);
             let always_holds = holds(&likely)
-                && replayer.other_service_times(&trial).all(|run| holds(&run))
-                && replayer.other_readings(&trial, &likely).all(|(_, run)| holds(&run));
+                && replayer.run_extreme_service_times(&trial).all(|run| holds(&run))
+                && replayer.run_alternative_assumptions(&trial, &likely).all(|(_, run)| holds(&run));
             always_holds.then(|| Self { user: (*user).to_owned(), seats, shares, queue_length })
         })
     }
@@ -72,7 +72,7 @@ impl DedicatedLevel {
 
 /// Returns the values of `nominalConcurrencyShares` to try. They start at about `seats` seats and
 /// double, up to a third of the server.
-fn sizes(configuration: &Configuration, seats: u64) -> impl Iterator<Item = u64> {
+fn candidate_shares(configuration: &Configuration, seats: u64) -> impl Iterator<Item = u64> {
     let sum =
         apf::config::share_sum(configuration.seating.levels().values().map(|level| &level.spec));
     let first = (seats * sum / configuration.server.seats.max(1)).max(1);
@@ -81,7 +81,7 @@ fn sizes(configuration: &Configuration, seats: u64) -> impl Iterator<Item = u64>
         .take_while(move |shares| 2 * shares <= sum)
 }
 
-fn with_level(
+fn with_dedicated_level(
     before: &Configuration,
     user: &str,
     shares: u64,
@@ -118,8 +118,8 @@ impl fmt::Display for DedicatedLevel {
             "In every reading of the log, {} gets no 429 in a level of its own with {} ({}) and \
              a queue of {}.",
             self.user,
-            counted(self.seats, "seat"),
-            counted(self.shares, "share"),
+            count_with_noun(self.seats, "seat"),
+            count_with_noun(self.shares, "share"),
             self.queue_length
         )
     }

@@ -10,12 +10,12 @@ mod text;
 use serde::Serialize;
 
 use self::fix::DedicatedLevel;
-use super::habits::{LogReading, Pool};
-use super::plan::Plan;
-use super::slowdown::{Estimate, Slowdown, Usage};
-use super::summary::Runs;
-use super::tally::Run;
-use super::{Error, Replayer, Report, Simulation, Workload, caveats};
+use super::habits::{ClientAssumptions, WorkerPool};
+use super::plan::RoutingPlan;
+use super::slowdown::{ServiceTimeEstimate, SlowdownModel, ExecutionTotals};
+use super::summary::ComparedRuns;
+use super::tally::RunResults;
+use super::{Error, LogReplayer, Report, Simulation, Workload, caveats};
 use crate::top::{self, Top};
 use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
@@ -94,32 +94,32 @@ impl Forecast {
     ///
     /// [`Error`]
     pub fn of_log(simulation: &Simulation<'_>, trace: &Trace) -> Result<Self, Error> {
-        let (base, new) = simulation.plans(simulation.metrics, &trace.classes);
-        let mut replayer = Replayer::new(trace, &base, simulation.seed)?;
+        let (base, new) = simulation.routing_plans(simulation.metrics, &trace.classes);
+        let mut replayer = LogReplayer::new(trace, &base, simulation.seed)?;
         let top = [top::By::User, top::By::Resource].map(|by| {
-            top::of_usage(trace, &base, &replayer.inferred.executed, &top::Query::new(by))
+            top::aggregate_requests(trace, &base, &replayer.inferred.executed, &top::Query::new(by))
         });
-        let (runs, report) = replayer.compare(simulation, &base, new.as_ref())?;
-        let (plan, likely) = runs.last();
+        let (runs, report) = replayer.compare_configurations(simulation, &base, new.as_ref())?;
+        let (plan, likely) = runs.new_or_base();
         // Without a new configuration or scaled traffic, the log shows exactly what the clients do,
         // so no other assumptions about them are simulated.
         let (readings, mut ends) = if new.is_none() && simulation.scales.is_empty() {
             (Vec::new(), Vec::new())
         } else {
-            replayer.other_readings(plan, likely).unzip()
+            replayer.run_alternative_assumptions(plan, likely).unzip()
         };
-        ends.extend(replayer.other_service_times(plan));
+        ends.extend(replayer.run_extreme_service_times(plan));
         let all_runs = Vec::from_iter([likely].into_iter().chain(&ends));
-        let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.pools());
-        forecast.report.distrust.extend(caveats::other_configuration(&base));
-        forecast.report.distrust.extend(caveats::missing_watches(&runs));
-        forecast.report.distrust.extend(caveats::moved_bursts(&replayer.habits, &runs));
-        let range = Range::of(ends.iter().chain([likely]).map(Run::rejected));
+        let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.worker_pools());
+        forecast.report.distrust.extend(caveats::metrics_mismatch_warning(&base));
+        forecast.report.distrust.extend(caveats::missing_watches_warning(&runs));
+        forecast.report.distrust.extend(caveats::dependent_bursts_warning(&replayer.habits, &runs));
+        let range = Range::of(ends.iter().chain([likely]).map(RunResults::rejected));
         for (expectation, judged) in
             simulation.expectations.iter().zip(&mut forecast.report.expectations)
         {
             for end in &ends {
-                let at_end = expectation.judge(plan, end)?;
+                let at_end = expectation.evaluate(plan, end)?;
                 if judged.met && !at_end.met {
                     judged.found += &format!("; elsewhere in the range, {}", at_end.found);
                     judged.met = false;
@@ -132,10 +132,10 @@ impl Forecast {
         if forecast.report.distrust.is_empty() {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
         }
-        if range.is_wide() || ends.iter().any(|end| is_far(likely, end)) {
-            let service_times = disagreement::of_service_times(&ends[readings.len()..]);
-            let readings = [LogReading::default()].into_iter().chain(readings);
-            let clients = disagreement::of_clients(
+        if range.is_too_wide_to_trust() || ends.iter().any(|end| exceeds_error_tolerance(likely, end)) {
+            let service_times = disagreement::explain_service_time_uncertainty(&ends[readings.len()..]);
+            let readings = [ClientAssumptions::default()].into_iter().chain(readings);
+            let clients = disagreement::explain_client_uncertainty(
                 &replayer.habits,
                 plan,
                 &Vec::from_iter(readings.zip(all_runs)),
@@ -149,8 +149,8 @@ impl Forecast {
         Ok(Self {
             server_names: trace.servers.iter().map(|server| server.name.clone()).collect(),
             range: Some(range),
-            slowdowns: slowdowns(&replayer.inferred.slowdown, &base),
-            extrapolation: extrapolation(likely.usage),
+            slowdowns: describe_slowdowns(&replayer.inferred.slowdown, &base),
+            extrapolation: extrapolation_warning(likely.usage),
             top: top.into(),
             ..forecast
         })
@@ -163,18 +163,18 @@ impl Forecast {
     /// [`Error`]
     pub fn of_workload(simulation: &Simulation<'_>, workload: &Workload) -> Result<Self, Error> {
         super::run_workload(simulation, workload, |report, runs| {
-            Self::new(report, runs, &[], &workload.pools())
+            Self::new(report, runs, &[], &workload.worker_pools())
         })
     }
 
-    fn new(report: Report, runs: &Runs<'_>, ends: &[Run], pools: &[Pool]) -> Self {
+    fn new(report: Report, runs: &ComparedRuns<'_>, ends: &[RunResults], pools: &[WorkerPool]) -> Self {
         let base_seats = runs.base.0.configuration.server.seats;
-        let worker_pools = pools::rows(pools, runs, ends);
-        Self { base_seats, worker_pools, changes: change::all(runs, ends), ..Self::bare(report) }
+        let worker_pools = pools::rows_by_user(pools, runs, ends);
+        Self { base_seats, worker_pools, changes: change::changes_by_user(runs, ends), ..Self::from_report(report) }
     }
 
     /// Wraps a report, without ranges or changes.
-    pub(crate) fn bare(report: Report) -> Self {
+    pub(crate) fn from_report(report: Report) -> Self {
         Self {
             base_seats: report.seats,
             server_names: Vec::new(),
@@ -206,7 +206,7 @@ impl Range {
         Self { least: least - least.isqrt(), most: most + most.isqrt() }
     }
 
-    fn is_wide(self) -> bool {
+    fn is_too_wide_to_trust(self) -> bool {
         let width = self.most - self.least;
         width > caveats::FEW_REJECTIONS
             && width as f64 > WIDTH_MAX * (self.least + self.most) as f64
@@ -216,13 +216,13 @@ impl Range {
 /// Whether the predicted 429s (`likely`) would be too far off if the alternative run `end` were
 /// correct. That can happen even in a narrow range, because the prediction need not be in its
 /// middle.
-fn is_far(likely: &Run, end: &Run) -> bool {
+fn exceeds_error_tolerance(likely: &RunResults, end: &RunResults) -> bool {
     let miss = likely.rejected().abs_diff(end.rejected());
     miss > caveats::FEW_REJECTIONS.max(end.requests as u64 / 100)
         && miss as f64 > WIDTH_MAX * end.rejected() as f64
 }
 
-fn slowdowns(slowdown: &Slowdown, plan: &Plan<'_>) -> Vec<Slowed> {
+fn describe_slowdowns(slowdown: &SlowdownModel, plan: &RoutingPlan<'_>) -> Vec<Slowed> {
     let curves = slowdown.curves.iter().enumerate().filter(|(_, curve)| !curve.is_flat());
     let mut curves: Vec<_> = curves.collect();
     curves.sort_by_key(|(index, _)| *index == 0);
@@ -235,15 +235,15 @@ fn slowdowns(slowdown: &Slowdown, plan: &Plan<'_>) -> Vec<Slowed> {
             true => format!("{what} by {}", first.user.name),
             false => what,
         };
-        let concurrency: [f64; 2] = curve.seen()?.into();
+        let concurrency: [f64; 2] = curve.observed_concurrency_range()?.into();
         let seconds =
-            concurrency.map(|at| curve.micros * curve.factor(at, Estimate::LIKELY) / SECOND as f64);
+            concurrency.map(|at| curve.micros * curve.slowdown_factor(at, ServiceTimeEstimate::LIKELY) / SECOND as f64);
         Some(Slowed { requests, concurrency, seconds })
     });
     described.collect()
 }
 
-fn extrapolation(usage: Usage) -> Option<String> {
+fn extrapolation_warning(usage: ExecutionTotals) -> Option<String> {
     (usage.unseen > UNSEEN_MIN * usage.all).then(|| {
         format!(
             "The log does not cover the predicted load. For {:.0}% of the execution time, the \

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::WIDTH_MAX;
-use crate::simulate::habits::Pool;
-use crate::simulate::summary::Runs;
-use crate::simulate::tally::Run;
-use crate::text::{row, seconds};
+use crate::simulate::habits::WorkerPool;
+use crate::simulate::summary::ComparedRuns;
+use crate::simulate::tally::RunResults;
+use crate::text::{row, format_seconds};
 use crate::trace::SECOND;
 
 /// The worker pools of one user.
@@ -23,9 +23,9 @@ pub(crate) struct PoolRow {
     /// pool.
     pause_seconds: f64,
     retries: Option<bool>,
-    base: Progress,
+    base: PoolPerformance,
     #[serde(skip_serializing_if = "Option::is_none")]
-    new: Option<Progress>,
+    new: Option<PoolPerformance>,
     /// The uncertainty of the throughput under the new configuration, or under the base if there is
     /// no new one. `None` for a workload file.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,7 @@ struct ThroughputRange {
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Progress {
+struct PoolPerformance {
     served_per_second: f64,
     /// The mean time of served requests from the first attempt to the response.
     mean_latency_seconds: f64,
@@ -48,8 +48,8 @@ struct Progress {
 
 /// Builds a row for each user, sorted by workers, descending. `ends` are the runs under less likely
 /// assumptions, which give the range of the throughput.
-pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>, ends: &[Run]) -> Vec<PoolRow> {
-    let mut users = BTreeMap::<&str, Vec<&Pool>>::new();
+pub(super) fn rows_by_user(pools: &[WorkerPool], runs: &ComparedRuns<'_>, ends: &[RunResults]) -> Vec<PoolRow> {
+    let mut users = BTreeMap::<&str, Vec<&WorkerPool>>::new();
     for pool in pools {
         if let Some(class) = pool.classes.first() {
             users.entry(&runs.base.0.classes[*class].user.name).or_default().push(pool);
@@ -58,12 +58,12 @@ pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>, ends: &[Run]) -> Vec<PoolRow
     let rows = users.into_iter().filter_map(|(user, pools)| {
         let largest = pools.iter().max_by_key(|pool| pool.workers)?;
         let classes = pools.iter().flat_map(|pool| &pool.classes).copied().collect();
-        let progress = |run: &Run| {
-            let (served_per_second, mean_latency_seconds) = run.progress(&classes);
-            Progress { served_per_second, mean_latency_seconds }
+        let progress = |run: &RunResults| {
+            let (served_per_second, mean_latency_seconds) = run.throughput_and_latency(&classes);
+            PoolPerformance { served_per_second, mean_latency_seconds }
         };
         let rates =
-            || ends.iter().chain([&runs.last().1]).map(|run| progress(run).served_per_second);
+            || ends.iter().chain([&runs.new_or_base().1]).map(|run| progress(run).served_per_second);
         Some(PoolRow {
             user: user.to_owned(),
             workers: pools.iter().map(|pool| pool.workers).sum(),
@@ -87,7 +87,7 @@ impl PoolRow {
         ["WORKER POOL", "RETRIES", "workers", "pause", "simulated throughput", "mean latency"];
 
     pub(crate) fn cells(&self) -> Vec<String> {
-        let sides = |text: fn(Progress) -> String| {
+        let sides = |text: fn(PoolPerformance) -> String| {
             Vec::from_iter([self.base].into_iter().chain(self.new).map(text)).join(" -> ")
         };
         let mut throughput = sides(|side| format!("{:.1}/s", side.served_per_second));
@@ -100,9 +100,9 @@ impl PoolRow {
             self.user,
             self.retries.map_or("unknown", |retries| if retries { "yes" } else { "no" }),
             self.workers,
-            seconds(self.pause_seconds),
+            format_seconds(self.pause_seconds),
             throughput,
-            sides(|it| seconds(it.mean_latency_seconds)),
+            sides(|it| format_seconds(it.mean_latency_seconds)),
         ]
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Change, Forecast, PoolRow, Range, Slowed, Verdict};
-use crate::text::{counted, line, named, row, seconds, table};
+use crate::text::{count_with_noun, write_line, join_first_names, row, format_seconds, write_table};
 
 /// How many changes of each verdict are listed, unless the format is `{:#}`.
 const CHANGES: usize = 8;
@@ -11,7 +11,7 @@ const CHANGES: usize = 8;
 const SLOWDOWNS: usize = 3;
 
 impl Verdict {
-    fn word(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             Self::Loses => "loses",
             Self::Gains => "gains",
@@ -30,48 +30,48 @@ impl Change {
         row![
             self.user,
             flow,
-            self.verdict.word(),
+            self.verdict.as_str(),
             new.requests,
             format!("{} -> {}", base.rejected, new.rejected),
             self.range.map_or("-".to_owned(), |it| format!("{}..{}", it.least, it.most)),
-            format!("{} -> {}", seconds(base.p99_wait_seconds), seconds(new.p99_wait_seconds)),
+            format!("{} -> {}", format_seconds(base.p99_wait_seconds), format_seconds(new.p99_wait_seconds)),
         ]
     }
 }
 
 impl Forecast {
     /// Summarises what was simulated, as in `1 server of 600 seats, 80s, 910 simulated requests`.
-    pub(crate) fn scope(&self) -> String {
+    pub(crate) fn summary_line(&self) -> String {
         let report = &self.report;
-        let mut seats = counted(self.base_seats, "seat");
+        let mut seats = count_with_noun(self.base_seats, "seat");
         seats
             .extend((report.seats != self.base_seats).then(|| format!(" (new: {})", report.seats)));
-        let servers = counted(report.servers as u64, "server");
-        let requests = counted(report.total.base.requests, "simulated request");
-        format!("{servers} of {seats}, {}, {requests}", seconds(report.seconds))
+        let servers = count_with_noun(report.servers as u64, "server");
+        let requests = count_with_noun(report.total.base.requests, "simulated request");
+        format!("{servers} of {seats}, {}, {requests}", format_seconds(report.seconds))
     }
 
     /// Notes about the input, such as its servers and slowdowns.
-    pub(crate) fn remarks(&self) -> Vec<String> {
+    pub(crate) fn notes_on_input(&self) -> Vec<String> {
         let servers = (self.server_names.len() > 1)
-            .then(|| format!("servers: {}; --servers 1 joins them", named(&self.server_names)));
+            .then(|| format!("servers: {}; --servers 1 joins them", join_first_names(&self.server_names)));
         let slowdowns = self.slowdowns.iter().take(SLOWDOWNS).map(|slowed| {
             let Slowed { requests, concurrency: [few, many], .. } = slowed;
-            let [short, long] = slowed.seconds.map(seconds);
+            let [short, long] = slowed.seconds.map(format_seconds);
             format!("{requests}: {short} with {few:.0} executing, {long} with {many:.0}")
         });
-        servers.into_iter().chain(self.report.remarks()).chain(slowdowns).collect()
+        servers.into_iter().chain(self.report.notes_on_input()).chain(slowdowns).collect()
     }
 
     /// Sums the 429s of the flows that are throttled on purpose, as [base, new]. Returns `None` if
     /// there are no such flows.
-    pub(crate) fn jailed(&self) -> Option<[u64; 2]> {
+    pub(crate) fn rejections_of_throttled_flows(&self) -> Option<[u64; 2]> {
         let jailed = self.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
         let counts = jailed.map(|change| [change.base.rejected, change.new.rejected]);
         counts.reduce(|sum, it| [sum[0] + it[0], sum[1] + it[1]])
     }
 
-    pub(crate) fn range_sentence(&self) -> String {
+    pub(crate) fn describe_rejection_range(&self) -> String {
         let (total, sensitivity) = (&self.report.total, self.report.sensitivity);
         let (which, last) = total.new.map_or(("base", total.base), |new| ("new", new));
         match self.range {
@@ -86,7 +86,7 @@ impl Forecast {
     }
 
     /// Returns the changes to display: at most `most` for each `Verdict`.
-    pub(crate) fn first_changes(&self, most: usize) -> Vec<&Change> {
+    pub(crate) fn top_changes_per_verdict(&self, most: usize) -> Vec<&Change> {
         let verdicts = self.changes.chunk_by(|a, b| a.verdict == b.verdict);
         verdicts.flat_map(|changes| changes.iter().take(most)).collect()
     }
@@ -98,9 +98,9 @@ impl Forecast {
         let most = if out.alternate() { usize::MAX } else { CHANGES };
         let mut rows = vec![PoolRow::COLUMNS.map(str::to_owned).into()];
         rows.extend(self.worker_pools.iter().take(most).map(PoolRow::cells));
-        table(out, "<<>>>>", &rows)?;
+        write_table(out, "<<>>>>", &rows)?;
         if let hidden @ 1.. = self.worker_pools.len().saturating_sub(most) {
-            writeln!(out, "{}; --all shows them", counted(hidden as u64, "more pool"))?;
+            writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more pool"))?;
         }
         writeln!(out)
     }
@@ -112,15 +112,15 @@ impl Forecast {
         report
             .distrust
             .iter()
-            .try_for_each(|why| line(out, &format!("CANNOT BE TRUSTED: {why}")))?;
-        writeln!(out, "{}\n", self.scope())?;
-        let shown = self.first_changes(if out.alternate() { usize::MAX } else { CHANGES });
+            .try_for_each(|why| write_line(out, &format!("CANNOT BE TRUSTED: {why}")))?;
+        writeln!(out, "{}\n", self.summary_line())?;
+        let shown = self.top_changes_per_verdict(if out.alternate() { usize::MAX } else { CHANGES });
         if !shown.is_empty() {
             let mut rows = vec![Change::COLUMNS.map(str::to_owned).into()];
             rows.extend(shown.iter().map(|change| change.cells()));
-            table(out, "<<<>>>>", &rows)?;
+            write_table(out, "<<<>>>>", &rows)?;
             if let hidden @ 1.. = self.changes.len() - shown.len() {
-                writeln!(out, "{}; --all shows them", counted(hidden as u64, "more change"))?;
+                writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more change"))?;
             }
             writeln!(out)?;
         } else if report.total.new.is_some() && self.range.is_some() {
@@ -134,13 +134,13 @@ impl Forecast {
                 report.total.base.rejected
             )?;
         }
-        if let Some(([base, new], total)) = self.jailed().zip(report.total.new) {
+        if let Some(([base, new], total)) = self.rejections_of_throttled_flows().zip(report.total.new) {
             let (base, new) = (report.total.base.rejected - base, total.rejected - new);
             writeln!(out, "429s outside the jail: {base} -> {new} (simulated)")?;
         }
-        writeln!(out, "{}", self.range_sentence())?;
-        self.fix.iter().try_for_each(|fix| line(out, &fix.to_string()))?;
-        self.extrapolation.iter().try_for_each(|text| line(out, text))
+        writeln!(out, "{}", self.describe_rejection_range())?;
+        self.fix.iter().try_for_each(|fix| write_line(out, &fix.to_string()))?;
+        self.extrapolation.iter().try_for_each(|text| write_line(out, text))
     }
 }
 
@@ -150,19 +150,19 @@ impl fmt::Display for Forecast {
         self.write_summary(out)?;
         for judged in &self.report.expectations {
             let verdict = if judged.met { "met" } else { "NOT MET" };
-            line(out, &format!("{verdict}: {} ({})", judged.expectation, judged.found))?;
+            write_line(out, &format!("{verdict}: {} ({})", judged.expectation, judged.found))?;
         }
         writeln!(out)?;
         self.report.write_flows(out)?;
         writeln!(out)?;
         self.report.write_levels(out)?;
         for (heading, items) in
-            [("Input", &self.remarks()), ("Limits of this simulation", &self.report.limits)]
+            [("Input", &self.notes_on_input()), ("Limits of this simulation", &self.report.limits)]
         {
             if !items.is_empty() {
                 writeln!(out, "\n{heading}:")?;
             }
-            items.iter().try_for_each(|item| line(out, &format!("- {item}")))?;
+            items.iter().try_for_each(|item| write_line(out, &format!("- {item}")))?;
         }
         Ok(())
     }

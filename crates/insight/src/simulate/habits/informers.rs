@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::Call;
+use super::ClientCall;
 use super::timing::median;
-use crate::simulate::plan::Job;
-use crate::trace::{Logged, Outcome, SECOND, Trace};
+use crate::simulate::plan::SimulatedRequest;
+use crate::trace::{LoggedRequest, Outcome, SECOND, Trace};
 
 /// Watches that end within this time of each other are taken as a sign that their client process
 /// stopped.
@@ -14,12 +14,12 @@ const RESTART: u64 = SECOND / 10;
 /// The longest pause between a list and the watch that belongs to it.
 const PAUSE_MAX: u64 = 2 * SECOND;
 
-type Requests<'a> = Vec<(&'a Logged, Job)>;
+type RequestsWithJobs<'a> = Vec<(&'a LoggedRequest, SimulatedRequest)>;
 
 /// Splits one client program's requests into a part for each resource that it runs informers on,
 /// and a part for the rest. The flag is `true` for the informer parts.
-pub(super) fn split<'a>(trace: &Trace, mut rest: Requests<'a>) -> Vec<(Requests<'a>, bool)> {
-    let resource = |job: Job| {
+pub(super) fn split_off_informers<'a>(trace: &Trace, mut rest: RequestsWithJobs<'a>) -> Vec<(RequestsWithJobs<'a>, bool)> {
+    let resource = |job: SimulatedRequest| {
         let shape = &*trace.classes[job.class as usize].shape;
         // Unlike most other lists, an informer's list has a `resourceVersion`.
         (shape.is_watch() || shape.query.contains("resourceVersion=")).then_some((
@@ -28,22 +28,22 @@ pub(super) fn split<'a>(trace: &Trace, mut rest: Requests<'a>) -> Vec<(Requests<
             &shape.namespace,
         ))
     };
-    let mut parts = BTreeMap::<_, Requests<'a>>::new();
+    let mut parts = BTreeMap::<_, RequestsWithJobs<'a>>::new();
     for request in &rest {
         if let Some(resource) = resource(request.1) {
             parts.entry(resource).or_default().push(*request);
         }
     }
-    parts.retain(|_, requests| watches_after_lists(trace, requests));
+    parts.retain(|_, requests| looks_like_informer(trace, requests));
     rest.retain(|(_, job)| resource(*job).is_none_or(|it| !parts.contains_key(&it)));
     parts.into_values().map(|part| (part, true)).chain([(rest, false)]).collect()
 }
 
-fn is_watch(trace: &Trace, job: Job) -> bool {
+fn is_watch(trace: &Trace, job: SimulatedRequest) -> bool {
     trace.classes[job.class as usize].shape.is_watch()
 }
 
-fn watches_after_lists(trace: &Trace, requests: &[(&Logged, Job)]) -> bool {
+fn looks_like_informer(trace: &Trace, requests: &[(&LoggedRequest, SimulatedRequest)]) -> bool {
     let lists = || requests.iter().filter(|(_, job)| !is_watch(trace, *job));
     let served = lists().filter(|(list, _)| list.outcome == Outcome::Served).count();
     served > 0 && 2 * (requests.len() - lists().count()) > served
@@ -51,21 +51,21 @@ fn watches_after_lists(trace: &Trace, requests: &[(&Logged, Job)]) -> bool {
 
 /// The requests of a client process between two restarts.
 #[derive(Default)]
-struct Life {
+struct ProcessLifetime {
     numbers: Vec<usize>,
     /// When the last two watches ended, the earlier time first.
     ends: [u64; 2],
 }
 
-impl Life {
+impl ProcessLifetime {
     /// When the process stopped. One watch may end for any reason, but two that end together
     /// indicate a stop.
-    fn stop(&self) -> Option<u64> {
+    fn stop_time(&self) -> Option<u64> {
         let [earlier, last] = self.ends;
         (earlier > 0 && last - earlier < RESTART).then_some(last)
     }
 
-    fn abandon(&self, stop: u64, attempts: &mut [Call]) {
+    fn cancel_calls_at(&self, stop: u64, attempts: &mut [ClientCall]) {
         for number in &self.numbers {
             if attempts[*number].start < stop {
                 attempts[*number].deadline = stop;
@@ -76,13 +76,13 @@ impl Life {
 
 /// Sets each call's deadline to the time when its client process stopped. `attempts[i]` belongs to
 /// `requests[i]`.
-pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts: &mut [Call]) {
-    let mut lives = BTreeMap::<u16, Life>::new();
+pub(super) fn set_deadlines(trace: &Trace, requests: &[(&LoggedRequest, SimulatedRequest)], attempts: &mut [ClientCall]) {
+    let mut lives = BTreeMap::<u16, ProcessLifetime>::new();
     for (number, (request, job)) in requests.iter().enumerate() {
         let life = lives.entry(request.client).or_default();
         if !is_watch(trace, *job) {
-            if let Some(stop) = life.stop().filter(|stop| *stop < request.arrival + RESTART) {
-                std::mem::take(life).abandon(stop.min(request.arrival), attempts);
+            if let Some(stop) = life.stop_time().filter(|stop| *stop < request.arrival + RESTART) {
+                std::mem::take(life).cancel_calls_at(stop.min(request.arrival), attempts);
             }
         } else if request.outcome == Outcome::Served {
             life.ends[0] = life.ends[0].max(request.watch_end());
@@ -91,13 +91,13 @@ pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts
         life.numbers.push(number);
     }
     for life in lives.values() {
-        life.abandon(life.stop().unwrap_or(u64::MAX), attempts);
+        life.cancel_calls_at(life.stop_time().unwrap_or(u64::MAX), attempts);
     }
 }
 
 /// Removes the watches that followed a list from `calls`, and attaches such a watch to every list.
 /// The replay then sends a watch only if its list is served.
-pub(super) fn attach_watches(trace: &Trace, calls: &mut Vec<Call>) {
+pub(super) fn attach_watches_to_lists(trace: &Trace, calls: &mut Vec<ClientCall>) {
     let served = calls.iter().filter(|call| !call.is_rejected && !is_watch(trace, call.job));
     let mut ends = BTreeMap::<u16, VecDeque<u64>>::new();
     served.for_each(|list| ends.entry(list.source).or_default().push_back(list.end));

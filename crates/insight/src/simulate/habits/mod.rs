@@ -15,48 +15,48 @@ mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use self::reading::LogReading;
-use self::retries::Rejections;
-use self::sender::{Sender, SenderKind};
+pub(super) use self::reading::ClientAssumptions;
+use self::retries::RetryAfterHistories;
+use self::sender::{LoggedClient, LoggedClientKind};
 use super::Error;
-use super::backoff::Backoff;
-use super::clients::Clients;
-use super::plan::{Job, Plan};
+use super::backoff::RetryAfterState;
+use super::clients::ClientScheduler;
+use super::plan::{SimulatedRequest, RoutingPlan};
 use super::service::Arrival;
-use super::summary::classes_by;
-use super::tally::Run;
-use crate::trace::{Class, Logged, Outcome, REQUESTS_MAX, Trace};
+use super::summary::group_classes_by;
+use super::tally::RunResults;
+use crate::trace::{RequestClass, LoggedRequest, Outcome, REQUESTS_MAX, Trace};
 
 /// A request with its retries.
 #[derive(Debug, Clone, Copy)]
-struct Call {
+struct ClientCall {
     start: u64,
     /// When the call ended. Lies after the log's end if a retry was still pending.
     end: u64,
     /// When the response to the call's last logged attempt was sent.
     last_response: u64,
-    job: Job,
-    /// A hash of the object's name, copied from [`Logged::name`].
+    job: SimulatedRequest,
+    /// A hash of the object's name, copied from [`LoggedRequest::name`].
     name: u32,
     /// An ID that this call shares with other calls that may be attempts at the same operation.
     work_item: Option<u32>,
     /// Whether the call ended with a 429 that was not retried.
     is_rejected: bool,
-    /// A hash of the client's user and address, copied from [`Logged::client`].
+    /// A hash of the client's user and address, copied from [`LoggedRequest::client`].
     source: u16,
     /// When the client process stopped; `u64::MAX` if the log does not show that.
     deadline: u64,
     /// Set if this is an informer's list: the delay until the informer starts its watch, and that
     /// watch.
-    watch: Option<(u64, Job)>,
+    watch: Option<(u64, SimulatedRequest)>,
 }
 
-impl Call {
-    fn attempt(&(request, job): &(&Logged, Job)) -> Self {
+impl ClientCall {
+    fn from_single_attempt(&(request, job): &(&LoggedRequest, SimulatedRequest)) -> Self {
         Self {
             start: request.arrival,
-            end: retries::end(request),
-            last_response: retries::end(request),
+            end: retries::response_time(request),
+            last_response: retries::response_time(request),
             job,
             name: request.name,
             work_item: None,
@@ -70,7 +70,7 @@ impl Call {
 
 /// A closed-loop client: a fixed number of workers, each of which waits for a response before it
 /// sends again.
-pub(super) struct Pool {
+pub(super) struct WorkerPool {
     pub(super) classes: BTreeSet<usize>,
     pub(super) workers: usize,
     /// The median pause after a served request, in microseconds.
@@ -80,28 +80,28 @@ pub(super) struct Pool {
 }
 
 /// How one client's behaviour differs between two sets of assumptions.
-pub(super) struct ClientContrast<'a> {
+pub(super) struct BehaviourDifference<'a> {
     pub(super) classes: &'a BTreeSet<usize>,
     /// For each set of assumptions, a phrase such as "retries" that completes "if the client ...".
     pub(super) phrases: [String; 2],
 }
 
-struct Server {
-    senders: Vec<Sender>,
-    backoff: Backoff,
+struct ServerClients {
+    senders: Vec<LoggedClient>,
+    backoff: RetryAfterState,
 }
 
-pub(super) struct Habits {
-    servers: Vec<Server>,
+pub(super) struct InferredClients {
+    servers: Vec<ServerClients>,
     end: u64,
 }
 
-impl Habits {
+impl InferredClients {
     /// Infers the behaviour of every client in the trace. `arrivals` has each server's requests
     /// with their service times.
-    pub(super) fn infer(trace: &Trace, base: &Plan<'_>, arrivals: Vec<Vec<Arrival>>) -> Self {
+    pub(super) fn infer(trace: &Trace, base: &RoutingPlan<'_>, arrivals: Vec<Vec<Arrival>>) -> Self {
         let programs =
-            classes_by(base, |it| (&trace.classes[it].user.name, &trace.classes[it].agent));
+            group_classes_by(base, |it| (&trace.classes[it].user.name, &trace.classes[it].agent));
         let mut program_of = vec![0; trace.classes.len()];
         for (program, classes) in programs.values().enumerate() {
             classes.iter().for_each(|class| program_of[*class] = program);
@@ -111,12 +111,12 @@ impl Habits {
             for (request, (_, job)) in server.requests.iter().zip(arrivals) {
                 programs[program_of[job.class as usize]].push((request, job));
             }
-            Server::new(trace, &Rejections::new(trace, base, &server.requests), programs)
+            ServerClients::new(trace, &RetryAfterHistories::new(trace, base, &server.requests), programs)
         });
         Self { servers: servers.collect(), end: trace.span + 1 }
     }
 
-    fn senders(&self) -> impl Iterator<Item = &Sender> {
+    fn senders(&self) -> impl Iterator<Item = &LoggedClient> {
         self.servers.iter().flat_map(|server| &server.senders)
     }
 
@@ -124,54 +124,54 @@ impl Habits {
     /// `Retry-After` state.
     pub(super) fn clients(
         &self,
-        reading: LogReading,
-    ) -> impl Iterator<Item = (Clients<'_>, Backoff)> {
+        reading: ClientAssumptions,
+    ) -> impl Iterator<Item = (ClientScheduler<'_>, RetryAfterState)> {
         self.servers.iter().map(move |server| {
-            let clients = server.senders.iter().map(|sender| sender.client(reading, self.end));
-            (Clients::new(clients.collect()), server.backoff.clone())
+            let clients = server.senders.iter().map(|sender| sender.to_simulated_client(reading, self.end));
+            (ClientScheduler::new(clients.collect()), server.backoff.clone())
         })
     }
 
     /// The clients that are worker pools under the likeliest assumptions.
-    pub(super) fn pools(&self) -> Vec<Pool> {
-        self.senders().filter_map(Sender::pool).collect()
+    pub(super) fn worker_pools(&self) -> Vec<WorkerPool> {
+        self.senders().filter_map(LoggedClient::as_worker_pool).collect()
     }
 
     /// Returns the sets of assumptions that differ from `reading` in one more point. Skips changes
     /// that cannot affect `run`. Applied repeatedly from the likeliest set, this reaches each
     /// combination once.
-    pub(super) fn variations(&self, reading: LogReading, run: &Run) -> Vec<LogReading> {
+    pub(super) fn alternative_assumptions(&self, reading: ClientAssumptions, run: &RunResults) -> Vec<ClientAssumptions> {
         let mut variations = Vec::new();
-        if reading == LogReading::default() {
-            variations.extend(LogReading::other_paces().filter(|other| {
+        if reading == ClientAssumptions::default() {
+            variations.extend(ClientAssumptions::with_each_alternative_pace().filter(|other| {
                 self.senders().any(|sender| sender.behaviour(*other) != sender.behaviour(reading))
             }));
         }
         if reading.gives_up {
             return variations;
         }
-        if self.senders().any(|sender| sender.might_retry_otherwise(reading, run)) {
-            variations.push(LogReading { swaps_retries: true, ..reading });
+        if self.senders().any(|sender| sender.depends_on_retry_assumption(reading, run)) {
+            variations.push(ClientAssumptions { swaps_retries: true, ..reading });
         }
-        if self.senders().any(|sender| sender.might_give_up(run)) {
-            variations.push(LogReading { gives_up: true, ..reading });
+        if self.senders().any(|sender| sender.might_time_out(run)) {
+            variations.push(ClientAssumptions { gives_up: true, ..reading });
         }
         variations
     }
 
     /// Describes each client that behaves differently under the two sets of assumptions.
-    pub(super) fn contrasts(
+    pub(super) fn behaviour_differences(
         &self,
-        readings: [LogReading; 2],
-    ) -> impl Iterator<Item = ClientContrast<'_>> {
+        readings: [ClientAssumptions; 2],
+    ) -> impl Iterator<Item = BehaviourDifference<'_>> {
         self.senders().filter_map(move |sender| {
             let [first, second] = readings.map(|reading| sender.behaviour(reading));
-            let likely = sender.behaviour(LogReading::default());
-            (first != second).then(|| ClientContrast {
+            let likely = sender.behaviour(ClientAssumptions::default());
+            (first != second).then(|| BehaviourDifference {
                 classes: &sender.classes,
                 phrases: [
-                    first.in_contrast_to(second, likely),
-                    second.in_contrast_to(first, likely),
+                    first.describe_difference_from(second, likely),
+                    second.describe_difference_from(first, likely),
                 ],
             })
         })
@@ -179,22 +179,22 @@ impl Habits {
 
     /// The peak number of concurrent calls on any one server, from the clients that send only these
     /// request classes.
-    pub(super) fn most_in_flight(&self, classes: &BTreeSet<usize>) -> usize {
+    pub(super) fn max_concurrent_calls(&self, classes: &BTreeSet<usize>) -> usize {
         let sums = self.servers.iter().map(|server| {
             let own = server.senders.iter().filter(|sender| sender.classes.is_subset(classes));
-            own.map(Sender::most_in_flight).sum()
+            own.map(LoggedClient::max_concurrent_calls).sum()
         });
         sums.max().unwrap_or(0)
     }
 
     /// Returns the request classes of clients that send in bursts, and wait for all responses
     /// before the next burst.
-    pub(super) fn waiting_between_bursts(&self) -> BTreeSet<usize> {
+    pub(super) fn classes_with_dependent_bursts(&self) -> BTreeSet<usize> {
         let senders = self.senders().filter(|sender| sender.waits_between_bursts);
         senders.flat_map(|sender| &sender.calls).map(|call| call.job.class as usize).collect()
     }
 
-    pub(super) fn calls(&self) -> usize {
+    pub(super) fn call_count(&self) -> usize {
         self.senders().map(|sender| sender.calls.len()).sum()
     }
 
@@ -204,7 +204,7 @@ impl Habits {
         factors: &[f64],
         random: &mut fastrand::Rng,
     ) -> Result<(), Error> {
-        let factor = |call: &Call| factors[call.job.class as usize];
+        let factor = |call: &ClientCall| factors[call.job.class as usize];
         if self.senders().flat_map(|it| &it.calls).map(factor).sum::<f64>() > REQUESTS_MAX as f64 {
             return Err(Error::TooMany);
         }
@@ -215,36 +215,36 @@ impl Habits {
     }
 }
 
-impl Server {
-    fn new(trace: &Trace, rejections: &Rejections<'_>, programs: Vec<Vec<(&Logged, Job)>>) -> Self {
-        let (mut senders, mut backoff, mut most_retries) = (Vec::new(), rejections.backoff(0), 0);
+impl ServerClients {
+    fn new(trace: &Trace, rejections: &RetryAfterHistories<'_>, programs: Vec<Vec<(&LoggedRequest, SimulatedRequest)>>) -> Self {
+        let (mut senders, mut backoff, mut most_retries) = (Vec::new(), rejections.initial_state(0), 0);
         for (requests, is_informer) in
-            programs.into_iter().flat_map(|it| informers::split(trace, it))
+            programs.into_iter().flat_map(|it| informers::split_off_informers(trace, it))
         {
-            let mut attempts: Vec<_> = requests.iter().map(Call::attempt).collect();
+            let mut attempts: Vec<_> = requests.iter().map(ClientCall::from_single_attempt).collect();
             if is_informer {
                 informers::set_deadlines(trace, &requests, &mut attempts);
             }
-            let mut joined = retries::join(&requests, attempts, rejections, is_informer);
+            let mut joined = retries::merge_retries(&requests, attempts, rejections, is_informer);
             if requests.len() - joined.calls.len() > most_retries {
                 (backoff, most_retries) = (joined.backoff, requests.len() - joined.calls.len());
             }
             if is_informer {
-                informers::attach_watches(trace, &mut joined.calls);
+                informers::attach_watches_to_lists(trace, &mut joined.calls);
             }
             let is_timed = requests.iter().any(|(request, _)| request.duration.is_some());
-            let mut by_source = BTreeMap::<_, Vec<Call>>::new();
+            let mut by_source = BTreeMap::<_, Vec<ClientCall>>::new();
             for call in joined.calls {
-                let may_wait = is_timed && !is_background(&trace.classes[call.job.class as usize]);
+                let may_wait = is_timed && !is_watch_or_lease(&trace.classes[call.job.class as usize]);
                 by_source.entry(may_wait.then_some(call.source)).or_default().push(call);
             }
             senders.extend(by_source.into_iter().map(|(source, calls)| {
                 let kind = match source {
-                    None => SenderKind::Background,
-                    Some(_) if is_informer => SenderKind::Informer,
-                    Some(_) => SenderKind::Foreground,
+                    None => LoggedClientKind::Background,
+                    Some(_) if is_informer => LoggedClientKind::Informer,
+                    Some(_) => LoggedClientKind::Foreground,
                 };
-                Sender::new(trace, calls, kind, joined.retries)
+                LoggedClient::new(trace, calls, kind, joined.retries)
             }));
         }
         Self { senders, backoff }
@@ -253,6 +253,6 @@ impl Server {
 
 /// Whether this is a watch or a Lease request. A controller sends these independently of its worker
 /// pool.
-fn is_background(class: &Class) -> bool {
+fn is_watch_or_lease(class: &RequestClass) -> bool {
     class.shape.is_watch() || class.shape.resource == "leases"
 }

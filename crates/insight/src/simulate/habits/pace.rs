@@ -3,8 +3,8 @@
 
 use std::iter::successors;
 
-use super::Call;
-use super::timing::{Gaps, Timing, median};
+use super::ClientCall;
+use super::timing::{IntervalStats, CallTimes, median};
 use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
 
@@ -18,11 +18,11 @@ const PAUSES_MIN: usize = 10;
 /// times.
 const HALVED_FROM: usize = 200;
 const WORKERS_MAX: usize = 1000;
-/// When two models of a client's timing are compared, one fits clearly better if its `Gaps::spread`
-/// is below this fraction of the other's.
+/// When two models of a client's timing are compared, one fits clearly better if its
+/// `IntervalStats::spread` is below this fraction of the other's.
 const CLEARLY: f64 = 0.6;
-/// Thresholds for `Gaps::dispersion`, which is 1 for random arrivals. Start times count as steady
-/// below `STEADY`, and pauses count as constant below `CONSTANT`.
+/// Thresholds for `IntervalStats::dispersion`, which is 1 for random arrivals. Start times count as
+/// steady below `STEADY`, and pauses count as constant below `CONSTANT`.
 const STEADY: f64 = 0.5;
 const CONSTANT: f64 = 0.15;
 /// A pool counts as never pausing if fewer than this many workers are idle on average.
@@ -55,35 +55,35 @@ pub(super) enum Pace {
     LoggedWork(usize, ExtraPause),
 }
 
-type Readings = [Pace; PACES];
+type PaceCandidates = [Pace; PACES];
 
-fn pool(workers: usize) -> Pace {
+fn pool_without_extra_pause(workers: usize) -> Pace {
     Pace::Pool(workers, ExtraPause::default())
 }
 
 /// Infers how a client times its calls. Returns the likeliest `Pace` first, then alternatives that
 /// also fit the log.
-pub(super) fn readings(calls: &[Call]) -> Readings {
+pub(super) fn infer_pace_candidates(calls: &[ClientCall]) -> PaceCandidates {
     if calls.len() < CALLS_MIN {
         return [Pace::Open; PACES];
     }
     let peak = peak_in_flight(calls);
     let recognised = [calls].into_iter().chain(busiest_half(calls)).find_map(|calls| {
-        let timing = Timing::new(calls, ExtraPause::default());
-        let found = by_pauses(calls, peak).or_else(|| by_rounds(calls, &timing, peak));
-        found.or_else(|| by_steadiness(&timing, peak))
+        let timing = CallTimes::new(calls, ExtraPause::default());
+        let found = detect_pool_from_pauses(calls, peak).or_else(|| detect_periodic_starts(calls, &timing, peak));
+        found.or_else(|| detect_pool_from_steady_rate(&timing, peak))
     });
     recognised.unwrap_or_else(|| match is_bursty(calls) {
         true => [Pace::Open; PACES],
         // The start times look random. That fits an open loop, but also a work queue, or workers
         // with long random pauses.
-        false => unclear(calls.len(), peak, 4 * peak),
+        false => fallback_pace_candidates(calls.len(), peak, 4 * peak),
     })
 }
 
 /// Returns the `Pace` that causes the least load and still fits the log. Used for clients that were
 /// not recognised as worker pools.
-pub(super) fn logged_work(calls: &[Call]) -> Pace {
+pub(super) fn pace_with_least_load(calls: &[ClientCall]) -> Pace {
     // A 429 returns at once, so rejected bursts do not show how many calls would be in flight.
     let hides_peak = is_often_rejected(calls) && calls.iter().all(|call| call.work_item.is_none());
     if calls.len() < CALLS_MIN || hides_peak {
@@ -92,49 +92,49 @@ pub(super) fn logged_work(calls: &[Call]) -> Pace {
     Pace::LoggedWork(peak_in_flight(calls), ExtraPause::default())
 }
 
-pub(super) fn peak_in_flight(calls: &[Call]) -> usize {
-    Timing::new(calls, ExtraPause::default()).in_flight(100)
+pub(super) fn peak_in_flight(calls: &[ClientCall]) -> usize {
+    CallTimes::new(calls, ExtraPause::default()).in_flight_percentile(100)
 }
 
 /// Returns the `Pace` candidates for a client whose timing is inconclusive. A worker pool is
 /// included only if each worker would have made several calls.
-fn unclear(calls: usize, peak: usize, workers: usize) -> Readings {
-    let third = if calls >= PAUSES_MIN * workers { pool(workers) } else { Pace::Open };
+fn fallback_pace_candidates(calls: usize, peak: usize, workers: usize) -> PaceCandidates {
+    let third = if calls >= PAUSES_MIN * workers { pool_without_extra_pause(workers) } else { Pace::Open };
     [Pace::Open, Pace::Capped(peak), third]
 }
 
-fn busiest_half(calls: &[Call]) -> Option<&[Call]> {
-    let length = |calls: &[Call]| calls[calls.len() - 1].start - calls[0].start;
+fn busiest_half(calls: &[ClientCall]) -> Option<&[ClientCall]> {
+    let length = |calls: &[ClientCall]| calls[calls.len() - 1].start - calls[0].start;
     let half = calls.windows(calls.len() / 2).min_by_key(|half| length(half))?;
     (calls.len() > HALVED_FROM && 3 * length(half) < length(calls)).then_some(half)
 }
 
 /// The pool sizes to try: every small number, and then steps of 4 %.
-fn sizes(least: usize, most: usize) -> impl Iterator<Item = usize> {
+fn candidate_pool_sizes(least: usize, most: usize) -> impl Iterator<Item = usize> {
     let all = successors(Some(least), |size| Some(size + (size / 25).max(1)));
     all.take_while(move |size| *size <= most.min(WORKERS_MAX))
 }
 
-fn is_often_rejected(calls: &[Call]) -> bool {
+fn is_often_rejected(calls: &[ClientCall]) -> bool {
     calls.iter().filter(|call| call.is_rejected).count() * 20 > calls.len()
 }
 
 /// Recognises a pool by the regular pause between the end of a call and the start of another.
-fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
+fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCandidates> {
     let is_rejected = is_often_rejected(calls);
     let sleeps = SLEEPS.iter().filter(|_| is_rejected).flat_map(|millis| {
         [(millis * 1000, 0), (0, millis * 1000)]
             .map(|(served, rejected)| ExtraPause { served, rejected })
     });
     let fits = [ExtraPause::default()].into_iter().chain(sleeps).filter_map(|extra| {
-        let timing = Timing::new(calls, extra);
-        let least = timing.in_flight(95);
-        let sizes = sizes(least, (least + least / 2 + 4).min(calls.len() - PAUSES_MIN));
-        let fits = sizes.map(|workers| (workers, timing.pauses(workers)));
+        let timing = CallTimes::new(calls, extra);
+        let least = timing.in_flight_percentile(95);
+        let sizes = candidate_pool_sizes(least, (least + least / 2 + 4).min(calls.len() - PAUSES_MIN));
+        let fits = sizes.map(|workers| (workers, timing.pause_stats(workers)));
         let (workers, pauses) = fits.min_by(|a, b| a.1.spread.total_cmp(&b.1.spread))?;
         // Assume a sleep only if it fits clearly better than no sleep.
         let bonus = if extra == ExtraPause::default() { CLEARLY } else { 1.0 };
-        Some((pauses.spread * bonus, extra, workers, pauses, timing.periods(workers)))
+        Some((pauses.spread * bonus, extra, workers, pauses, timing.start_interval_stats(workers)))
     });
     let (_, extra, workers, pauses, periods) = fits.min_by(|a, b| a.0.total_cmp(&b.0))?;
     let spacing = periods.median.max(1.0) / workers as f64;
@@ -164,9 +164,9 @@ fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
 
 /// Recognises start times that repeat in rounds of N calls, as with N timers or N workers with a
 /// fixed pause.
-fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
-    let spread = |size: usize| timing.periods(size).spread;
-    let first = sizes(2, timing.count() / 5).find(|size| {
+fn detect_periodic_starts(calls: &[ClientCall], timing: &CallTimes, peak: usize) -> Option<PaceCandidates> {
+    let spread = |size: usize| timing.start_interval_stats(size).spread;
+    let first = candidate_pool_sizes(2, timing.count() / 5).find(|size| {
         let bound = spread(*size) / CLEARLY;
         bound < spread(size / 2) && bound < spread(size + size / 2)
     })?;
@@ -175,29 +175,29 @@ fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
         fits.min_by(|a, b| a.1.total_cmp(&b.1))
     };
     let (round, of_periods) = best(&spread)?;
-    let (workers, of_pauses) = best(&|size| timing.pauses(size).spread)?;
+    let (workers, of_pauses) = best(&|size| timing.pause_stats(size).spread)?;
     // A timer returns to its schedule after a delay, but a worker's delays accumulate. So more
     // variation over four rounds than over one indicates workers.
     let drifts = timing.count() >= 8 * round && of_periods < CLEARLY * spread(4 * round);
     let capped = Pace::Capped(round.max(peak));
-    Some(if timing.in_flight(95) > workers {
+    Some(if timing.in_flight_percentile(95) > workers {
         [Pace::Open, capped, Pace::Open]
     } else if of_pauses < CLEARLY * of_periods || (drifts && CLEARLY * of_pauses < of_periods) {
-        let counted = timing.first_burst(peak.max(workers * 2 / 3)..=workers * 3 / 2);
+        let counted = timing.first_burst_size(peak.max(workers * 2 / 3)..=workers * 3 / 2);
         let most = workers.max(peak) + workers / 20;
-        counted.map_or([workers, workers, most], |it| [it; PACES]).map(pool)
+        counted.map_or([workers, workers, most], |it| [it; PACES]).map(pool_without_extra_pause)
     } else if !is_often_rejected(calls) && is_bursty(calls) {
         [Pace::Open; PACES]
-    } else if of_periods < CLEARLY * of_pauses || timing.ignores_slowest(round) {
+    } else if of_periods < CLEARLY * of_pauses || timing.keeps_schedule_after_slow_responses(round) {
         [Pace::Open, capped, Pace::Open]
     } else {
-        [Pace::Open, capped, pool(workers)]
+        [Pace::Open, capped, pool_without_extra_pause(workers)]
     })
 }
 
 /// Recognises workers with varying pauses. Their starts look random over a few calls, but steady
 /// over many. With N pausing workers, the transition is at about N / 2 calls.
-fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
+fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceCandidates> {
     let many = (timing.count() / CALLS_MIN).min(WORKERS_MAX / 2);
     let scales = [many / 4, many / 2, many].into_iter().filter(|it| *it >= PAUSES_MIN);
     let least = scales.map(|calls| timing.dispersion(calls)).min_by(f64::total_cmp)?;
@@ -207,26 +207,26 @@ fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
     // A busy server accepts requests in batches, which raises the dispersion over a few calls. So
     // measure that value instead of assuming 1.
     let middle = least.midpoint(timing.dispersion(4).clamp(1.0, 1.5));
-    let halfway = sizes(2, many).find(|calls| timing.dispersion(*calls) < middle)?;
-    let workers = peak.max(2 * halfway + timing.in_flight(50));
-    let [short, long, longer] = [halfway, many, 3 * many].map(|calls| timing.periods(calls).spread);
+    let halfway = candidate_pool_sizes(2, many).find(|calls| timing.dispersion(*calls) < middle)?;
+    let workers = peak.max(2 * halfway + timing.in_flight_percentile(50));
+    let [short, long, longer] = [halfway, many, 3 * many].map(|calls| timing.start_interval_stats(calls).spread);
     Some(match short < DRIFTING * long.max(longer) && timing.dispersion(1) > CONSTANT {
         true => {
             let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
             timing
-                .first_burst(least..=most)
+                .first_burst_size(least..=most)
                 .map_or([workers, least, most], |it| [it; PACES])
-                .map(pool)
+                .map(pool_without_extra_pause)
         }
         // A rate limiter or a timer sets the start times, so they do not reveal the number of
         // workers.
-        false => unclear(timing.count(), peak, workers),
+        false => fallback_pace_candidates(timing.count(), peak, workers),
     })
 }
 
 /// Whether the client starts a burst only after all responses to the previous burst, like a shell
 /// script that uses `wait`.
-pub(super) fn waits_between_bursts(calls: &[Call]) -> bool {
+pub(super) fn waits_between_bursts(calls: &[ClientCall]) -> bool {
     if calls.len() < CALLS_MIN || !is_bursty(calls) {
         return false;
     }
@@ -241,17 +241,17 @@ pub(super) fn waits_between_bursts(calls: &[Call]) -> bool {
     if ends.len() < SILENCES_MIN {
         return false;
     }
-    let [pauses, periods] = [&ends, &starts].map(|from| Gaps::between(from, &starts[1..]));
+    let [pauses, periods] = [&ends, &starts].map(|from| IntervalStats::between(from, &starts[1..]));
     // The second condition requires nearly constant pauses. It excludes random bursts that overlap,
     // which also meet the first condition.
     pauses.spread < CLEARLY * periods.spread && pauses.spread < periods.median / 20.0
 }
 
 /// Whether most calls come in short bursts.
-fn is_bursty(calls: &[Call]) -> bool {
+fn is_bursty(calls: &[ClientCall]) -> bool {
     let spacing = (calls[calls.len() - 1].start - calls[0].start) / calls.len() as u64;
     let usual = median(calls.windows(2).map(|pair| (pair[1].start - pair[0].start) as f64));
     let bursts = calls.chunk_by(|a, b| b.start - a.start < spacing.max(SILENCE_MIN));
-    let in_short: usize = bursts.map(<[Call]>::len).filter(|it| *it <= BURST_CALLS_MAX).sum();
+    let in_short: usize = bursts.map(<[ClientCall]>::len).filter(|it| *it <= BURST_CALLS_MAX).sum();
     4.0 * usual < spacing as f64 && 2 * in_short > calls.len()
 }

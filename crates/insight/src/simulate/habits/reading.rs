@@ -1,13 +1,13 @@
 //! Assumptions about client behaviour that an audit log neither confirms nor rules out.
 
 use super::pace::{PACES, Pace};
-use crate::text::{counted, seconds};
+use crate::text::{count_with_noun, format_seconds};
 use crate::trace::SECOND;
 
 /// One set of assumptions about pacing, retries and timeouts, applied to all clients. The default
 /// is the likeliest set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::simulate) struct LogReading {
+pub(in crate::simulate) struct ClientAssumptions {
     /// Selects one of each client's `Pace` candidates by index. The value [`PACES`], one past the
     /// last index, means that clients send only the logged calls.
     pub(super) pace: usize,
@@ -18,16 +18,16 @@ pub(in crate::simulate) struct LogReading {
     pub(super) gives_up: bool,
 }
 
-impl LogReading {
+impl ClientAssumptions {
     /// Counts the assumptions in which `self` and `other` differ.
-    pub(in crate::simulate) fn distance(self, other: Self) -> usize {
+    pub(in crate::simulate) fn count_differences(self, other: Self) -> usize {
         usize::from(self.pace != other.pace)
             + usize::from(self.swaps_retries != other.swaps_retries)
             + usize::from(self.gives_up != other.gives_up)
     }
 
     /// Returns the likeliest assumptions once for each alternative value of `pace`.
-    pub(super) fn other_paces() -> impl Iterator<Item = Self> {
+    pub(super) fn with_each_alternative_pace() -> impl Iterator<Item = Self> {
         (1..=PACES).rev().map(|pace| Self { pace, ..Self::default() })
     }
 }
@@ -45,13 +45,13 @@ pub(super) struct ClientBehaviour {
 impl ClientBehaviour {
     /// Describes how this behaviour differs from `other`, as a phrase that completes "if the client
     /// ...". Also mentions retries if they differ from `likely`.
-    pub(super) fn in_contrast_to(self, other: Self, likely: Self) -> String {
+    pub(super) fn describe_difference_from(self, other: Self, likely: Self) -> String {
         let mut phrases = Vec::new();
         if self.pace != other.pace {
             phrases.push(match (self.pace, other.pace) {
                 (Pace::Open, _) => "sends on a schedule".to_owned(),
                 (Pace::Pool(workers, _), Pace::Pool(..)) => {
-                    format!("has {}", counted(workers as u64, "worker"))
+                    format!("has {}", count_with_noun(workers as u64, "worker"))
                 }
                 (Pace::Pool(..), Pace::Capped(_) | Pace::LoggedWork(..)) => {
                     "always has more work".to_owned()
@@ -60,10 +60,10 @@ impl ClientBehaviour {
                     "had no more work than it sent".to_owned()
                 }
                 (Pace::Pool(workers, _), Pace::Open) => {
-                    format!("has only {} with endless work", counted(workers as u64, "worker"))
+                    format!("has only {} with endless work", count_with_noun(workers as u64, "worker"))
                 }
                 (Pace::Capped(workers) | Pace::LoggedWork(workers, _), _) => {
-                    format!("has only {}", counted(workers as u64, "worker"))
+                    format!("has only {}", count_with_noun(workers as u64, "worker"))
                 }
             });
         }
@@ -73,7 +73,7 @@ impl ClientBehaviour {
         if self.timeout != other.timeout {
             phrases.push(match self.timeout {
                 Some(micros) => {
-                    format!("gives up after {}", seconds(micros as f64 / SECOND as f64))
+                    format!("gives up after {}", format_seconds(micros as f64 / SECOND as f64))
                 }
                 None => "waits as long as it takes".to_owned(),
             });

@@ -7,11 +7,11 @@
 
 use std::collections::BTreeMap;
 
-use super::Call;
-use crate::simulate::backoff::{Backoff, GROWTH_SECONDS};
-use crate::simulate::clients::{RETRIES, is_in_time};
-use crate::simulate::plan::{Job, Plan};
-use crate::trace::{Logged, Outcome, SECOND, Trace};
+use super::ClientCall;
+use crate::simulate::backoff::{RetryAfterState, GROWTH_SECONDS};
+use crate::simulate::clients::{RETRIES, is_retry_before_deadline};
+use crate::simulate::plan::{SimulatedRequest, RoutingPlan};
+use crate::trace::{LoggedRequest, Outcome, SECOND, Trace};
 
 /// A request counts as a retry only if it arrives within this many microseconds after `Retry-After`
 /// expires. The margin allows for a busy server.
@@ -19,17 +19,17 @@ const LATE_MAX: u64 = 300_000;
 /// Retry detection needs at least `REJECTIONS_MIN` 429s, and examines at most `REJECTIONS_MAX`.
 const REJECTIONS_MIN: usize = 5;
 const REJECTIONS_MAX: usize = 1000;
-/// Roughly how many retries must fit an alternative [`History`] before it can replace the default,
-/// which assumes no overload before the log.
+/// Roughly how many retries must fit an alternative [`RetryAfterHistory`] before it can replace the
+/// default, which assumes no overload before the log.
 const HISTORY_RETRIES_MIN: usize = 40;
-/// If the [`lateness`] score is this much lower for `Retry-After` than for a fixed one-second
-/// sleep, the client obviously retries, and the [`excess`] check is skipped.
+/// If the [`retry_lateness`] score is this much lower for `Retry-After` than for a fixed one-second
+/// sleep, the client obviously retries, and the [`excess_arrivals_near`] check is skipped.
 const OBVIOUSLY: f64 = 0.5;
 /// Deliberately wrong offsets, in microseconds, that are added to the expected retry times to
 /// measure how many requests match by chance.
 const WRONG_TIMES: [i64; 3] = [1_000_000, -130_000, -370_000];
-/// Requests count as retries only if their [`lateness`] score is below this fraction of the score
-/// of chance matches. Also used as the share of expected retries that must arrive.
+/// Requests count as retries only if their [`retry_lateness`] score is below this fraction of the
+/// score of chance matches. Also used as the share of expected retries that must arrive.
 const CLEARLY: f64 = 0.7;
 /// kube-apiserver counts 429s per second of its wall clock. Other servers' seconds may start at any
 /// offset, so this many offsets are tried.
@@ -37,41 +37,41 @@ const PHASES: u64 = 10;
 
 /// What a retry has in common with its original: (request class, hash of the object's name, hash of
 /// the user and address).
-type Key = (u32, u32, u16);
+type RequestKey = (u32, u32, u16);
 /// An arrival or an expected retry, as (request key, time, index in the client's requests).
-type Mark = (Key, u64, usize);
+type KeyedArrival = (RequestKey, u64, usize);
 
-fn key(request: &Logged) -> Key {
+fn request_key(request: &LoggedRequest) -> RequestKey {
     (request.class, request.name, request.client)
 }
 
-pub(super) fn end(request: &Logged) -> u64 {
+pub(super) fn response_time(request: &LoggedRequest) -> u64 {
     request.arrival + u64::from(request.duration.unwrap_or(0))
 }
 
 /// The `Retry-After` values that one server may have sent, reconstructed from its logged 429s.
-pub(super) struct Rejections<'a> {
-    base: &'a Plan<'a>,
+pub(super) struct RetryAfterHistories<'a> {
+    base: &'a RoutingPlan<'a>,
     /// The server's state at the start of the log is unknown, so there is one history for each
     /// possible state. The likeliest comes first.
-    histories: Vec<History>,
+    histories: Vec<RetryAfterHistory>,
 }
 
-struct History {
-    start: Backoff,
+struct RetryAfterHistory {
+    start: RetryAfterState,
     /// Each change of `Retry-After`, keyed by level and time.
     seconds: BTreeMap<(usize, u64), u64>,
 }
 
-impl<'a> Rejections<'a> {
-    pub(super) fn new(trace: &Trace, base: &'a Plan<'a>, requests: &[Logged]) -> Self {
+impl<'a> RetryAfterHistories<'a> {
+    pub(super) fn new(trace: &Trace, base: &'a RoutingPlan<'a>, requests: &[LoggedRequest]) -> Self {
         let rejected = requests.iter().filter(|request| request.outcome == Outcome::Rejected);
         let mut times: Vec<_> =
-            rejected.map(|it| (base.route(it.class).placed.level_index, end(it))).collect();
+            rejected.map(|it| (base.route(it.class).placed.level_index, response_time(it))).collect();
         times.sort_unstable();
         let phase = trace.start.unsigned_abs() % SECOND;
-        let overloads = (0..=GROWTH_SECONDS).map(|seconds| Backoff::new(phase, seconds));
-        let phases = (0..PHASES).map(|step| Backoff::new(step * SECOND / PHASES, 0));
+        let overloads = (0..=GROWTH_SECONDS).map(|seconds| RetryAfterState::new(phase, seconds));
+        let phases = (0..PHASES).map(|step| RetryAfterState::new(step * SECOND / PHASES, 0));
         let histories = overloads.chain(phases).map(|start| {
             let mut seconds = BTreeMap::new();
             for level in times.chunk_by(|a, b| a.0 == b.0) {
@@ -79,32 +79,32 @@ impl<'a> Rejections<'a> {
                 let values = level.iter().map(|at| (*at, backoff.reject(at.1)));
                 seconds.extend(values.filter(|(_, it)| std::mem::replace(&mut last, *it) != *it));
             }
-            History { start, seconds }
+            RetryAfterHistory { start, seconds }
         });
         Self { base, histories: histories.collect() }
     }
 
-    pub(super) fn backoff(&self, history: usize) -> Backoff {
+    pub(super) fn initial_state(&self, history: usize) -> RetryAfterState {
         self.histories[history].start.clone()
     }
 
     /// When the retry of a rejected request is due.
-    fn due(&self, history: usize, request: &Logged) -> u64 {
-        let at = (self.base.route(request.class).placed.level_index, end(request));
+    fn expected_retry_time(&self, history: usize, request: &LoggedRequest) -> u64 {
+        let at = (self.base.route(request.class).placed.level_index, response_time(request));
         let seconds = self.histories[history].seconds.range(..=at).next_back();
-        end(request) + seconds.map_or(1, |(_, seconds)| *seconds) * SECOND
+        response_time(request) + seconds.map_or(1, |(_, seconds)| *seconds) * SECOND
     }
 }
 
-pub(super) struct Joined {
-    pub(super) calls: Vec<Call>,
-    pub(super) retries: Retries,
+pub(super) struct MergedCalls {
+    pub(super) calls: Vec<ClientCall>,
+    pub(super) retries: RetryPolicy,
     /// The state of `Retry-After` at the log's start that best explains the retries.
-    pub(super) backoff: Backoff,
+    pub(super) backoff: RetryAfterState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Retries {
+pub(super) enum RetryPolicy {
     /// The log has too few 429s to tell.
     Unknown,
     Never,
@@ -112,13 +112,13 @@ pub(super) enum Retries {
     Within(u64),
 }
 
-struct Program<'a> {
-    requests: &'a [(&'a Logged, Job)],
-    attempts: &'a [Call],
-    rejections: &'a Rejections<'a>,
+struct RetryDetector<'a> {
+    requests: &'a [(&'a LoggedRequest, SimulatedRequest)],
+    attempts: &'a [ClientCall],
+    rejections: &'a RetryAfterHistories<'a>,
     /// The indexes of the rejected requests.
     rejected: Vec<usize>,
-    arrivals: Vec<Mark>,
+    arrivals: Vec<KeyedArrival>,
     /// The program's last arrival. No retry is expected later, because the program may have
     /// stopped.
     last: u64,
@@ -126,46 +126,46 @@ struct Program<'a> {
 
 /// Merges each request and its retries into one call. On input, `calls[i]` belongs to
 /// `requests[i]`.
-pub(super) fn join(
-    requests: &[(&Logged, Job)],
-    calls: Vec<Call>,
-    rejections: &Rejections<'_>,
+pub(super) fn merge_retries(
+    requests: &[(&LoggedRequest, SimulatedRequest)],
+    calls: Vec<ClientCall>,
+    rejections: &RetryAfterHistories<'_>,
     is_known_to_retry: bool,
-) -> Joined {
-    let backoff = rejections.backoff(0);
+) -> MergedCalls {
+    let backoff = rejections.initial_state(0);
     let rejected: Vec<_> = (0..calls.len()).filter(|it| calls[*it].is_rejected).collect();
     if rejected.len() < REJECTIONS_MIN && !is_known_to_retry {
-        return Joined { calls, retries: Retries::Unknown, backoff };
+        return MergedCalls { calls, retries: RetryPolicy::Unknown, backoff };
     }
-    let arrivals = sorted(requests.iter().zip(0..).map(|((it, _), at)| (key(it), it.arrival, at)));
+    let arrivals = sorted(requests.iter().zip(0..).map(|((it, _), at)| (request_key(it), it.arrival, at)));
     let last = calls.last().map_or(0, |call| call.start);
-    let program = Program { requests, attempts: &calls, rejections, rejected, arrivals, last };
-    match program.best_history().or(is_known_to_retry.then_some(0)) {
-        Some(history) => program.join(history),
-        None => Joined { calls, retries: Retries::Never, backoff },
+    let program = RetryDetector { requests, attempts: &calls, rejections, rejected, arrivals, last };
+    match program.best_fitting_history().or(is_known_to_retry.then_some(0)) {
+        Some(history) => program.merge_retries(history),
+        None => MergedCalls { calls, retries: RetryPolicy::Never, backoff },
     }
 }
 
-impl Program<'_> {
+impl RetryDetector<'_> {
     /// Returns the expected retry times for the first `most` rejected requests.
-    fn dues(&self, history: usize, most: usize) -> Vec<Mark> {
+    fn expected_retries(&self, history: usize, most: usize) -> Vec<KeyedArrival> {
         let marks = self.rejected.iter().take(most).map(|number| {
             let (request, _) = self.requests[*number];
-            (key(request), self.rejections.due(history, request), *number)
+            (request_key(request), self.rejections.expected_retry_time(history, request), *number)
         });
         sorted(
             marks.filter(|(_, at, it)| {
-                *at <= self.last && is_in_time(*at, self.attempts[*it].deadline)
+                *at <= self.last && is_retry_before_deadline(*at, self.attempts[*it].deadline)
             }),
         )
     }
 
     /// Returns the index of the `Retry-After` history that predicts the most retries; `None` if the
     /// client does not retry.
-    fn best_history(&self) -> Option<usize> {
+    fn best_fitting_history(&self) -> Option<usize> {
         let fits = (0..self.rejections.histories.len()).filter_map(|history| {
-            let dues = self.dues(history, REJECTIONS_MAX);
-            let support = self.support(&dues)?;
+            let dues = self.expected_retries(history, REJECTIONS_MAX);
+            let support = self.estimate_on_time_retries(&dues)?;
             // Many histories are tried, so an alternative may match a few requests by chance.
             // Require more evidence for it than for the default.
             (history == 0 || support > CLEARLY * dues.len().max(HISTORY_RETRIES_MIN) as f64)
@@ -178,32 +178,32 @@ impl Program<'_> {
 
     /// Estimates how many retries arrived at the expected times `dues`. Returns `None` if chance or
     /// a fixed sleep explains the arrivals equally well.
-    fn support(&self, dues: &[Mark]) -> Option<f64> {
-        let late = lateness(dues, &self.arrivals);
+    fn estimate_on_time_retries(&self, dues: &[KeyedArrival]) -> Option<f64> {
+        let late = retry_lateness(dues, &self.arrivals);
         let beats = |shift| {
-            late < CLEARLY * self.lateness_at(dues, |(_, at, _)| at.saturating_add_signed(shift))
+            late < CLEARLY * self.lateness_with_shifted_times(dues, |(_, at, _)| at.saturating_add_signed(shift))
         };
         // Compare with a client that always sleeps for one second after a 429, and ignores a
         // growing `Retry-After`.
-        let after_sleep = self.lateness_at(dues, |(.., it)| end(self.requests[*it].0) + SECOND);
+        let after_sleep = self.lateness_with_shifted_times(dues, |(.., it)| response_time(self.requests[*it].0) + SECOND);
         let inner = || dues.iter().filter(|(_, at, _)| at + 2 * LATE_MAX < self.last);
         let is_supported = dues.len() >= REJECTIONS_MIN
             && WRONG_TIMES.into_iter().all(beats)
             && late <= after_sleep
             && (late + OBVIOUSLY < after_sleep
-                || 2 * excess(inner(), &self.arrivals) >= excess(inner(), dues).max(0));
+                || 2 * excess_arrivals_near(inner(), &self.arrivals) >= excess_arrivals_near(inner(), dues).max(0));
         is_supported.then_some((1.0 - late) * dues.len() as f64)
     }
 
-    fn lateness_at(&self, dues: &[Mark], time: impl Fn(&Mark) -> u64) -> f64 {
+    fn lateness_with_shifted_times(&self, dues: &[KeyedArrival], time: impl Fn(&KeyedArrival) -> u64) -> f64 {
         let moved = dues.iter().map(|due| (due.0, time(due), due.2));
-        lateness(&sorted(moved.filter(|(_, at, _)| *at <= self.last)), &self.arrivals)
+        retry_lateness(&sorted(moved.filter(|(_, at, _)| *at <= self.last)), &self.arrivals)
     }
 
-    fn join(&self, history: usize) -> Joined {
-        let dues = self.dues(history, usize::MAX);
+    fn merge_retries(&self, history: usize) -> MergedCalls {
+        let dues = self.expected_retries(history, usize::MAX);
         let next: BTreeMap<_, _> =
-            matches(&dues, &self.arrivals).map(|(from, to)| (from.2, to.2)).collect();
+            pair_retries_with_arrivals(&dues, &self.arrivals).map(|(from, to)| (from.2, to.2)).collect();
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
         // `calls` pairs each call with the due time of its next retry. `ages` has each retry's time
         // since its first attempt.
@@ -215,9 +215,9 @@ impl Program<'_> {
                 let Some(&retry) = next.get(&number) else { break };
                 let Some(attempt) = attempts[retry].take() else { break };
                 ages.push(attempt.start - call.start);
-                (call, number) = (Call { start: call.start, ..attempt }, retry);
+                (call, number) = (ClientCall { start: call.start, ..attempt }, retry);
             }
-            calls.push((call, self.rejections.due(history, self.requests[number].0)));
+            calls.push((call, self.rejections.expected_retry_time(history, self.requests[number].0)));
         }
         ages.sort_unstable();
         let gives_up = (next.len() as f64) < CLEARLY * dues.len() as f64;
@@ -228,18 +228,18 @@ impl Program<'_> {
             }
             call
         });
-        let backoff = self.rejections.backoff(history);
-        Joined { calls: calls.collect(), retries: Retries::Within(patience), backoff }
+        let backoff = self.rejections.initial_state(history);
+        MergedCalls { calls: calls.collect(), retries: RetryPolicy::Within(patience), backoff }
     }
 }
 
 /// Gives a rejected call and the next identical call for the same object the same `work_item`. A
 /// client may repeat a call on its own schedule, as a work queue does, instead of after
 /// `Retry-After`.
-pub(super) fn link_repeats(calls: &mut [Call]) {
+pub(super) fn link_repeated_calls(calls: &mut [ClientCall]) {
     let mut rejected = BTreeMap::<(u32, u32), usize>::new();
     for number in 0..calls.len() {
-        let Call { job, name, is_rejected, .. } = calls[number];
+        let ClientCall { job, name, is_rejected, .. } = calls[number];
         if let Some(earlier) = rejected.remove(&(job.class, name)) {
             calls[number].work_item = Some(*calls[earlier].work_item.get_or_insert(earlier as u32));
         }
@@ -249,7 +249,7 @@ pub(super) fn link_repeats(calls: &mut [Call]) {
     }
 }
 
-fn sorted(marks: impl Iterator<Item = Mark>) -> Vec<Mark> {
+fn sorted(marks: impl Iterator<Item = KeyedArrival>) -> Vec<KeyedArrival> {
     let mut marks: Vec<_> = marks.collect();
     marks.sort_unstable();
     marks
@@ -257,7 +257,7 @@ fn sorted(marks: impl Iterator<Item = Mark>) -> Vec<Mark> {
 
 /// Pairs each expected retry with the next unpaired arrival that has the same key, if it comes
 /// within `LATE_MAX`.
-fn matches(dues: &[Mark], arrivals: &[Mark]) -> impl Iterator<Item = (Mark, Mark)> {
+fn pair_retries_with_arrivals(dues: &[KeyedArrival], arrivals: &[KeyedArrival]) -> impl Iterator<Item = (KeyedArrival, KeyedArrival)> {
     let mut rest = arrivals;
     dues.iter().filter_map(move |due| {
         rest = &rest[rest.partition_point(|it| (it.0, it.1) < (due.0, due.1))..];
@@ -267,15 +267,15 @@ fn matches(dues: &[Mark], arrivals: &[Mark]) -> impl Iterator<Item = (Mark, Mark
 }
 
 /// Scores how late the expected retries arrive: 0 if all are exactly on time, 1 if none arrives.
-fn lateness(dues: &[Mark], arrivals: &[Mark]) -> f64 {
-    let spare: u64 = matches(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
+fn retry_lateness(dues: &[KeyedArrival], arrivals: &[KeyedArrival]) -> f64 {
+    let spare: u64 = pair_retries_with_arrivals(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
     1.0 - spare as f64 / (LATE_MAX * dues.len().max(1) as u64) as f64
 }
 
 /// Counts how many more `marks` lie near the expected retry times than just before and after. A
 /// busy client always has some request that looks like a retry, but real retries show as extra
 /// traffic.
-fn excess<'m>(dues: impl Iterator<Item = &'m Mark>, marks: &[Mark]) -> i64 {
+fn excess_arrivals_near<'m>(dues: impl Iterator<Item = &'m KeyedArrival>, marks: &[KeyedArrival]) -> i64 {
     let each = dues.map(|(key, at, _)| {
         let before = |time| marks.partition_point(|it| (it.0, it.1) < (*key, time)) as i64;
         let within = |reach| before(at + reach) - before(at.saturating_sub(reach));

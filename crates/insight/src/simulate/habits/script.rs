@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::iter::repeat_n;
 
-use super::Call;
+use super::ClientCall;
 use super::timing::median;
-use crate::simulate::clients::{ExtraPause, Task};
-use crate::simulate::plan::Job;
+use crate::simulate::clients::{ExtraPause, WorkerTask};
+use crate::simulate::plan::SimulatedRequest;
 use crate::trace::SECOND;
 
 /// A worker has run out of work if it rests for `IDLE_PAUSES` median pauses plus `IDLE_MIN`.
@@ -20,30 +20,30 @@ const LOOP_MIN: u64 = 5 * SECOND;
 /// Without a pause, a worker that is rejected at once would keep virtual time from advancing.
 const PAUSE_MIN: u64 = 100;
 
-pub(super) struct Script {
+pub(super) struct PoolReplayScript {
     /// Sorted by start time.
-    stretches: Vec<Stretch>,
+    stretches: Vec<BusyPeriod>,
     /// The `steps` of all entries in `stretches`, concatenated.
-    all_steps: Vec<(u64, Job)>,
+    all_steps: Vec<(u64, SimulatedRequest)>,
     /// The median pause between a worker's calls.
     pub(super) pause: u64,
     span: u64,
 }
 
 /// The consecutive calls of one worker, until it ran out of work.
-struct Stretch {
+struct BusyPeriod {
     start: u64,
     end: u64,
     /// Each request, with the pause before it.
-    steps: Vec<(u64, Job)>,
+    steps: Vec<(u64, SimulatedRequest)>,
 }
 
-impl Script {
-    pub(super) fn new(calls: &[Call], workers: usize, extra: ExtraPause, span: u64) -> Self {
+impl PoolReplayScript {
+    pub(super) fn new(calls: &[ClientCall], workers: usize, extra: ExtraPause, span: u64) -> Self {
         // `links` has, for each call, the same worker's previous call and the pause between the
         // two.
         let (mut links, mut free) = (Vec::new(), BinaryHeap::new());
-        let ready = |call: &Call| call.end + extra.after(call.is_rejected);
+        let ready = |call: &ClientCall| call.end + extra.after(call.is_rejected);
         for (number, call) in calls.iter().enumerate() {
             let previous = if number < workers { None } else { free.pop() };
             links.push(previous.map(|Reverse((at, it))| (it, call.start.saturating_sub(at))));
@@ -54,9 +54,9 @@ impl Script {
         let mut stretch_of: Vec<usize> = Vec::new();
         for (call, link) in calls.iter().zip(links) {
             let (index, pause) = match link {
-                Some((previous, pause)) if pause < script.idle() => (stretch_of[previous], pause),
+                Some((previous, pause)) if pause < script.idle_threshold() => (stretch_of[previous], pause),
                 _ => {
-                    script.stretches.push(Stretch { start: call.start, end: 0, steps: Vec::new() });
+                    script.stretches.push(BusyPeriod { start: call.start, end: 0, steps: Vec::new() });
                     (script.stretches.len() - 1, pause)
                 }
             };
@@ -74,18 +74,18 @@ impl Script {
         script
     }
 
-    fn idle(&self) -> u64 {
+    fn idle_threshold(&self) -> u64 {
         IDLE_PAUSES * self.pause + IDLE_MIN
     }
 
     /// Creates `factor` tasks, on average, for each busy period of a worker.
-    pub(super) fn tasks(&self, factor: f64) -> impl Iterator<Item = Task<'_>> {
+    pub(super) fn tasks(&self, factor: f64) -> impl Iterator<Item = WorkerTask<'_>> {
         let total = move |count: usize| (count as f64 * factor).ceil() as usize;
         let copies = self.stretches.iter().enumerate();
         let copies = copies.flat_map(move |(at, it)| repeat_n(it, total(at + 1) - total(at)));
         let mut random = fastrand::Rng::with_seed(0);
-        copies.filter_map(move |Stretch { start, end, steps }| {
-            let outlasts_log = end + self.idle() > self.span;
+        copies.filter_map(move |BusyPeriod { start, end, steps }| {
+            let outlasts_log = end + self.idle_threshold() > self.span;
             let (count, end) = match end - start >= LOOP_MIN.min(self.span / 2) {
                 true if outlasts_log => (usize::MAX, u64::MAX),
                 true => (usize::MAX, end + self.pause / 2),
@@ -96,8 +96,8 @@ impl Script {
             let (earlier, later) = self.all_steps.split_at(random.usize(..self.all_steps.len()));
             let further = later.iter().chain(earlier).cycle();
             let mut steps = steps.iter().chain(further).take(count).copied();
-            let first = Task::single(*start, steps.next()?.1);
-            Some(Task { rest: Box::new(steps), end, ..first })
+            let first = WorkerTask::single(*start, steps.next()?.1);
+            Some(WorkerTask { rest: Box::new(steps), end, ..first })
         })
     }
 }

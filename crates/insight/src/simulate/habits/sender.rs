@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::pace::{self, PACES, Pace};
-use super::reading::{ClientBehaviour, LogReading};
-use super::retries::{self, Retries};
-use super::script::Script;
-use super::{Call, Pool};
-use crate::simulate::clients::{Client, ExtraPause, Task, UNLIMITED};
-use crate::simulate::tally::Run;
+use super::reading::{ClientBehaviour, ClientAssumptions};
+use super::retries::{self, RetryPolicy};
+use super::script::PoolReplayScript;
+use super::{ClientCall, WorkerPool};
+use crate::simulate::clients::{Client, ExtraPause, WorkerTask, UNLIMITED};
+use crate::simulate::tally::RunResults;
 use crate::trace::{SECOND, Trace};
 
 /// How long a pool's worker pauses after a 429, if the log does not show whether it retries and it
@@ -18,7 +18,7 @@ const ASSUMED_BACKOFF: u64 = SECOND / 10;
 const TIMEOUT_MIN: u64 = SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum SenderKind {
+pub(super) enum LoggedClientKind {
     /// Sends watches, Lease requests or requests without a logged duration. These are always
     /// replayed at their logged times.
     Background,
@@ -26,19 +26,19 @@ pub(super) enum SenderKind {
     Foreground,
 }
 
-pub(super) struct Sender {
-    pub(super) calls: Vec<Call>,
+pub(super) struct LoggedClient {
+    pub(super) calls: Vec<ClientCall>,
     pub(super) classes: BTreeSet<usize>,
     /// Whether the client starts a burst only when the previous burst is answered. The replay
     /// cannot model that, so the report warns of it.
     pub(super) waits_between_bursts: bool,
-    retries: Retries,
+    retries: RetryPolicy,
     /// Whether most rejected calls are sent again, although not when `Retry-After` ends. These may
     /// be retries that the client's own backoff or rate limit has moved.
     repeats_rejected: bool,
     paces: [Pace; PACES],
     /// For each entry of `paces` that is a worker pool, the calls that its workers replay.
-    scripts: [Option<Script>; PACES],
+    scripts: [Option<PoolReplayScript>; PACES],
     logged_work: Pace,
     shortest_timeout: Option<u64>,
     peak_in_flight: usize,
@@ -48,47 +48,47 @@ pub(super) struct Sender {
 
 /// Returns a lower bound for the client's timeout. The timeout is not logged, but it is at least as
 /// long as the client was seen to wait.
-fn shortest_timeout(trace: &Trace, calls: &[Call], retries: Retries) -> Option<u64> {
+fn shortest_timeout(trace: &Trace, calls: &[ClientCall], retries: RetryPolicy) -> Option<u64> {
     // If requests have a `timeout` parameter, the server rejects them from the queue long before
     // the client would give up.
     if calls.iter().all(|call| trace.classes[call.job.class as usize].shape.timeout.is_some()) {
         return None;
     }
     let longest = calls.iter().map(|call| call.last_response - call.start).max()?;
-    let patience = if let Retries::Within(time) = retries { time } else { u64::MAX };
+    let patience = if let RetryPolicy::Within(time) = retries { time } else { u64::MAX };
     Some(longest.min(patience).max(TIMEOUT_MIN))
 }
 
-impl Sender {
+impl LoggedClient {
     pub(super) fn new(
         trace: &Trace,
-        mut calls: Vec<Call>,
-        kind: SenderKind,
-        retries: Retries,
+        mut calls: Vec<ClientCall>,
+        kind: LoggedClientKind,
+        retries: RetryPolicy,
     ) -> Self {
         let paces = match kind {
-            SenderKind::Background => [Pace::Open; PACES],
+            LoggedClientKind::Background => [Pace::Open; PACES],
             // What looks like an informer may be workers that list and watch in a loop, so keep
             // that as the last candidate.
-            SenderKind::Informer => [Pace::Open, Pace::Open, pace::readings(&calls)[0]],
-            SenderKind::Foreground => pace::readings(&calls),
+            LoggedClientKind::Informer => [Pace::Open, Pace::Open, pace::infer_pace_candidates(&calls)[0]],
+            LoggedClientKind::Foreground => pace::infer_pace_candidates(&calls),
         };
         let scripts = paces.map(|pace| match pace {
-            Pace::Pool(workers, extra) => Some(Script::new(&calls, workers, extra, trace.span)),
+            Pace::Pool(workers, extra) => Some(PoolReplayScript::new(&calls, workers, extra, trace.span)),
             _ => None,
         });
-        retries::link_repeats(&mut calls);
+        retries::link_repeated_calls(&mut calls);
         let rejected = || calls.iter().filter(|call| call.is_rejected);
         let repeated = rejected().filter(|call| call.work_item.is_some()).count();
-        let repeats_rejected = retries == Retries::Never && 2 * repeated > rejected().count();
-        let is_foreground = kind == SenderKind::Foreground;
+        let repeats_rejected = retries == RetryPolicy::Never && 2 * repeated > rejected().count();
+        let is_foreground = kind == LoggedClientKind::Foreground;
         let logged_work = match (paces[0], &scripts[0]) {
             (Pace::Pool(workers, extra), Some(script)) => {
                 let served = extra.served + script.pause;
                 let rejected = extra.rejected + script.pause;
                 Pace::LoggedWork(workers, ExtraPause { served, rejected })
             }
-            _ if is_foreground => pace::logged_work(&calls),
+            _ if is_foreground => pace::pace_with_least_load(&calls),
             _ => Pace::Open,
         };
         Self {
@@ -110,45 +110,45 @@ impl Sender {
         }
     }
 
-    pub(super) fn pool(&self) -> Option<Pool> {
+    pub(super) fn as_worker_pool(&self) -> Option<WorkerPool> {
         let Pace::Pool(workers, extra) = self.paces[0] else { return None };
-        Some(Pool {
+        Some(WorkerPool {
             classes: self.calls.iter().map(|call| call.job.class as usize).collect(),
             workers,
             pause: self.scripts[0].as_ref()?.pause + extra.served,
-            retries: (self.retries != Retries::Unknown).then_some(self.retries != Retries::Never),
+            retries: (self.retries != RetryPolicy::Unknown).then_some(self.retries != RetryPolicy::Never),
         })
     }
 
-    fn scaled(&self, workers: usize) -> usize {
+    fn scaled_worker_count(&self, workers: usize) -> usize {
         (workers as f64 * self.factor).ceil() as usize
     }
 
     /// The client's peak number of concurrent calls: the logged peak or the largest inferred worker
     /// count, whichever is higher.
-    pub(super) fn most_in_flight(&self) -> usize {
+    pub(super) fn max_concurrent_calls(&self) -> usize {
         let workers = self.paces.iter().filter_map(|pace| match pace {
             Pace::Pool(workers, _) | Pace::Capped(workers) => Some(*workers),
             _ => None,
         });
-        self.scaled(workers.fold(self.peak_in_flight, usize::max))
+        self.scaled_worker_count(workers.fold(self.peak_in_flight, usize::max))
     }
 
     /// Whether the opposite assumption about retries could change `run`: the client gets a 429
     /// there, and the log does not show whether it retries.
-    pub(super) fn might_retry_otherwise(&self, reading: LogReading, run: &Run) -> bool {
-        self.behaviour(reading) != self.behaviour(LogReading { swaps_retries: true, ..reading })
+    pub(super) fn depends_on_retry_assumption(&self, reading: ClientAssumptions, run: &RunResults) -> bool {
+        self.behaviour(reading) != self.behaviour(ClientAssumptions { swaps_retries: true, ..reading })
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
     }
 
     /// Whether the client waits longer in this run than it was seen to wait in the log.
-    pub(super) fn might_give_up(&self, run: &Run) -> bool {
+    pub(super) fn might_time_out(&self, run: &RunResults) -> bool {
         self.shortest_timeout.is_some_and(|timeout| {
-            self.classes.iter().any(|class| run.tallies[*class].has_waited(timeout))
+            self.classes.iter().any(|class| run.tallies[*class].may_have_waited_longer_than(timeout))
         })
     }
 
-    pub(super) fn behaviour(&self, reading: LogReading) -> ClientBehaviour {
+    pub(super) fn behaviour(&self, reading: ClientAssumptions) -> ClientBehaviour {
         // If the log does not tell, assume that a worker pool retries, because most use client-go.
         let is_pool = self.scripts[0].is_some();
         let pace = self.paces.get(reading.pace).copied().unwrap_or(self.logged_work);
@@ -158,38 +158,38 @@ impl Sender {
         ClientBehaviour {
             pace,
             patience: match self.retries {
-                Retries::Within(time) => time,
-                Retries::Unknown if is_pool != reading.swaps_retries => u64::MAX,
-                Retries::Never if may_retry && reading.swaps_retries => u64::MAX,
-                Retries::Unknown | Retries::Never => 0,
+                RetryPolicy::Within(time) => time,
+                RetryPolicy::Unknown if is_pool != reading.swaps_retries => u64::MAX,
+                RetryPolicy::Never if may_retry && reading.swaps_retries => u64::MAX,
+                RetryPolicy::Unknown | RetryPolicy::Never => 0,
             },
             timeout: if reading.gives_up { self.shortest_timeout } else { None },
         }
     }
 
-    pub(super) fn client(&self, reading: LogReading, end: u64) -> Client<'_> {
+    pub(super) fn to_simulated_client(&self, reading: ClientAssumptions, end: u64) -> Client<'_> {
         let ClientBehaviour { pace, patience, timeout } = self.behaviour(reading);
         let (workers, mut extra_pause) = match pace {
             Pace::Open => (UNLIMITED, ExtraPause::default()),
-            Pace::Capped(workers) => (self.scaled(workers), ExtraPause::default()),
+            Pace::Capped(workers) => (self.scaled_worker_count(workers), ExtraPause::default()),
             Pace::Pool(workers, extra) | Pace::LoggedWork(workers, extra) => {
-                (self.scaled(workers), extra)
+                (self.scaled_worker_count(workers), extra)
             }
         };
         let script = self.scripts.get(reading.pace).and_then(Option::as_ref);
-        if script.is_some() && self.retries == Retries::Unknown && patience == 0 {
+        if script.is_some() && self.retries == RetryPolicy::Unknown && patience == 0 {
             extra_pause.rejected += ASSUMED_BACKOFF;
         }
         let skips_repeats = matches!(pace, Pace::LoggedWork(..));
-        let tasks: Box<dyn Iterator<Item = Task<'_>>> = match script {
+        let tasks: Box<dyn Iterator<Item = WorkerTask<'_>>> = match script {
             Some(script) => Box::new(script.tasks(self.factor)),
-            None => Box::new(self.calls.iter().map(move |call| Task {
+            None => Box::new(self.calls.iter().map(move |call| WorkerTask {
                 rest: Box::new(call.watch.iter().copied()),
                 end: call.deadline,
                 deadline: call.deadline,
                 needs_success: true,
                 work_item: if skips_repeats { call.work_item } else { None },
-                ..Task::single(call.start, call.job)
+                ..WorkerTask::single(call.start, call.job)
             })),
         };
         Client { tasks, workers, extra_pause, patience, timeout: timeout.unwrap_or(u64::MAX), end }
@@ -200,7 +200,7 @@ impl Sender {
     /// creating bursts.
     pub(super) fn scale(
         &mut self,
-        factor: impl Fn(&Call) -> f64,
+        factor: impl Fn(&ClientCall) -> f64,
         end: u64,
         random: &mut fastrand::Rng,
     ) {
@@ -213,7 +213,7 @@ impl Sender {
                     _ => random.u64(latest.saturating_sub(SECOND)..latest),
                 };
                 let work_item = if copy == 0 { call.work_item } else { None };
-                self.calls.push(Call { start, work_item, ..call });
+                self.calls.push(ClientCall { start, work_item, ..call });
             }
         }
         self.calls.sort_by_key(|call| call.start);

@@ -7,17 +7,17 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
-use super::Call;
+use super::ClientCall;
 use crate::simulate::clients::ExtraPause;
 
 /// At most this many intervals are sampled to compute a median and a spread.
 const SAMPLES: usize = 400;
 /// Stepping by this fraction samples evenly, and avoids aliasing with periodic traffic.
 const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
-/// [`Gaps::spread`] of a normal distribution, in standard deviations.
+/// [`IntervalStats::spread`] of a normal distribution, in standard deviations.
 const NORMAL_SPREAD: f64 = 0.66;
 
-pub(super) struct Timing {
+pub(super) struct CallTimes {
     /// `starts` and `ends` are sorted independently.
     starts: Vec<u64>,
     ends: Vec<u64>,
@@ -25,7 +25,7 @@ pub(super) struct Timing {
 
 /// Statistics of time intervals, in microseconds.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Gaps {
+pub(super) struct IntervalStats {
     pub(super) median: f64,
     /// The mean absolute deviation from the median, ignoring the 10 % of values that deviate most.
     pub(super) spread: f64,
@@ -39,7 +39,7 @@ pub(super) fn median(values: impl Iterator<Item = f64>) -> f64 {
     }
 }
 
-impl Gaps {
+impl IntervalStats {
     pub(super) fn between(from: &[u64], to: &[u64]) -> Self {
         let index = |sample: usize| match to.len() <= SAMPLES {
             true => sample,
@@ -60,8 +60,8 @@ impl Gaps {
     }
 }
 
-impl Timing {
-    pub(super) fn new(calls: &[Call], extra: ExtraPause) -> Self {
+impl CallTimes {
+    pub(super) fn new(calls: &[ClientCall], extra: ExtraPause) -> Self {
         let mut ends: Vec<_> =
             calls.iter().map(|it| it.end + extra.after(it.is_rejected)).collect();
         ends.sort_unstable();
@@ -73,7 +73,7 @@ impl Timing {
     }
 
     /// A percentile of the number of calls in flight, measured just after each start.
-    pub(super) fn in_flight(&self, percent: usize) -> usize {
+    pub(super) fn in_flight_percentile(&self, percent: usize) -> usize {
         let mut ended = 0;
         let counts = self.starts.iter().enumerate().map(|(number, start)| {
             ended += self.ends[ended..number].iter().take_while(|end| *end <= start).count();
@@ -83,36 +83,36 @@ impl Timing {
     }
 
     /// The pauses between calls, assuming this many workers. There must be more calls than workers.
-    pub(super) fn pauses(&self, workers: usize) -> Gaps {
-        Gaps::between(&self.ends, &self.starts[workers..])
+    pub(super) fn pause_stats(&self, workers: usize) -> IntervalStats {
+        IntervalStats::between(&self.ends, &self.starts[workers..])
     }
 
     /// Statistics of the time from the start of call `i` to the start of call `i + calls`.
-    pub(super) fn periods(&self, calls: usize) -> Gaps {
-        Gaps::between(&self.starts, &self.starts[calls..])
+    pub(super) fn start_interval_stats(&self, calls: usize) -> IntervalStats {
+        IntervalStats::between(&self.starts, &self.starts[calls..])
     }
 
     /// Whether the next round of calls starts on time even after the slowest responses, which
-    /// indicates a timer. [`Gaps::spread`] ignores these outliers, but they are the only evidence
-    /// if most calls are rejected at once.
-    pub(super) fn ignores_slowest(&self, round: usize) -> bool {
+    /// indicates a timer. [`IntervalStats::spread`] ignores these outliers, but they are the only
+    /// evidence if most calls are rejected at once.
+    pub(super) fn keeps_schedule_after_slow_responses(&self, round: usize) -> bool {
         let mut slowest = Vec::from_iter(0..self.count() - round);
         slowest.sort_by_key(|it| Reverse(self.ends[*it] - self.starts[*it]));
         slowest.truncate(slowest.len() / round);
-        let deviation = |from: &[u64], usual: Gaps| {
+        let deviation = |from: &[u64], usual: IntervalStats| {
             let gaps = slowest.iter().map(|it| self.starts[it + round] as f64 - from[*it] as f64);
             median(gaps.map(|gap| (gap - usual.median).abs()))
         };
-        2.0 * deviation(&self.starts, self.periods(round))
-            < deviation(&self.ends, self.pauses(round))
+        2.0 * deviation(&self.starts, self.start_interval_stats(round))
+            < deviation(&self.ends, self.pause_stats(round))
     }
 
     /// The size of the opening burst, if it is distinct and within `sizes`. Workers that start
     /// together reveal their number this way.
-    pub(super) fn first_burst(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
+    pub(super) fn first_burst_size(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
         let silence = |size: usize| self.starts[size] - self.starts[size - 1];
         let size = (1..self.count()).take(*sizes.end()).max_by_key(|size| silence(*size))?;
-        let (length, usual) = (self.starts[size - 1] - self.starts[0], self.periods(size).median);
+        let (length, usual) = (self.starts[size - 1] - self.starts[0], self.start_interval_stats(size).median);
         let is_clear = (length as f64) < usual / 2.0 && silence(size) as f64 > usual / 4.0;
         (is_clear && sizes.contains(&size)).then_some(size)
     }
@@ -120,7 +120,7 @@ impl Timing {
     /// Measures how irregular the start times are over windows of `calls` calls: 1 for random
     /// arrivals, more for bursts, and less for a steady rate.
     pub(super) fn dispersion(&self, calls: usize) -> f64 {
-        let periods = self.periods(calls);
+        let periods = self.start_interval_stats(calls);
         periods.dispersion(periods.median / calls as f64)
     }
 }

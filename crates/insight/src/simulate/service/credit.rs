@@ -14,13 +14,13 @@ use apf::queueset::{self, Arrived, Configuration, Effect, Effects, Finished, Int
 use apf::seating::{Allotment, Seating};
 
 use super::Arrival;
-use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, micros, moment};
-use crate::simulate::plan::Plan;
-use crate::trace::{Logged, Outcome};
+use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, moment_to_micros, moment_from_micros};
+use crate::simulate::plan::RoutingPlan;
+use crate::trace::{LoggedRequest, Outcome};
 
 /// The execution time that the replay attributes to a served request.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Credit {
+pub(super) struct ExecutionEstimate {
     /// The time from the request's dispatch to its end; `None` if the replay never dispatched it.
     pub(super) micros: Option<u32>,
     /// Whether the level had free seats when the request arrived, so that it did not wait.
@@ -29,7 +29,7 @@ pub(super) struct Credit {
 
 /// A request that is queued or executing in a priority level.
 #[derive(Debug, Clone, Copy)]
-struct Entered {
+struct InFlightRequest {
     level: usize,
     id: RequestId,
     seats: u64,
@@ -44,37 +44,37 @@ enum Event {
     FreeLingeringSeats(usize),
 }
 
-struct Replay {
+struct DispatchReplay {
     seating: Seating,
     /// The priority levels. The data that they store with each request is its index in the log.
     levels: Vec<Level<usize>>,
-    places: indexmap::IndexMap<usize, Entered, foldhash::fast::RandomState>,
+    places: indexmap::IndexMap<usize, InFlightRequest, foldhash::fast::RandomState>,
     /// The executing requests that had to wait first, and so may be swapped with a queued request.
     /// Each is (level, seats, dispatch time, index in the log).
     tradable: BTreeSet<(usize, u64, u64, usize)>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     adjustment: u64,
-    credits: Vec<Credit>,
+    credits: Vec<ExecutionEstimate>,
 }
 
 /// Replays one server's log, and returns the estimated execution time of each request.
-pub(super) fn credits(plan: &Plan<'_>, logged: &[Logged], arrivals: &[Arrival]) -> Vec<Credit> {
+pub(super) fn estimate_execution_times(plan: &RoutingPlan<'_>, logged: &[LoggedRequest], arrivals: &[Arrival]) -> Vec<ExecutionEstimate> {
     let seating = plan.configuration.seating.clone();
-    let levels = seating.levels().values().map(|it| Level::new(moment(0), without_rejections(it)));
-    let mut replay = Replay {
+    let levels = seating.levels().values().map(|it| Level::new(moment_from_micros(0), never_rejecting_configuration(it)));
+    let mut replay = DispatchReplay {
         levels: levels.collect(),
         seating,
         places: indexmap::IndexMap::default(),
         tradable: BTreeSet::new(),
         events: BinaryHeap::new(),
         adjustment: FIRST_ADJUSTMENT,
-        credits: vec![Credit::default(); logged.len()],
+        credits: vec![ExecutionEstimate::default(); logged.len()],
     };
     for (number, (request, (now, job))) in logged.iter().zip(arrivals).enumerate() {
         if let (Outcome::Served, Some(duration)) = (request.outcome, request.duration) {
             replay.advance(Some(*now));
             let placed = plan.route(job.class).placed;
-            let (work, hash) = (plan.work(job), placed.route.flow_hash);
+            let (work, hash) = (plan.work_estimate(job), placed.route.flow_hash);
             replay.arrive(*now, placed.level_index, queueset::Arrival { work, hash, data: number });
             replay.events.push(Reverse((now + u64::from(duration), Event::End(number))));
         }
@@ -85,7 +85,7 @@ pub(super) fn credits(plan: &Plan<'_>, logged: &[Logged], arrivals: &[Arrival]) 
 
 /// Returns the level's configuration, changed so that it never rejects, because only served
 /// requests are replayed.
-fn without_rejections(level: &Allotment) -> Configuration {
+fn never_rejecting_configuration(level: &Allotment) -> Configuration {
     let configuration = level.configuration();
     let intake = match configuration.intake {
         Intake::Queue { dealer, .. } => Intake::Queue { dealer, queue_length_limit: u64::MAX },
@@ -94,15 +94,15 @@ fn without_rejections(level: &Allotment) -> Configuration {
     Configuration { intake, ..configuration }
 }
 
-impl Replay {
+impl DispatchReplay {
     fn arrive(&mut self, now: u64, level: usize, arrival: queueset::Arrival<usize>) {
         let (number, seats, mut effects) = (arrival.data, arrival.work.max_seats(), Effects::new());
-        let arrived = self.levels[level].arrive(moment(now), arrival, &mut effects);
+        let arrived = self.levels[level].arrive(moment_from_micros(now), arrival, &mut effects);
         self.credits[number].had_room = matches!(arrived, Arrived::Executing(_));
         if let Arrived::Executing(id) | Arrived::Queued(id) = arrived {
-            self.places.insert(number, Entered { level, id, seats, dispatched: None });
+            self.places.insert(number, InFlightRequest { level, id, seats, dispatched: None });
         }
-        self.settle(now, level, &effects);
+        self.start_dispatched_requests(now, level, &effects);
     }
 
     /// Handles the events up to `until`, or all events.
@@ -111,65 +111,65 @@ impl Replay {
             let event = self.events.peek().map(|Reverse(event)| *event);
             let event = event.filter(|(at, _)| until.is_none_or(|until| *at <= until));
             if event.map(|(at, _)| at).or(until).is_some_and(|next| self.adjustment < next) {
-                self.adjust();
+                self.adjust_seat_limits();
                 continue;
             }
             let Some((now, event)) = event else { return };
             self.events.pop();
             match event {
-                Event::End(number) => self.end(now, number),
+                Event::End(number) => self.finish_request(now, number),
                 Event::FreeLingeringSeats(level) => {
                     let mut effects = Effects::new();
-                    self.levels[level].advance(moment(now), &mut effects);
-                    self.settle(now, level, &effects);
+                    self.levels[level].advance(moment_from_micros(now), &mut effects);
+                    self.start_dispatched_requests(now, level, &effects);
                 }
             }
         }
     }
 
-    fn end(&mut self, now: u64, number: usize) {
+    fn finish_request(&mut self, now: u64, number: usize) {
         let Some(place) = self.places.swap_remove(&number) else { return };
-        let (place, holder) = self.trade(place).unwrap_or((place, number));
+        let (place, holder) = self.swap_with_dispatched_request(place).unwrap_or((place, number));
         let (level, mut effects) = (&mut self.levels[place.level], Effects::new());
         if let Some(dispatched) = place.dispatched {
             self.tradable.remove(&(place.level, place.seats, dispatched, holder));
             self.credits[number].micros = u32::try_from(now - dispatched).ok();
-            if let Finished::Lingering { until } = level.finish(moment(now), place.id, &mut effects)
+            if let Finished::Lingering { until } = level.finish(moment_from_micros(now), place.id, &mut effects)
             {
-                self.events.push(Reverse((micros(until), Event::FreeLingeringSeats(place.level))));
+                self.events.push(Reverse((moment_to_micros(until), Event::FreeLingeringSeats(place.level))));
             }
         } else {
-            level.cancel(moment(now), place.id, &mut effects);
+            level.cancel(moment_from_micros(now), place.id, &mut effects);
         }
-        self.settle(now, place.level, &effects);
+        self.start_dispatched_requests(now, place.level, &effects);
     }
 
     /// If `own` reaches its logged end while it is still queued, the replay has dispatched another
     /// request in its place. Moves that other request back into the queue, and returns its former
     /// entry and its index.
-    fn trade(&mut self, own: Entered) -> Option<(Entered, usize)> {
-        let Entered { level, seats, dispatched: None, .. } = own else { return None };
+    fn swap_with_dispatched_request(&mut self, own: InFlightRequest) -> Option<(InFlightRequest, usize)> {
+        let InFlightRequest { level, seats, dispatched: None, .. } = own else { return None };
         let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);
         let (.., other) = *self.tradable.range(alike).next_back()?;
         *self.levels[level].data_mut(own.id)? = other;
         Some((self.places.insert(other, own)?, other))
     }
 
-    fn adjust(&mut self) {
+    fn adjust_seat_limits(&mut self) {
         let now = self.adjustment;
-        let mut demands = self.levels.iter_mut().map(|level| level.end_period(moment(now)));
+        let mut demands = self.levels.iter_mut().map(|level| level.end_period(moment_from_micros(now)));
         self.seating.adjust(|_| demands.next().unwrap_or_default());
         let configurations: Vec<_> =
-            self.seating.levels().values().map(without_rejections).collect();
+            self.seating.levels().values().map(never_rejecting_configuration).collect();
         for (level, configuration) in configurations.into_iter().enumerate() {
             let mut effects = Effects::new();
-            self.levels[level].reconfigure(moment(now), configuration, &mut effects);
-            self.settle(now, level, &effects);
+            self.levels[level].reconfigure(moment_from_micros(now), configuration, &mut effects);
+            self.start_dispatched_requests(now, level, &effects);
         }
         self.adjustment += PERIOD;
     }
 
-    fn settle(&mut self, now: u64, level: usize, effects: &Effects<usize>) {
+    fn start_dispatched_requests(&mut self, now: u64, level: usize, effects: &Effects<usize>) {
         for effect in effects {
             if let Effect::Dispatched { id, .. } = *effect
                 && let Some(&mut number) = self.levels[level].data_mut(id)

@@ -7,12 +7,12 @@ mod work;
 
 use std::collections::BTreeMap;
 
-use self::credit::Credit;
-use self::work::Executed;
-use super::plan::{Job, Plan};
-use super::slowdown::Slowdown;
+use self::credit::ExecutionEstimate;
+use self::work::ExecutionMicros;
+use super::plan::{SimulatedRequest, RoutingPlan};
+use super::slowdown::SlowdownModel;
 use super::{Error, ServiceTimes};
-use crate::trace::{Basis, Logged, Outcome, SECOND, Trace};
+use crate::trace::{ServiceTimeSource, LoggedRequest, Outcome, SECOND, Trace};
 
 /// A request's estimated service time is capped at its duration. The excess is redistributed to
 /// other requests in this many iterations.
@@ -22,12 +22,12 @@ const RESCALINGS: usize = 8;
 const OWN_GROUP_MIN: usize = 20;
 
 /// A request's arrival time in microseconds, and the request.
-pub(super) type Arrival = (u64, Job);
+pub(super) type Arrival = (u64, SimulatedRequest);
 
 /// Requests with the same level, verb, resource and scope, which are assumed to have similar
 /// service times.
 #[derive(Debug, Clone, Default)]
-struct Group {
+struct SimilarRequests {
     /// `credit` sums the estimated execution times of the requests in `unknown`. `credited` counts
     /// the requests that have such an estimate.
     credit: f64,
@@ -39,23 +39,23 @@ struct Group {
 
 /// The service times that were inferred from a log, and how they depend on concurrency.
 #[derive(Default)]
-pub(super) struct Inferred {
+pub(super) struct InferredServiceTimes {
     /// The requests of each server.
     pub(super) servers: Vec<Vec<Arrival>>,
-    pub(super) executed: Vec<Executed>,
-    pub(super) slowdown: Slowdown,
+    pub(super) executed: Vec<ExecutionMicros>,
+    pub(super) slowdown: SlowdownModel,
     pub(super) sources: ServiceTimes,
 }
 
-pub(super) fn infer(
+pub(super) fn infer_service_times(
     trace: &Trace,
-    base: &Plan<'_>,
+    base: &RoutingPlan<'_>,
     random: &mut fastrand::Rng,
-) -> Result<Inferred, Error> {
-    let (group_of, count) = groups(trace, base);
-    let Inferred { mut servers, executed, mut sources, .. } =
-        of_served(trace, base, &group_of, count);
-    let slowdown = work::fit(trace, &executed, &group_of, &mut servers);
+) -> Result<InferredServiceTimes, Error> {
+    let (group_of, count) = group_similar_classes(trace, base);
+    let InferredServiceTimes { mut servers, executed, mut sources, .. } =
+        service_times_of_served_requests(trace, base, &group_of, count);
+    let slowdown = work::fit_and_remove_slowdown(trace, &executed, &group_of, &mut servers);
     let logged = || trace.servers.iter().flat_map(|server| &server.requests);
     let mut samples = vec![Vec::new(); count];
     for (_, (_, job)) in logged().zip(servers.iter().flatten()).filter(|it| has_service_time(it.0))
@@ -66,33 +66,33 @@ pub(super) fn infer(
     for (request, (_, job)) in logged().zip(servers.iter_mut().flatten()) {
         if !has_service_time(request) {
             let alike = &samples[group_of[job.class as usize]];
-            job.service = draw(alike, &all, base, job.class, random, &mut sources)?;
+            job.service = sample_service_time(alike, &all, base, job.class, random, &mut sources)?;
         }
     }
-    Ok(Inferred { servers, executed, slowdown, sources })
+    Ok(InferredServiceTimes { servers, executed, slowdown, sources })
 }
 
 /// How long each request of each server executed, in microseconds.
-pub(crate) fn executed(trace: &Trace, base: &Plan<'_>) -> Vec<Executed> {
-    let (group_of, count) = groups(trace, base);
-    of_served(trace, base, &group_of, count).executed
+pub(crate) fn execution_times(trace: &Trace, base: &RoutingPlan<'_>) -> Vec<ExecutionMicros> {
+    let (group_of, count) = group_similar_classes(trace, base);
+    service_times_of_served_requests(trace, base, &group_of, count).executed
 }
 
 /// The service times of the served requests, not yet adjusted for concurrency.
-fn of_served(trace: &Trace, base: &Plan<'_>, group_of: &[usize], count: usize) -> Inferred {
-    let mut inferred = Inferred::default();
+fn service_times_of_served_requests(trace: &Trace, base: &RoutingPlan<'_>, group_of: &[usize], count: usize) -> InferredServiceTimes {
+    let mut inferred = InferredServiceTimes::default();
     for server in &trace.servers {
         let mut arrivals: Vec<Arrival> =
-            server.requests.iter().map(|it| (it.arrival, base.job(it))).collect();
-        let mut credits = credit::credits(base, &server.requests, &arrivals);
-        let mut groups = vec![Group::default(); count];
+            server.requests.iter().map(|it| (it.arrival, base.simulated_request(it))).collect();
+        let mut credits = credit::estimate_execution_times(base, &server.requests, &arrivals);
+        let mut groups = vec![SimilarRequests::default(); count];
         for (number, (request, credit)) in server.requests.iter().zip(&mut credits).enumerate() {
             let group = &mut groups[group_of[request.class as usize]];
             if let Some(service) = group.add(number, request, *credit, &mut inferred.sources) {
                 (arrivals[number].1.service, credit.micros) = (service, Some(service));
             }
         }
-        groups.iter().for_each(|group| group.share_out(&mut arrivals));
+        groups.iter().for_each(|group| group.assign_mean_service_time(&mut arrivals));
         let executed =
             credits.iter().zip(&arrivals).map(|(it, (_, job))| it.micros.unwrap_or(job.service));
         inferred.executed.push(executed.collect());
@@ -101,14 +101,14 @@ fn of_served(trace: &Trace, base: &Plan<'_>, group_of: &[usize], count: usize) -
     inferred
 }
 
-fn has_service_time(request: &Logged) -> bool {
+fn has_service_time(request: &LoggedRequest) -> bool {
     request.outcome == Outcome::Served
-        && (request.duration.is_some() || request.basis != Basis::Unknown)
+        && (request.duration.is_some() || request.basis != ServiceTimeSource::Unknown)
 }
 
 /// Groups the request classes that should have similar service times. Returns each class's group
 /// index, and the number of groups.
-fn groups(trace: &Trace, plan: &Plan<'_>) -> (Vec<usize>, usize) {
+fn group_similar_classes(trace: &Trace, plan: &RoutingPlan<'_>) -> (Vec<usize>, usize) {
     let (mut numbers, mut served) = (BTreeMap::new(), vec![0; plan.classes.len()]);
     for request in trace.servers.iter().flat_map(|server| &server.requests) {
         served[request.class as usize] += usize::from(has_service_time(request));
@@ -127,14 +127,14 @@ fn groups(trace: &Trace, plan: &Plan<'_>) -> (Vec<usize>, usize) {
     (classes.collect(), numbers.len())
 }
 
-impl Group {
+impl SimilarRequests {
     /// Returns the request's service time if it is known. A served request that may have been
     /// queued is added to `unknown` instead.
     fn add(
         &mut self,
         number: usize,
-        request: &Logged,
-        credit: Credit,
+        request: &LoggedRequest,
+        credit: ExecutionEstimate,
         sources: &mut ServiceTimes,
     ) -> Option<u32> {
         if !has_service_time(request) {
@@ -142,11 +142,11 @@ impl Group {
         }
         let duration = request.duration.unwrap_or(request.service);
         let (known, count) = match request.basis {
-            Basis::ServerLog => (Some(request.service), &mut sources.server_log),
-            Basis::Annotation => (Some(request.service), &mut sources.annotated),
-            Basis::WatchMetrics => (Some(request.service), &mut sources.inferred),
-            Basis::Unknown if credit.had_room => (Some(duration), &mut sources.without_wait),
-            Basis::Unknown => (None, &mut sources.inferred),
+            ServiceTimeSource::ServerLog => (Some(request.service), &mut sources.server_log),
+            ServiceTimeSource::Annotation => (Some(request.service), &mut sources.annotated),
+            ServiceTimeSource::WatchMetrics => (Some(request.service), &mut sources.inferred),
+            ServiceTimeSource::Unknown if credit.had_room => (Some(duration), &mut sources.without_wait),
+            ServiceTimeSource::Unknown => (None, &mut sources.inferred),
         };
         *count += 1;
         if let (None, Some(micros)) = (known, credit.micros) {
@@ -158,7 +158,7 @@ impl Group {
 
     /// Sets the service time of each request in `unknown` to the group's mean estimate, capped at
     /// the request's duration.
-    fn share_out(&self, arrivals: &mut [Arrival]) {
+    fn assign_mean_service_time(&self, arrivals: &mut [Arrival]) {
         // If the replay dispatched none of these requests, their whole durations count as service.
         let mut each =
             if self.credited > 0.0 { self.credit / self.credited } else { u32::MAX.into() };
@@ -175,10 +175,10 @@ impl Group {
 
 /// Picks a service time for a request that was rejected or has no duration. Prefers a similar
 /// request's time, then the FlowSchema's mean in the metrics, then any request's time.
-fn draw(
+fn sample_service_time(
     alike: &[u32],
     all: &[u32],
-    plan: &Plan<'_>,
+    plan: &RoutingPlan<'_>,
     class: u32,
     random: &mut fastrand::Rng,
     sources: &mut ServiceTimes,

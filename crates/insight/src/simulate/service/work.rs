@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::Arrival;
-use crate::simulate::slowdown::{CURVES, Concurrency, Curve, Estimate, Sample, Slowdown};
+use crate::simulate::slowdown::{CURVES, ConcurrencyTimeline, SlowdownCurve, ServiceTimeEstimate, ExecutionSample, SlowdownModel};
 use crate::trace::Trace;
 
 /// A group of similar requests needs this many served requests to get its own slowdown curve.
@@ -12,7 +12,7 @@ const CURVE_SAMPLES_MIN: usize = 20;
 
 /// The execution time of each request of one server, in microseconds; 0 for a request that did not
 /// execute.
-pub(super) type Executed = Vec<u32>;
+pub(super) type ExecutionMicros = Vec<u32>;
 
 struct Execution {
     number: usize,
@@ -22,7 +22,7 @@ struct Execution {
 
 fn executions<'a>(
     trace: &'a Trace,
-    executed: &'a [Executed],
+    executed: &'a [ExecutionMicros],
     server: usize,
 ) -> impl Iterator<Item = Execution> + 'a {
     let requests = trace.servers[server].requests.iter().zip(&executed[server]).enumerate();
@@ -34,26 +34,26 @@ fn executions<'a>(
 
 /// Fits curves of service time against concurrency. Then removes the fitted slowdown from the
 /// service times in `servers`, so that the simulation can apply its own.
-pub(super) fn fit(
+pub(super) fn fit_and_remove_slowdown(
     trace: &Trace,
-    executed: &[Executed],
+    executed: &[ExecutionMicros],
     group_of: &[usize],
     servers: &mut [Vec<Arrival>],
-) -> Slowdown {
+) -> SlowdownModel {
     let of = |server| executions(trace, executed, server);
-    let mut slowdown = choose_curves((0..servers.len()).flat_map(of), group_of);
+    let mut slowdown = assign_slowdown_curves((0..servers.len()).flat_map(of), group_of);
     for index in 0..=slowdown.curve_of.iter().max().map_or(0, |last| usize::from(*last)) {
         let own = |server| of(server).filter(|it| slowdown.curve_of(it.class) == index);
-        let crowd = |server| of(server).filter(|it| slowdown.slows(it.class, index));
+        let crowd = |server| of(server).filter(|it| slowdown.counts_towards_concurrency(it.class, index));
         let concurrencies: Vec<_> = (0..servers.len())
-            .map(|server| Concurrency::new(crowd(server).map(|it| it.time)))
+            .map(|server| ConcurrencyTimeline::new(crowd(server).map(|it| it.time)))
             .collect();
         let mut samples = Vec::new();
         for (server, concurrency) in concurrencies.iter().enumerate() {
             let (share, most) = (concurrency.integral(f64::recip), executed[server].len() as f64);
             samples.extend(own(server).map(|Execution { class, time, .. }| {
                 let micros = (time.end - time.start) as f64;
-                Sample {
+                ExecutionSample {
                     group: group_of[class as usize] as u32,
                     micros: micros as f32,
                     concurrency: (micros / share(&time)).clamp(1.0, most) as f32,
@@ -61,9 +61,9 @@ pub(super) fn fit(
                 }
             }));
         }
-        let curve = Curve::fit(samples);
+        let curve = SlowdownCurve::fit(samples);
         for (server, concurrency) in concurrencies.iter().enumerate().filter(|_| !curve.is_flat()) {
-            let work = concurrency.integral(|at| curve.factor(at, Estimate::LIKELY).recip());
+            let work = concurrency.integral(|at| curve.slowdown_factor(at, ServiceTimeEstimate::LIKELY).recip());
             for Execution { number, time, .. } in own(server) {
                 servers[server][number].1.service = work(&time).round() as u32;
             }
@@ -75,7 +75,7 @@ pub(super) fn fit(
 
 /// Assigns a slowdown curve and a weight to each request class. The groups with the most total
 /// execution time get their own curves, and the rest share the first.
-fn choose_curves(executions: impl Iterator<Item = Execution>, group_of: &[usize]) -> Slowdown {
+fn assign_slowdown_curves(executions: impl Iterator<Item = Execution>, group_of: &[usize]) -> SlowdownModel {
     let mut times = vec![Vec::new(); group_of.len()];
     for Execution { class, time, .. } in executions {
         times[group_of[class as usize]].push((time.end - time.start) as u32);
@@ -91,10 +91,10 @@ fn choose_curves(executions: impl Iterator<Item = Execution>, group_of: &[usize]
     });
     let weights: Vec<u32> = weights.collect();
     let curve = |group| heaviest.iter().position(|it| it == group).map_or(0, |rank| rank as u8 + 1);
-    let mut slowdown = Slowdown {
+    let mut slowdown = SlowdownModel {
         curve_of: group_of.iter().map(curve).collect(),
         weights: group_of.iter().map(|group| weights[*group]).collect(),
-        ..Slowdown::default()
+        ..SlowdownModel::default()
     };
     for (least, group) in slowdown.least_weights[1..].iter_mut().zip(&heaviest) {
         *least = weights[*group] / 2;

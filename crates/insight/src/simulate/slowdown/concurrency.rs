@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 /// Each time at which the number of executing requests changes, with the new number.
-pub(in crate::simulate) struct Concurrency(Vec<(u64, u32)>);
+pub(in crate::simulate) struct ConcurrencyTimeline(Vec<(u64, u32)>);
 
-impl Concurrency {
+impl ConcurrencyTimeline {
     pub(in crate::simulate) fn new(executions: impl Iterator<Item = Range<u64>>) -> Self {
         const START: u32 = 0;
         let mut steps: Vec<_> =

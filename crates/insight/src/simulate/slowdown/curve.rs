@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Estimate;
+use super::ServiceTimeEstimate;
 
 const BINS_PER_DOUBLING: f64 = 2.0;
 const BIN_SAMPLES_MIN: usize = 4;
@@ -30,7 +30,7 @@ const ROUNDS: usize = 4;
 /// One data point for the fit: a served request's execution time and the concurrency that it ran
 /// at.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::simulate) struct Sample {
+pub(in crate::simulate) struct ExecutionSample {
     /// The index of the request's group. Requests in a group are assumed to need similar work.
     pub(in crate::simulate) group: u32,
     pub(in crate::simulate) micros: f32,
@@ -43,17 +43,17 @@ pub(in crate::simulate) struct Sample {
 
 /// The slowdown at each concurrency. The default curve has no data and no slowdown.
 #[derive(Debug, Default)]
-pub(in crate::simulate) struct Curve {
+pub(in crate::simulate) struct SlowdownCurve {
     /// The points between which the curve interpolates, sorted by concurrency. The first has a
     /// slowdown factor of 1.
-    knots: Vec<Knot>,
+    knots: Vec<CurvePoint>,
     drift: f64,
     /// The mean service time at the lowest observed concurrency.
     pub(in crate::simulate) micros: f64,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Knot {
+struct CurvePoint {
     concurrency: f64,
     factor: f64,
     /// The standard error, relative to the factor.
@@ -66,27 +66,27 @@ fn mean(values: impl Iterator<Item = f64>) -> f64 {
     sum / f64::max(count, 1.0)
 }
 
-impl Curve {
-    pub(in crate::simulate) fn fit(mut samples: Vec<Sample>) -> Self {
+impl SlowdownCurve {
+    pub(in crate::simulate) fn fit(mut samples: Vec<ExecutionSample>) -> Self {
         let mut curve = Self::default();
         if samples.len() < BIN_SAMPLES_MIN {
             return curve;
         }
         samples.sort_by(|a, b| a.concurrency.total_cmp(&b.concurrency));
-        let bins = bins(&samples);
-        let mut sizes = curve.sizes(&bins);
+        let bins = bin_by_concurrency(&samples);
+        let mut sizes = curve.base_service_time_by_group(&bins);
         for _ in 0..if sizes.len() == 1 { 1 } else { ROUNDS } {
-            curve.knots = bins.iter().map(|bin| Knot::new(bin, &sizes)).collect();
-            make_rising(&mut curve.knots);
-            sizes = curve.sizes(&bins);
+            curve.knots = bins.iter().map(|bin| CurvePoint::new(bin, &sizes)).collect();
+            make_non_decreasing(&mut curve.knots);
+            sizes = curve.base_service_time_by_group(&bins);
         }
         curve.micros = mean(samples.iter().map(|sample| sizes[&sample.group]));
-        curve.drift = curve.drift(&samples, &sizes);
+        curve.drift = curve.speed_variation_over_time(&samples, &sizes);
         curve
     }
 
     /// Returns each group's mean service time, with the curve's slowdown divided out.
-    fn sizes(&self, bins: &[&[Sample]]) -> BTreeMap<u32, f64> {
+    fn base_service_time_by_group(&self, bins: &[&[ExecutionSample]]) -> BTreeMap<u32, f64> {
         let mut sums = BTreeMap::<u32, (f64, f64)>::new();
         for (number, bin) in bins.iter().enumerate() {
             let factor = self.knots.get(number).map_or(1.0, |knot| knot.factor);
@@ -100,12 +100,12 @@ impl Curve {
 
     /// Measures how much the server's speed varies over time: the relative standard deviation of
     /// logged from fitted service times, across `PERIODS` parts of the log.
-    fn drift(&self, samples: &[Sample], sizes: &BTreeMap<u32, f64>) -> f64 {
+    fn speed_variation_over_time(&self, samples: &[ExecutionSample], sizes: &BTreeMap<u32, f64>) -> f64 {
         let mut periods = [(0.0, 0.0); PERIODS];
-        for Sample { group, micros, concurrency, time } in samples {
+        for ExecutionSample { group, micros, concurrency, time } in samples {
             let period = &mut periods[((time * PERIODS as f32) as usize).min(PERIODS - 1)];
             period.0 += f64::from(*micros);
-            period.1 += sizes[group] * self.factor((*concurrency).into(), Estimate::LIKELY);
+            period.1 += sizes[group] * self.slowdown_factor((*concurrency).into(), ServiceTimeEstimate::LIKELY);
         }
         let used = || periods.iter().filter(|(_, fitted)| *fitted > 0.0);
         let squares: f64 = used().map(|(logged, fitted)| (logged - fitted).powi(2) / fitted).sum();
@@ -113,20 +113,20 @@ impl Curve {
     }
 
     /// The lowest and the highest concurrency for which the log has enough samples.
-    pub(in crate::simulate) fn seen(&self) -> Option<(f64, f64)> {
+    pub(in crate::simulate) fn observed_concurrency_range(&self) -> Option<(f64, f64)> {
         Some((self.knots.first()?.concurrency, self.knots.last()?.concurrency))
     }
 
     /// The concurrencies at which the curve is trusted: the observed range, plus a margin that
     /// grows with that range.
-    fn known(&self) -> Option<(f64, f64)> {
-        let (least, most) = self.seen()?;
+    fn trusted_concurrency_range(&self) -> Option<(f64, f64)> {
+        let (least, most) = self.observed_concurrency_range()?;
         let reach = (most / least).sqrt().clamp(REACH_MIN, REACH_MAX);
         Some((least / REACH_MIN, most * reach))
     }
 
-    pub(super) fn is_known_at(&self, concurrency: f64) -> bool {
-        self.known().is_none_or(|(least, most)| (least..=most).contains(&concurrency))
+    pub(super) fn covers_concurrency(&self, concurrency: f64) -> bool {
+        self.trusted_concurrency_range().is_none_or(|(least, most)| (least..=most).contains(&concurrency))
     }
 
     pub(in crate::simulate) fn is_flat(&self) -> bool {
@@ -134,19 +134,19 @@ impl Curve {
     }
 
     /// The factor by which a request's service time is multiplied at this concurrency.
-    pub(in crate::simulate) fn factor(&self, concurrency: f64, estimate: Estimate) -> f64 {
-        let (least, most) = self.seen().unwrap_or((concurrency, concurrency));
+    pub(in crate::simulate) fn slowdown_factor(&self, concurrency: f64, estimate: ServiceTimeEstimate) -> f64 {
+        let (least, most) = self.observed_concurrency_range().unwrap_or((concurrency, concurrency));
         let edge = concurrency.clamp(least, most);
-        let (factor, error) = self.interpolated(edge);
+        let (factor, error) = self.interpolate_factor_and_error(edge);
         let inner = if concurrency < edge { most.min(edge * 2.0) } else { least.max(edge / 2.0) };
         let trend = match inner == edge {
             true => 0.0,
-            false => (factor / self.interpolated(inner).0).log(edge / inner).clamp(0.0, 1.0),
+            false => (factor / self.interpolate_factor_and_error(inner).0).log(edge / inner).clamp(0.0, 1.0),
         };
         let followed = |to: f64| factor * (to / edge).powf(trend);
         // Outside the trusted range there are two extremes: the service time stays constant, or the
         // throughput does, so that the service time is proportional to the concurrency.
-        let known = self.known().map_or(edge, |(least, most)| concurrency.clamp(least, most));
+        let known = self.trusted_concurrency_range().map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
         // Far above the trusted range, assume the geometric mean of constant service time and
         // constant throughput, unless the log shows that concurrency causes no slowdown.
@@ -156,18 +156,18 @@ impl Curve {
         let likely = followed(concurrency) * crowding;
         let margin = 1.0 + (ERRORS * error).hypot(self.drift.max(DRIFT_MIN));
         match estimate {
-            Estimate::Likely(stretch) => likely * stretch,
+            ServiceTimeEstimate::Likely(stretch) => likely * stretch,
             // More requests never speed up a server that is short of CPU. The errors of the curve
             // and of `crowding` are independent, so they add as squares.
-            Estimate::Short if beyond > 1.0 => likely / margin.ln().hypot(crowding.ln()).exp(),
-            Estimate::Short => followed(known) * beyond / margin,
-            Estimate::Long => followed(known) * beyond.max(1.0) * margin,
+            ServiceTimeEstimate::Short if beyond > 1.0 => likely / margin.ln().hypot(crowding.ln()).exp(),
+            ServiceTimeEstimate::Short => followed(known) * beyond / margin,
+            ServiceTimeEstimate::Long => followed(known) * beyond.max(1.0) * margin,
         }
     }
 
     /// Returns the slowdown factor and its relative error at a concurrency within the observed
     /// range.
-    fn interpolated(&self, concurrency: f64) -> (f64, f64) {
+    fn interpolate_factor_and_error(&self, concurrency: f64) -> (f64, f64) {
         let next = self.knots.partition_point(|knot| knot.concurrency < concurrency);
         match self.knots.get(..=next).unwrap_or_default() {
             [] => (1.0, 0.0),
@@ -183,8 +183,8 @@ impl Curve {
 
 /// Splits samples, which are sorted by concurrency, into bins. A bin with too few samples is merged
 /// with its neighbour.
-fn bins(samples: &[Sample]) -> Vec<&[Sample]> {
-    let bin = |sample: &Sample| (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round();
+fn bin_by_concurrency(samples: &[ExecutionSample]) -> Vec<&[ExecutionSample]> {
+    let bin = |sample: &ExecutionSample| (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round();
     let (mut bins, mut rest) = (Vec::new(), samples);
     while let Some(last) = rest.get(BIN_SAMPLES_MIN - 1) {
         let end = rest.partition_point(|sample| bin(sample) <= bin(last));
@@ -195,8 +195,8 @@ fn bins(samples: &[Sample]) -> Vec<&[Sample]> {
     bins
 }
 
-impl Knot {
-    fn new(bin: &[Sample], sizes: &BTreeMap<u32, f64>) -> Self {
+impl CurvePoint {
+    fn new(bin: &[ExecutionSample], sizes: &BTreeMap<u32, f64>) -> Self {
         let micros = mean(bin.iter().map(|it| it.micros.into()));
         let factor = micros / mean(bin.iter().map(|it| sizes[&it.group]));
         let residuals = bin.iter().map(|it| f64::from(it.micros) - factor * sizes[&it.group]);
@@ -209,7 +209,7 @@ impl Knot {
         }
     }
 
-    fn pooled(self, other: Self) -> Self {
+    fn weighted_average(self, other: Self) -> Self {
         let samples = self.samples + other.samples;
         Self {
             factor: (self.factor * self.samples + other.factor * other.samples) / samples,
@@ -222,18 +222,18 @@ impl Knot {
 
 /// Makes the slowdown factors non-decreasing by averaging neighbouring points (isotonic
 /// regression). Flattens the whole curve if its rise may be noise.
-fn make_rising(knots: &mut [Knot]) {
-    let mut pools: Vec<Knot> = Vec::new();
+fn make_non_decreasing(knots: &mut [CurvePoint]) {
+    let mut pools: Vec<CurvePoint> = Vec::new();
     for mut knot in knots.iter().copied() {
         while let Some(before) = pools.pop_if(|before| before.factor >= knot.factor) {
-            knot = before.pooled(knot);
+            knot = before.weighted_average(knot);
         }
         pools.push(knot);
     }
-    let margin = |pool: &Knot| 1.0 + ERRORS * pool.error;
+    let margin = |pool: &CurvePoint| 1.0 + ERRORS * pool.error;
     let low = pools.iter().map(|it| it.factor * margin(it)).fold(f64::INFINITY, f64::min);
     if pools.iter().all(|it| it.factor / margin(it) < low * RISE_MIN) {
-        pools = pools.into_iter().reduce(Knot::pooled).into_iter().collect();
+        pools = pools.into_iter().reduce(CurvePoint::weighted_average).into_iter().collect();
     }
     for knot in knots {
         if let Some(pool) = pools.iter().rfind(|pool| pool.concurrency <= knot.concurrency) {

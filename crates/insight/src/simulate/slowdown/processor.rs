@@ -7,12 +7,12 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::{CURVES, Estimate, Slowdown};
-use crate::simulate::plan::Job;
+use super::{CURVES, ServiceTimeEstimate, SlowdownModel};
+use crate::simulate::plan::SimulatedRequest;
 
 /// The total execution time of a simulation run's requests, in microseconds.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::simulate) struct Usage {
+pub(in crate::simulate) struct ExecutionTotals {
     pub(in crate::simulate) all: f64,
     /// The time spent at a concurrency that the log does not cover.
     pub(in crate::simulate) unseen: f64,
@@ -21,9 +21,9 @@ pub(in crate::simulate) struct Usage {
     pub(in crate::simulate) unseen_concurrency: f64,
 }
 
-pub(in crate::simulate) struct Processor<'a, T> {
-    slowdown: &'a Slowdown,
-    estimate: Estimate,
+pub(in crate::simulate) struct ExecutingRequests<'a, T> {
+    slowdown: &'a SlowdownModel,
+    estimate: ServiceTimeEstimate,
     /// A cache: `factors[concurrency - 1][curve]` is the slowdown factor, and whether the log
     /// covers that concurrency.
     factors: Vec<[(f64, bool); CURVES]>,
@@ -35,13 +35,13 @@ pub(in crate::simulate) struct Processor<'a, T> {
     now: u64,
 }
 
-impl<'a, T: Ord + Copy> Processor<'a, T> {
-    pub(in crate::simulate) fn new(slowdown: &'a Slowdown, estimate: Estimate) -> Self {
+impl<'a, T: Ord + Copy> ExecutingRequests<'a, T> {
+    pub(in crate::simulate) fn new(slowdown: &'a SlowdownModel, estimate: ServiceTimeEstimate) -> Self {
         let (factors, clocks, ends) = Default::default();
         Self { slowdown, estimate, factors, clocks, ends, concurrency: [0; CURVES], now: 0 }
     }
 
-    pub(in crate::simulate) fn advance(&mut self, now: u64, usage: &mut Usage) {
+    pub(in crate::simulate) fn advance(&mut self, now: u64, usage: &mut ExecutionTotals) {
         let elapsed = (now - std::mem::replace(&mut self.now, now)) as f64;
         for (curve, ends) in self.ends.iter().enumerate().filter(|(_, ends)| !ends.is_empty()) {
             let (factor, is_known) = self.factors[self.concurrency[curve] - 1][curve];
@@ -55,41 +55,41 @@ impl<'a, T: Ord + Copy> Processor<'a, T> {
         }
     }
 
-    pub(in crate::simulate) fn start(&mut self, job: &Job, request: T) {
+    pub(in crate::simulate) fn start(&mut self, job: &SimulatedRequest, request: T) {
         let curve = self.slowdown.curve_of(job.class);
         self.ends[curve].push(Reverse((
             self.clocks[curve] as u64 + u64::from(job.service),
             request,
             job.class,
         )));
-        self.count(job.class, 1);
+        self.adjust_concurrency(job.class, 1);
         if self.concurrency.iter().any(|count| *count > self.factors.len()) {
             let (curves, at) = (self.slowdown.curves.each_ref(), (self.factors.len() + 1) as f64);
-            self.factors.push(curves.map(|it| (it.factor(at, self.estimate), it.is_known_at(at))));
+            self.factors.push(curves.map(|it| (it.slowdown_factor(at, self.estimate), it.covers_concurrency(at))));
         }
     }
 
     /// When the next executing request will end, provided that the concurrency does not change
     /// until then.
     pub(in crate::simulate) fn next_end(&self) -> Option<u64> {
-        self.next().map(|(at, ..)| at)
+        self.next_to_finish().map(|(at, ..)| at)
     }
 
     /// Removes the request that ends next.
     pub(in crate::simulate) fn finish(&mut self) -> Option<T> {
-        let (_, request, curve) = self.next()?;
+        let (_, request, curve) = self.next_to_finish()?;
         let Reverse((.., class)) = self.ends[curve].pop()?;
-        self.count(class, -1);
+        self.adjust_concurrency(class, -1);
         Some(request)
     }
 
-    fn count(&mut self, class: u32, change: isize) {
-        for curve in (0..CURVES).filter(|curve| self.slowdown.slows(class, *curve)) {
+    fn adjust_concurrency(&mut self, class: u32, change: isize) {
+        for curve in (0..CURVES).filter(|curve| self.slowdown.counts_towards_concurrency(class, *curve)) {
             self.concurrency[curve] = self.concurrency[curve].saturating_add_signed(change);
         }
     }
 
-    fn next(&self) -> Option<(u64, T, usize)> {
+    fn next_to_finish(&self) -> Option<(u64, T, usize)> {
         let firsts = self.ends.iter().enumerate().filter_map(|(curve, ends)| {
             let Reverse((end, request, _)) = *ends.peek()?;
             let (factor, _) = self.factors[self.concurrency[curve] - 1][curve];

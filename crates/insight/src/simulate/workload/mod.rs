@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::trace::{Class, SECOND, SPAN_DAYS_MAX, Shape};
+use crate::trace::{RequestClass, SECOND, SPAN_DAYS_MAX, RequestShape};
 use crate::{Metrics, Request};
 
 /// Synthetic traffic: its clients, and the number and size of the objects that they request.
@@ -16,14 +16,14 @@ use crate::{Metrics, Request};
 pub struct Workload {
     /// How long the traffic lasts. All times in this module are microseconds.
     pub(super) duration: u64,
-    objects: Vec<Stored>,
+    objects: Vec<ResourceSpec>,
     /// The user and request of each entry in `clients`.
-    pub(super) classes: Vec<Class>,
+    pub(super) classes: Vec<RequestClass>,
     clients: Vec<Client>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct Stored {
+struct ResourceSpec {
     /// The resource with its API group, such as `pods` or `deployments.apps`.
     resource: String,
     count: u64,
@@ -58,12 +58,12 @@ pub struct WorkloadError {
 }
 
 /// A YAML or JSON object in the workload file, with its path for error messages.
-struct Fields<'v> {
+struct FieldReader<'v> {
     path: String,
     value: &'v Value,
 }
 
-impl<'v> Fields<'v> {
+impl<'v> FieldReader<'v> {
     fn new(path: String, value: &'v Value, known: &[&str]) -> Result<Self, WorkloadError> {
         let (fields, known_list) = (Self { path, value }, known.join(", "));
         let Some(object) = value.as_object() else {
@@ -92,7 +92,7 @@ impl<'v> Fields<'v> {
         self.optional(name)?.ok_or_else(|| self.error(name, &"is required"))
     }
 
-    fn micros(&self, name: &str, text: &str, most: u64) -> Result<u64, WorkloadError> {
+    fn parse_duration_micros(&self, name: &str, text: &str, most: u64) -> Result<u64, WorkloadError> {
         let nanos =
             api::time::parse_go_duration(text.trim()).map_err(|why| self.error(name, &why))?;
         let limit = api::time::go_duration(std::time::Duration::from_micros(most));
@@ -108,27 +108,27 @@ impl Workload {
     ///
     /// [`WorkloadError`] for the first field that is wrong.
     pub fn from_json(document: &Value) -> Result<Self, WorkloadError> {
-        let fields = Fields::new(String::new(), document, &["duration", "objects", "clients"])?;
+        let fields = FieldReader::new(String::new(), document, &["duration", "objects", "clients"])?;
         let duration: String = fields.required("duration")?;
-        let duration = fields.micros("duration", &duration, SPAN_DAYS_MAX * 86_400 * SECOND)?;
+        let duration = fields.parse_duration_micros("duration", &duration, SPAN_DAYS_MAX * 86_400 * SECOND)?;
         let objects: serde_json::Map<_, _> = fields.optional("objects")?.unwrap_or_default();
         let clients: Vec<Value> = fields.required("clients")?;
         if clients.is_empty() || duration == 0 {
             let name = if duration == 0 { "duration" } else { "clients" };
             return Err(fields.error(name, &"must not be empty or zero"));
         }
-        let clients = clients.iter().enumerate().map(|(number, it)| client(number, it, duration));
+        let clients = clients.iter().enumerate().map(|(number, it)| parse_client(number, it, duration));
         let (classes, clients) = clients.collect::<Result<_, _>>()?;
-        let objects = objects.iter().map(|(resource, value)| stored(resource, value));
+        let objects = objects.iter().map(|(resource, value)| parse_resource_spec(resource, value));
         Ok(Self { duration, objects: objects.collect::<Result<_, _>>()?, classes, clients })
     }
 
     /// A copy of the metrics in which the workload's `objects` override the measured values.
-    pub(super) fn objects_over(&self, metrics: &Metrics) -> Metrics {
+    pub(super) fn override_object_metrics(&self, metrics: &Metrics) -> Metrics {
         let mut metrics = metrics.clone();
-        for Stored { resource, count, bytes, watchers } in &self.objects {
+        for ResourceSpec { resource, count, bytes, watchers } in &self.objects {
             let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
-            let stored = metrics.stored(group, resource);
+            let stored = metrics.resource_stats_mut(group, resource);
             (stored.count, stored.bytes) = (Some(*count), bytes.saturating_mul(*count));
             stored.watches = watchers.unwrap_or(stored.watches);
         }
@@ -136,12 +136,12 @@ impl Workload {
     }
 }
 
-fn stored(resource: &str, value: &Value) -> Result<Stored, WorkloadError> {
+fn parse_resource_spec(resource: &str, value: &Value) -> Result<ResourceSpec, WorkloadError> {
     let fields =
-        Fields::new(format!("objects.{resource}"), value, &["count", "bytes", "watchers"])?;
+        FieldReader::new(format!("objects.{resource}"), value, &["count", "bytes", "watchers"])?;
     let count = fields.optional("count")?.unwrap_or(0);
     let bytes = if count > 0 { fields.required("bytes")? } else { 0 };
-    Ok(Stored {
+    Ok(ResourceSpec {
         resource: resource.to_owned(),
         count,
         bytes,
@@ -149,9 +149,9 @@ fn stored(resource: &str, value: &Value) -> Result<Stored, WorkloadError> {
     })
 }
 
-fn client(number: usize, value: &Value, duration: u64) -> Result<(Class, Client), WorkloadError> {
+fn parse_client(number: usize, value: &Value, duration: u64) -> Result<(RequestClass, Client), WorkloadError> {
     let known = ["as", "groups", "request", "service", "rate", "workers", "retry", "start", "end"];
-    let fields = Fields::new(format!("clients[{number}]"), value, &known)?;
+    let fields = FieldReader::new(format!("clients[{number}]"), value, &known)?;
     let pace = match (fields.optional::<f64>("rate")?, fields.optional("workers")?) {
         (Some(rate), None) if rate > 0.0 => Pace::Rate(rate),
         (None, Some(workers @ 1..)) => Pace::Workers(workers),
@@ -163,17 +163,17 @@ fn client(number: usize, value: &Value, duration: u64) -> Result<(Class, Client)
         Some(_) => return Err(fields.error("retry", &"must be none or client-go")),
     };
     let time = |name, default| match fields.optional::<String>(name)? {
-        Some(text) => fields.micros(name, &text, duration),
+        Some(text) => fields.parse_duration_micros(name, &text, duration),
         None => Ok(default),
     };
     let (start, end) = (time("start", 0)?, time("end", duration)?);
     if start >= end {
         return Err(fields.error("start", &"must be before the end"));
     }
-    Ok((class(&fields)?, Client { service: service(&fields)?, pace, retries, start, end }))
+    Ok((parse_request_class(&fields)?, Client { service: parse_service_time(&fields)?, pace, retries, start, end }))
 }
 
-fn class(fields: &Fields<'_>) -> Result<Class, WorkloadError> {
+fn parse_request_class(fields: &FieldReader<'_>) -> Result<RequestClass, WorkloadError> {
     let (user, text): (String, String) = (fields.required("as")?, fields.required("request")?);
     let groups: Vec<String> = fields.optional("groups")?.unwrap_or_default();
     let (method, uri) = text.trim().split_once(' ').unwrap_or(("GET", &text));
@@ -182,17 +182,17 @@ fn class(fields: &Fields<'_>) -> Result<Class, WorkloadError> {
     if !info.is_subject_to_flow_control() {
         return Err(fields.error("request", &"is long-running, and bypasses flow control"));
     }
-    Ok(Class {
+    Ok(RequestClass {
         user: Arc::new(user),
-        shape: Arc::new(Shape::new(info, &query)),
+        shape: Arc::new(RequestShape::new(info, &query)),
         agent: Arc::default(),
     })
 }
 
-fn service(fields: &Fields<'_>) -> Result<RangeInclusive<u32>, WorkloadError> {
+fn parse_service_time(fields: &FieldReader<'_>) -> Result<RangeInclusive<u32>, WorkloadError> {
     let text: String = fields.required("service")?;
     let (least, most) = text.split_once("..").unwrap_or((&text, &text));
-    let micros = |text| fields.micros("service", text, 3600 * SECOND).map(|micros| micros as u32);
+    let micros = |text| fields.parse_duration_micros("service", text, 3600 * SECOND).map(|micros| micros as u32);
     match (micros(least)?, micros(most)?) {
         (least, most @ 1..) if least <= most => Ok(least..=most),
         _ => Err(fields
