@@ -49,7 +49,7 @@ impl WriteContext<'_> {
         if !self.name.is_empty() && self.name != metadata::text(&binding, "name") {
             return Err(Status::bad_request("name in URL does not match name in Binding object"));
         }
-        check(&binding)?;
+        validate_binding(&binding)?;
         self.registry.admission.validate(&request, &binding).await?;
         Ok(binding)
     }
@@ -67,11 +67,11 @@ impl WriteContext<'_> {
                 Some(metadata::text(binding, "resourceVersion"))
                     .filter(|version| !version.is_empty()),
             )?;
-            if let Some(why) = refusal(live) {
+            if let Some(why) = why_pod_cannot_be_bound(live) {
                 return Err(Status::conflict(REFUSED, self.name, &why));
             }
             let mut object = live.clone();
-            assign(&mut object, binding, &now, self.registry.features());
+            apply_binding_to_pod(&mut object, binding, &now, self.registry.features());
             // The fields that a binding sets get no field manager.
             Ok(UpdatedObject { object, applied: true, uid: None })
         };
@@ -79,11 +79,11 @@ impl WriteContext<'_> {
     }
 }
 
-fn check(binding: &Value) -> Result<(), Status> {
-    errors(binding).aggregate().map_or(Ok(()), |errors| Err(Status::other(errors)))
+fn validate_binding(binding: &Value) -> Result<(), Status> {
+    binding_errors(binding).aggregate().map_or(Ok(()), |errors| Err(Status::other(errors)))
 }
 
-fn errors(binding: &Value) -> ErrorList {
+fn binding_errors(binding: &Value) -> ErrorList {
     let mut errors = ErrorList::default();
     let path = Path::new("target");
     let target = &binding["target"];
@@ -98,7 +98,7 @@ fn errors(binding: &Value) -> ErrorList {
 }
 
 /// Returns the reason why the pod cannot be bound, if any.
-fn refusal(pod: &Value) -> Option<String> {
+fn why_pod_cannot_be_bound(pod: &Value) -> Option<String> {
     let name = metadata::text(pod, "name");
     let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
     if metadata::is_being_deleted(pod) {
@@ -112,7 +112,7 @@ fn refusal(pod: &Value) -> Option<String> {
 }
 
 /// Assigns the pod to the node, and copies the binding's labels and annotations to it.
-fn assign(pod: &mut Value, binding: &Value, now: &str, features: &Features) {
+fn apply_binding_to_pod(pod: &mut Value, binding: &Value, now: &str, features: &Features) {
     pod["spec"]["nodeName"] = binding["target"]["name"].clone();
     if features.on(Gate::ClearingNominatedNodeNameAfterBinding)
         && let Some(status) = pod["status"].as_object_mut()
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_binding_names_a_node() {
+    fn a_binding_target_must_be_a_node_with_a_name() {
         for (target, expected) in [
             (json!({ "name": "n" }), None),
             (json!({ "kind": "Node", "name": "n" }), None),
@@ -158,7 +158,7 @@ mod tests {
                 ),
             ),
         ] {
-            let errors = errors(&json!({ "target": target })).aggregate();
+            let errors = binding_errors(&json!({ "target": target })).aggregate();
             assert_eq!(errors.as_deref(), expected);
         }
     }
@@ -166,10 +166,10 @@ mod tests {
     #[test]
     fn only_a_schedulable_unassigned_pod_can_be_bound() {
         let pod = |spec: Value| json!({ "metadata": { "name": "p" }, "spec": spec });
-        assert_eq!(refusal(&pod(json!({}))), None);
-        let taken = refusal(&pod(json!({ "nodeName": "n" })));
+        assert_eq!(why_pod_cannot_be_bound(&pod(json!({}))), None);
+        let taken = why_pod_cannot_be_bound(&pod(json!({ "nodeName": "n" })));
         assert_eq!(taken.unwrap(), "pod p is already assigned to node \"n\"");
-        let gated = refusal(&pod(json!({ "schedulingGates": [{ "name": "g" }] })));
+        let gated = why_pod_cannot_be_bound(&pod(json!({ "schedulingGates": [{ "name": "g" }] })));
         assert_eq!(gated.unwrap(), "pod p has non-empty .spec.schedulingGates");
     }
 
@@ -179,7 +179,7 @@ mod tests {
             "status": { "nominatedNodeName": "m" } });
         let binding = json!({ "metadata": { "labels": { "a": "2", "b": "2" } },
             "target": { "name": "n" } });
-        assign(&mut pod, &binding, "now", &Features::default());
+        apply_binding_to_pod(&mut pod, &binding, "now", &Features::default());
         let labels = pod["metadata"]["labels"].to_string();
         assert_eq!(labels, r#"{"a":"2","b":"2","c":"1"}"#);
         assert_eq!(pod["spec"]["nodeName"], "n");

@@ -17,8 +17,8 @@ pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
 /// is. A request first waits for a CPU time slice. Callers outside a request are limited to two at
 /// a time.
 pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
-    work::take_turn().await;
-    if work::has_turn() {
+    work::wait_for_cpu_slice().await;
+    if work::has_cpu_slice() {
         return expressions();
     }
     static PERMITS: Semaphore = Semaphore::const_new(2);

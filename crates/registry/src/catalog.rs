@@ -187,7 +187,7 @@ impl Catalog {
         let resources = self.built_in.with(custom.iter().flat_map(|custom| &custom.served));
         let documents = Documents::new(&resources, &self.about, Some(&before.documents));
         self.current.store(Arc::new(Served { resources, stores, documents }));
-        self.retire_replaced(&before);
+        self.retire_replaced_stores(&before);
         Ok(())
     }
 
@@ -202,7 +202,7 @@ impl Catalog {
 
     /// Marks the stores of `before` that were replaced or removed as outdated. Their watches end
     /// after their pending events.
-    fn retire_replaced(&self, before: &Served) {
+    fn retire_replaced_stores(&self, before: &Served) {
         let now = self.peek();
         let kept = |store: &Arc<ObjectStore>| {
             now.stores.of(&store.resource).is_some_and(|kept| Arc::ptr_eq(kept, store))

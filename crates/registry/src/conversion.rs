@@ -120,7 +120,7 @@ pub async fn as_read(
             // Remember that conversion changes nothing only if no webhook was involved, because a
             // webhook may respond differently the next time.
             let may_use_webhook = resource.reviewed.is_some() && entry.object.is_of_former_version;
-            if !may_use_webhook && converted.object.has_text_of(&entry.object) {
+            if !may_use_webhook && converted.object.has_same_json_as(&entry.object) {
                 entry.object.unchanged_in.get_or_init(|| Arc::downgrade(schema));
             } else {
                 *entry = converted;
@@ -188,7 +188,7 @@ mod tests {
     use crate::testing::TestCluster;
 
     #[tokio::test]
-    async fn reading_in_batches_gives_what_converting_all_at_once_does() {
+    async fn batched_and_unbatched_conversion_give_the_same_objects() {
         let TestCluster { registry, .. } = TestCluster::start().await;
         let widgets = Compiled::in_release(&definition(), Release::LATEST).unwrap().serve(false);
         let store = registry.catalog.opener.open(&widgets.stored).await.unwrap();

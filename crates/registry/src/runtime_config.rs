@@ -109,7 +109,7 @@ impl RuntimeConfig {
 
     /// Whether kube-apiserver would serve a resource in an API version that is newer than the
     /// emulated Kubernetes version.
-    pub(crate) fn enables_later(
+    pub(crate) fn enables_newer_version(
         &self,
         (group, version, plural): ResourceName,
         has_beta: bool,
@@ -186,7 +186,7 @@ mod tests {
     const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
 
     #[test]
-    fn version_overrides_stage_which_overrides_all() {
+    fn a_version_key_overrides_api_beta_which_overrides_api_all() {
         let serves = |items: &[&str], version| {
             let config = RuntimeConfig::parse(items.iter().copied()).unwrap();
             config.serves(FLOW_CONTROL, version, version == "v1")

@@ -26,7 +26,7 @@ impl Services for Catalog {
     }
 
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
-        match self.backend(namespace, name, port)? {
+        match self.resolve_service(namespace, name, port)? {
             ServiceBackend::Addresses(addresses) => Ok(addresses),
             ServiceBackend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
         }
@@ -42,7 +42,7 @@ impl Services for Catalog {
         let service = self.now().object("", "services", namespace, name).unwrap_or_default();
         if is_webhook && !self.features().on(Gate::WebhookRoundTripLoadBalancing) {
             let is_simulated = self.is_simulated()
-                && match self.backend(namespace, name, port) {
+                && match self.resolve_service(namespace, name, port) {
                     Ok(backend) => matches!(backend, ServiceBackend::Simulated),
                     Err(_) => !service["spec"]["selector"].is_null(),
                 };
@@ -68,12 +68,12 @@ impl Services for Catalog {
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
         // A webhook may be skipped only while `--simulate-nodes` is set.
         self.modes.simulates
-            && matches!(self.backend(namespace, name, port), Ok(ServiceBackend::Simulated))
+            && matches!(self.resolve_service(namespace, name, port), Ok(ServiceBackend::Simulated))
     }
 }
 
 impl Catalog {
-    fn backend(&self, namespace: &str, name: &str, port: u16) -> Result<ServiceBackend, String> {
+    fn resolve_service(&self, namespace: &str, name: &str, port: u16) -> Result<ServiceBackend, String> {
         let served = self.now();
         let service = served.object("", "services", namespace, name);
         let service = service.ok_or_else(|| format!("service {name:?} not found"))?;

@@ -156,10 +156,10 @@ impl Subresource {
         if self.takes == WrittenPart::Resources {
             resource.drop_empty(object);
         }
-        let checked = self.checked_metadata(resource, &traits, &object["metadata"], live);
+        let checked = self.metadata_to_validate(resource, &traits, &object["metadata"], live);
         match self.takes {
             WrittenPart::Object => {}
-            WrittenPart::Field(path) => *object = put(path, object, live, self.metadata(&traits)),
+            WrittenPart::Field(path) => *object = copy_live_with_sent_field(path, object, live, self.metadata(&traits)),
             WrittenPart::Resources => {
                 let mut resized = kinds::defaults::resized(object, live);
                 let volumes = object.member("spec").member("volumes");
@@ -196,7 +196,7 @@ impl Subresource {
 
     /// Returns additional metadata fields to copy from the request, so that validation sees a
     /// change to them and can reject it.
-    fn checked_metadata(
+    fn metadata_to_validate(
         self,
         resource: &Resource,
         traits: &Traits,
@@ -232,7 +232,7 @@ impl Subresource {
                 field_set(&["spec"])
             }
             ResetFields::Fields(paths) => field_set(paths),
-            ResetFields::ProtectedStatus if resource.protects_status() => {
+            ResetFields::ProtectedStatus if resource.status_is_subresource_only() => {
                 patch::managed::reset_on_main()
             }
             ResetFields::ProtectedStatus => FieldSet::default(),
@@ -251,16 +251,16 @@ impl Subresource {
 
 /// Returns a copy of `live` with three things moved in from `from`: the field at `path`,
 /// managedFields, and the metadata fields named in `with`.
-fn put(path: &[&str], from: &mut Value, live: &Value, with: &[&str]) -> Value {
+fn copy_live_with_sent_field(path: &[&str], from: &mut Value, live: &Value, with: &[&str]) -> Value {
     let mut object = patch::managed::copy_without_managed_fields(live);
     for name in ["managedFields"].iter().chain(with) {
         metadata::set(&mut object, name, from["metadata"][name].take());
     }
     if let Some((last, outer)) = path.split_last() {
-        let parent = outer.iter().fold(&mut object, |parent, name| &mut as_object(parent)[*name]);
+        let parent = outer.iter().fold(&mut object, |parent, name| &mut ensure_object(parent)[*name]);
         match path.iter().try_fold(from, |value, name| value.get_mut(*name)) {
-            Some(taken) => as_object(parent)[*last] = taken.take(),
-            None => remove(parent, last),
+            Some(taken) => ensure_object(parent)[*last] = taken.take(),
+            None => remove_field(parent, last),
         }
     }
     object
@@ -282,14 +282,14 @@ fn status_reset_fields(taken: &[&str]) -> FieldSet {
 }
 
 /// Replaces a non-object value with `{}`.
-fn as_object(value: &mut Value) -> &mut Value {
+fn ensure_object(value: &mut Value) -> &mut Value {
     if !value.is_object() {
         *value = json!({});
     }
     value
 }
 
-fn remove(from: &mut Value, field: &str) {
+fn remove_field(from: &mut Value, field: &str) {
     if let Value::Object(fields) = from {
         fields.shift_remove(field);
     }
@@ -303,7 +303,7 @@ mod tests {
     fn only_the_subresource_fields_are_written() {
         let live = json!({ "metadata": { "name": "a" }, "spec": { "x": 1, "finalizers": ["k"] } });
         let mut sent = json!({ "metadata": { "name": "b" }, "spec": { "x": 2 } });
-        let object = put(Subresource::FINALIZE.path(), &mut sent, &live, &[]);
+        let object = copy_live_with_sent_field(Subresource::FINALIZE.path(), &mut sent, &live, &[]);
         assert_eq!(object["metadata"]["name"], "a");
         assert_eq!(object["spec"], json!({ "x": 1 }));
     }
@@ -312,10 +312,10 @@ mod tests {
     fn a_status_update_writes_only_the_allowed_metadata() {
         let live = json!({ "metadata": { "labels": { "a": "1" }, "annotations": { "b": "1" } } });
         let sent = json!({ "metadata": { "labels": { "a": "2" } }, "status": { "x": 1 } });
-        let object = put(Subresource::STATUS.path(), &mut sent.clone(), &live, &["annotations"]);
+        let object = copy_live_with_sent_field(Subresource::STATUS.path(), &mut sent.clone(), &live, &["annotations"]);
         assert_eq!(object["metadata"], json!({ "labels": { "a": "1" } }));
         assert_eq!(object["status"], sent["status"]);
-        let object = put(Subresource::STATUS.path(), &mut sent.clone(), &live, &[]);
+        let object = copy_live_with_sent_field(Subresource::STATUS.path(), &mut sent.clone(), &live, &[]);
         assert_eq!(object["metadata"], live["metadata"]);
     }
 

@@ -107,7 +107,7 @@ thread_local! {
 }
 
 /// Calls `change` on the state of the current poll; `None` outside `run_step`.
-fn with_step<T>(change: impl FnOnce(&mut StepState) -> T) -> Option<T> {
+fn update_step_state<T>(change: impl FnOnce(&mut StepState) -> T) -> Option<T> {
     let mut step = STEP.get()?;
     let result = change(&mut step);
     STEP.set(Some(step));
@@ -152,7 +152,7 @@ pub async fn run_controller<F: Future>(controller: F) -> F::Output {
 /// Declares that the caller is about to do this much work. If that is too much for the current
 /// poll, the request yields and continues in a CPU time slice. Outside a request this does nothing.
 pub async fn announce(cost: CpuCost) {
-    let ends_step = with_step(|step| {
+    let ends_step = update_step_state(|step| {
         let has_worked = step.planned > CpuCost::NONE;
         step.planned = step.planned + cost;
         step.needs_turns |= step.planned.is_long();
@@ -164,37 +164,37 @@ pub async fn announce(cost: CpuCost) {
     });
     if ends_step == Some(true) {
         end_step().await;
-        with_step(|step| step.planned = cost);
+        update_step_state(|step| step.planned = cost);
     }
 }
 
 /// Waits for a CPU time slice in which to evaluate expressions. A request that already has one
 /// keeps it for up to `EVALUATING_MAX`. Yielding sooner would cost memory, because the write holds
 /// its parsed object while other writes parse theirs.
-pub(crate) async fn take_turn() {
-    if !has_turn() {
+pub(crate) async fn wait_for_cpu_slice() {
+    if !has_cpu_slice() {
         announce(CpuCost::LONG).await;
     }
-    let has_lasted_long = with_step(|step| {
+    let has_lasted_long = update_step_state(|step| {
         step.needs_turns = true;
         step.evaluating_since.get_or_insert_with(Instant::now).elapsed() > EVALUATING_MAX
     });
     if has_lasted_long == Some(true) {
         end_step().await;
-        with_step(|step| step.evaluating_since = Some(Instant::now()));
+        update_step_state(|step| step.evaluating_since = Some(Instant::now()));
     }
 }
 
 /// Ends the current CPU time slice, if there is one, so that other requests run before a retry.
-pub(crate) async fn give_up_turn() {
-    if has_turn() {
+pub(crate) async fn yield_cpu_slice() {
+    if has_cpu_slice() {
         end_step().await;
     }
 }
 
 /// Yields to the runtime. The future is polled again after the thread has polled its sockets.
 pub async fn end_step() {
-    with_step(|step| step.has_yielded = true);
+    update_step_state(|step| step.has_yielded = true);
     tokio::task::yield_now().await;
 }
 
@@ -202,7 +202,7 @@ pub async fn end_step() {
 /// CPU time slice each time it wakes. Work that was declared with `announce` before is declared
 /// again afterwards.
 pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
-    let planned = with_step(|step| {
+    let planned = update_step_state(|step| {
         let planned = std::mem::take(&mut step.planned);
         if std::mem::take(&mut step.needs_turns) { planned.max(CpuCost::LONG) } else { planned }
     });
@@ -212,7 +212,7 @@ pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
 }
 
 /// Whether the current poll runs in a CPU time slice.
-pub(crate) fn has_turn() -> bool {
+pub(crate) fn has_cpu_slice() -> bool {
     STEP.get().is_some_and(|step| step.place == RunsOn::Turn)
 }
 
@@ -220,7 +220,7 @@ pub(crate) fn has_turn() -> bool {
 /// `announce`, such as the reads of an admission plugin or a controller. Once the total is large,
 /// the thread's other tasks move to another thread.
 pub(crate) fn parse_stored<T>(bytes: usize, parse: impl FnOnce() -> T) -> T {
-    let must_leave = with_step(|step| {
+    let must_leave = update_step_state(|step| {
         step.parsed_bytes += bytes;
         let is_much = step.parsed_bytes > PARSED_BYTES_MAX.get();
         step.has_left_thread |= is_much;
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     /// Polls a future to its end, and returns where each poll ran.
-    fn places(future: impl Future) -> Vec<RunsOn> {
+    fn where_each_poll_runs(future: impl Future) -> Vec<RunsOn> {
         let mut future = pin!(future);
         let mut context = Context::from_waker(Waker::noop());
         let mut places = Vec::new();
@@ -259,18 +259,18 @@ mod tests {
 
     #[test]
     fn short_work_stays_on_the_connections_thread() {
-        assert_eq!(places(announce(CpuCost(SHORT_MAX.get()))), [RunsOn::Connection]);
-        assert_eq!(places(announce(CpuCost::LONG)), [RunsOn::Connection, RunsOn::Turn]);
+        assert_eq!(where_each_poll_runs(announce(CpuCost(SHORT_MAX.get()))), [RunsOn::Connection]);
+        assert_eq!(where_each_poll_runs(announce(CpuCost::LONG)), [RunsOn::Connection, RunsOn::Turn]);
     }
 
     #[test]
-    fn many_objects_are_cut_into_turns() {
+    fn work_on_many_objects_is_split_into_cpu_slices() {
         let objects = async {
             for _ in 0..6 {
                 announce(CpuCost::parsing(100 * 1024)).await;
             }
         };
-        assert_eq!(places(objects), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn, RunsOn::Turn]);
+        assert_eq!(where_each_poll_runs(objects), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn, RunsOn::Turn]);
     }
 
     #[test]
@@ -280,30 +280,30 @@ mod tests {
                 crate::blocking::evaluate(|| std::thread::sleep(2 * EVALUATING_MAX)).await;
             }
         };
-        assert_eq!(places(write), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn]);
+        assert_eq!(where_each_poll_runs(write), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_large_write_keeps_its_turn_for_the_expressions_of_policies() {
+    async fn a_write_evaluates_many_quick_policies_in_one_cpu_slice() {
         for bytes in [1, 1 << 20] {
             let write = async {
                 announce(CpuCost::parsing(bytes)).await;
                 for _ in 0..20 {
-                    assert!(crate::blocking::evaluate(has_turn).await);
+                    assert!(crate::blocking::evaluate(has_cpu_slice).await);
                 }
             };
-            assert_eq!(places(write), [RunsOn::Connection, RunsOn::Turn]);
+            assert_eq!(where_each_poll_runs(write), [RunsOn::Connection, RunsOn::Turn]);
         }
     }
 
     #[test]
-    fn waiting_for_a_body_takes_no_turns() {
+    fn waiting_for_a_request_body_needs_no_cpu_slice() {
         let request = async {
             announce(CpuCost::LONG).await;
             without_turns(end_step()).await;
         };
         assert_eq!(
-            places(request),
+            where_each_poll_runs(request),
             [RunsOn::Connection, RunsOn::Turn, RunsOn::Connection, RunsOn::Turn]
         );
     }
@@ -315,7 +315,7 @@ mod tests {
             without_turns(end_step()).await;
             announce(CpuCost::parsing(1)).await;
         };
-        assert_eq!(places(request), [RunsOn::Connection, RunsOn::Connection, RunsOn::Turn]);
+        assert_eq!(where_each_poll_runs(request), [RunsOn::Connection, RunsOn::Connection, RunsOn::Turn]);
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -29,7 +29,7 @@ pub struct TimedPlugin {
 }
 
 impl TimedPlugin {
-    fn start(&self, step: AdmissionStep, request: &Attributes<'_>) -> TimedRun<'_> {
+    fn start_timer(&self, step: AdmissionStep, request: &Attributes<'_>) -> TimedRun<'_> {
         TimedRun::start(self.timer.as_deref(), step, request)
     }
 }
@@ -48,7 +48,7 @@ impl FromIterator<Box<dyn Plugin>> for Chain {
 }
 
 impl Chain {
-    fn plugins(&self, phase: Phase, request: &Attributes<'_>) -> Vec<&TimedPlugin> {
+    fn plugins_for(&self, phase: Phase, request: &Attributes<'_>) -> Vec<&TimedPlugin> {
         self.plugins.iter().filter(|each| each.plugin.handles(phase, request)).collect()
     }
 
@@ -56,16 +56,16 @@ impl Chain {
         self.plugins.iter().any(|each| each.plugin.handles(phase, request))
     }
 
-    fn start(&self, step: AdmissionStep, request: &Attributes<'_>) -> TimedRun<'_> {
+    fn start_timer(&self, step: AdmissionStep, request: &Attributes<'_>) -> TimedRun<'_> {
         TimedRun::start(self.timer.as_deref(), step, request)
     }
 
     /// Whether [`Self::admit_unstored`] would call any plugin.
-    pub(crate) fn handles_unstored(&self, request: &Attributes<'_>) -> bool {
+    pub(crate) fn mutates_or_validates(&self, request: &Attributes<'_>) -> bool {
         self.handles(Phase::Mutate, request) || self.handles(Phase::Validate, request)
     }
 
-    pub(crate) fn restricts(&self, request: &Attributes<'_>) -> bool {
+    pub(crate) fn has_restricting_plugin(&self, request: &Attributes<'_>) -> bool {
         self.handles(Phase::Restrict, request)
     }
 
@@ -80,20 +80,20 @@ impl Chain {
         request: &Attributes<'_>,
         object: &mut Value,
     ) -> Result<Mutated, Status> {
-        let mut passes = self.first_passes(request);
+        let mut passes = self.mutating_plugins_with_state(request);
         if !passes.is_empty() {
-            catch_up(request).await?;
+            wait_for_fresh_caches(request).await?;
         }
-        let step = self.start(AdmissionStep::Admit, request);
-        let mutated = run_pass(&mut passes, request, object).await?;
+        let step = self.start_timer(AdmissionStep::Admit, request);
+        let mutated = run_mutating_pass(&mut passes, request, object).await?;
         if mutated == Mutated::Changed {
-            run_pass(&mut passes, request, object).await?;
+            run_mutating_pass(&mut passes, request, object).await?;
         }
         step.end(Ok(mutated))
     }
 
-    fn first_passes(&self, request: &Attributes<'_>) -> Vec<(&TimedPlugin, Pass)> {
-        let plugins = self.plugins(Phase::Mutate, request).into_iter();
+    fn mutating_plugins_with_state(&self, request: &Attributes<'_>) -> Vec<(&TimedPlugin, Pass)> {
+        let plugins = self.plugins_for(Phase::Mutate, request).into_iter();
         plugins.map(|plugin| (plugin, Pass::default())).collect()
     }
 
@@ -103,35 +103,35 @@ impl Chain {
         request: &Attributes<'_>,
         object: &Value,
     ) -> Result<(), Status> {
-        let step = self.start(AdmissionStep::Admit, request);
+        let step = self.start_timer(AdmissionStep::Admit, request);
         let authorizer = request.registry.deferred_authorizer();
-        for each in self.plugins(Phase::Restrict, request) {
-            let run = each.start(AdmissionStep::Admit, request);
+        for each in self.plugins_for(Phase::Restrict, request) {
+            let run = each.start_timer(AdmissionStep::Admit, request);
             let checked = authorizer
                 .settle(|authorizer| each.plugin.restrict_with(request, object, authorizer));
             run.end(checked.await)?;
         }
-        if request.operation == Operation::Delete && !self.handles_unstored(request) {
+        if request.operation == Operation::Delete && !self.mutates_or_validates(request) {
             // No other admission phase follows for this deletion, so record the metrics of both
             // steps now.
-            return step.end(self.start(AdmissionStep::Validate, request).end(Ok(())));
+            return step.end(self.start_timer(AdmissionStep::Validate, request).end(Ok(())));
         }
-        step.end_if_rejected(Ok(()))
+        step.record_only_if_rejected(Ok(()))
     }
 
     /// Like [`Self::restrict_async`], but it cannot wait for an authorization webhook.
     #[doc(hidden)]
     pub fn restrict(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
         let authorizer = &*request.registry.authorizer;
-        let mut plugins = self.plugins(Phase::Restrict, request).into_iter();
+        let mut plugins = self.plugins_for(Phase::Restrict, request).into_iter();
         plugins.try_for_each(|each| each.plugin.restrict_with(request, object, authorizer))
     }
 
     /// Runs [`Phase::Validate`].
     pub async fn validate(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
-        let step = self.start(AdmissionStep::Validate, request);
-        for each in self.plugins(Phase::Validate, request) {
-            let run = each.start(AdmissionStep::Validate, request);
+        let step = self.start_timer(AdmissionStep::Validate, request);
+        for each in self.plugins_for(Phase::Validate, request) {
+            let run = each.start_timer(AdmissionStep::Validate, request);
             run.end(each.plugin.validate(request, object).await)?;
         }
         step.end(Ok(()))
@@ -144,17 +144,17 @@ impl Chain {
         object: &Value,
         held: &mut Vec<Box<dyn Reservation>>,
     ) -> Result<(), Status> {
-        for each in self.plugins(Phase::Reserve, request) {
+        for each in self.plugins_for(Phase::Reserve, request) {
             // A mutating plugin only repeats its earlier check here, so a rejection counts towards
             // the mutating step in the metrics.
             let repeats = each.plugin.handles(Phase::Mutate, request);
             let step = if repeats { AdmissionStep::Admit } else { AdmissionStep::Validate };
-            let step_run = self.start(step, request);
-            let run = each.start(step, request);
-            let reserved = step_run.end_if_rejected(each.plugin.reserve(request, object).await);
+            let step_run = self.start_timer(step, request);
+            let run = each.start_timer(step, request);
+            let reserved = step_run.record_only_if_rejected(each.plugin.reserve(request, object).await);
             let is_counted = repeats || each.plugin.handles(Phase::Validate, request);
             held.extend(if is_counted {
-                run.end_if_rejected(reserved)
+                run.record_only_if_rejected(reserved)
             } else {
                 run.end(reserved)
             }?);
@@ -181,12 +181,12 @@ impl Chain {
         object: &Value,
     ) -> Result<Option<Value>, Status> {
         let mut changed = object.clone();
-        let step = self.start(AdmissionStep::Admit, request);
-        let mut passes = self.first_passes(request);
-        if run_pass(&mut passes, request, &mut changed).await? == Mutated::Unchanged {
+        let step = self.start_timer(AdmissionStep::Admit, request);
+        let mut passes = self.mutating_plugins_with_state(request);
+        if run_mutating_pass(&mut passes, request, &mut changed).await? == Mutated::Unchanged {
             return step.end(Ok(Some(changed).filter(|changed| changed != object)));
         }
-        run_pass(&mut passes, request, &mut changed).await?;
+        run_mutating_pass(&mut passes, request, &mut changed).await?;
         step.end(decode_as(request.kind, changed).map(Some))
     }
 }
@@ -195,7 +195,7 @@ impl Chain {
 /// them. With several replicas this costs a call to etcd. That call is skipped for requests where
 /// kube-apiserver also reads only its caches, and for Events, whose admission needs only their
 /// namespace.
-async fn catch_up(request: &Attributes<'_>) -> Result<(), Status> {
+async fn wait_for_fresh_caches(request: &Attributes<'_>) -> Result<(), Status> {
     let store = request.registry.catalog.peek().stores.of(request.resource).cloned();
     let Some(store) = store else { return Ok(()) };
     let asks_etcd = match (request.group_kind(), request.subresource) {
@@ -204,20 +204,20 @@ async fn catch_up(request: &Attributes<'_>) -> Result<(), Status> {
         (("", "Pod" | "PersistentVolumeClaim"), _) => true,
         _ => request.operation == Operation::Create,
     };
-    if !asks_etcd && store.follows_shared_store() {
+    if !asks_etcd && store.is_shared_and_healthy() {
         return Ok(());
     }
     store.cache.wait_until(Freshness::Consistent).await.map_err(|error| errors::read(&error))
 }
 
-async fn run_pass(
+async fn run_mutating_pass(
     passes: &mut [(&TimedPlugin, Pass)],
     request: &Attributes<'_>,
     object: &mut Value,
 ) -> Result<Mutated, Status> {
     let mut mutated = Mutated::Unchanged;
     for (each, pass) in passes {
-        let run = each.start(AdmissionStep::Admit, request);
+        let run = each.start_timer(AdmissionStep::Admit, request);
         if run.end(each.plugin.mutate(request, object, pass).await)? == Mutated::Changed {
             mutated = Mutated::Changed;
         }

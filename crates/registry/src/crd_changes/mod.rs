@@ -47,7 +47,7 @@ impl CrdState {
         }
     }
 
-    fn is_that_of(&self, stored: &ObjectEntry) -> bool {
+    fn matches_stored_crd(&self, stored: &ObjectEntry) -> bool {
         let metadata = &stored.object.metadata;
         self.modified == stored.modified
             || (self.uid == metadata.uid
@@ -93,14 +93,14 @@ fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     let Some(states) = &*states else { return true };
     // A damaged CRD is cached without its name, so the controller cannot report it under that name.
     match (stored.filter(|stored| stored.object.metadata.name == name), states.get(name)) {
-        (Some(stored), Some(state)) => state.is_that_of(&stored),
+        (Some(stored), Some(state)) => state.matches_stored_crd(&stored),
         (None, None) => true,
         (Some(_), None) | (None, Some(_)) => false,
     }
 }
 
 /// Returns the `WriteRules` digest of the stored CRD; `None` if the CRD is gone or being deleted.
-fn stored_rules(catalog: &Catalog, name: &str) -> Option<WriteRules> {
+fn write_rules_of_stored_crd(catalog: &Catalog, name: &str) -> Option<WriteRules> {
     let served = catalog.now();
     let crds = served.stores.find("apiextensions.k8s.io", "customresourcedefinitions")?;
     let stored = crds.cache.peek(&crds.resource.key("", name))?;
@@ -120,10 +120,10 @@ fn stored_rules(catalog: &Catalog, name: &str) -> Option<WriteRules> {
 
 /// Whether a write through this resource and store has the same result as under the newest stored
 /// CRD.
-fn has_stored_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore) -> bool {
+fn has_current_write_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore) -> bool {
     resource.write_rules.is_some()
         && resource.write_rules == store.resource.write_rules
-        && resource.write_rules == stored_rules(catalog, &name_of(resource))
+        && resource.write_rules == write_rules_of_stored_crd(catalog, &crd_name(resource))
 }
 
 /// Which part of its CRD must be up to date before a request can proceed.
@@ -156,19 +156,19 @@ pub async fn wait_for_crd(
         let CrdRequirement::WriteRules { version } = needs else { return false };
         let served = catalog.now();
         let Some(resource) = served.resources.find(group, version, plural) else { return false };
-        served.stores.of(resource).is_some_and(|store| has_stored_rules(catalog, resource, store))
+        served.stores.of(resource).is_some_and(|store| has_current_write_rules(catalog, resource, store))
     };
     let may_go_on = || is_in_force(catalog, &name) || is_unaffected();
     if may_go_on() {
         return Ok(());
     }
     let CrdsInForce { states, waiting, .. } = &catalog.crds_in_force;
-    let _place = waiting.try_acquire().map_err(|_| has_changed(&name))?;
+    let _place = waiting.try_acquire().map_err(|_| crd_changed_error(&name))?;
     let in_force = async {
         let mut changes = states.subscribe();
         while !may_go_on() && changes.changed().await.is_ok() {}
     };
-    Box::pin(timeout_at(give_up, in_force)).await.map_err(|_| has_changed(&name))
+    Box::pin(timeout_at(give_up, in_force)).await.map_err(|_| crd_changed_error(&name))
 }
 
 /// Whether a write failed because its CRD changed meanwhile. Such a write has stored nothing, and
@@ -176,12 +176,12 @@ pub async fn wait_for_crd(
 /// compared.
 #[must_use]
 pub fn was_overtaken(failure: &Status, group: &str, plural: &str) -> bool {
-    failure.code == 429 && *failure == has_changed(&[plural, ".", group].concat())
+    failure.code == 429 && *failure == crd_changed_error(&[plural, ".", group].concat())
 }
 
 /// Checks, just before a write is committed, that the CRD's rules have not changed since it began. The
 /// object would otherwise be stored without the new fields, or in the former storage version.
-pub(crate) fn confirm_crd(
+pub(crate) fn check_crd_unchanged(
     catalog: &Catalog,
     resource: &Resource,
     store: &ObjectStore,
@@ -189,33 +189,33 @@ pub(crate) fn confirm_crd(
     if resource.is_typed() {
         return Ok(());
     }
-    let name = name_of(resource);
+    let name = crd_name(resource);
     // `is_in_force` must be checked first, because the controller marks the old definition as
     // outdated before it reports the new one as in force.
     let is_unchanged =
         is_in_force(catalog, &name) && !resource.is_outdated() && !store.resource.is_outdated();
-    if is_unchanged || has_stored_rules(catalog, resource, store) {
+    if is_unchanged || has_current_write_rules(catalog, resource, store) {
         return Ok(());
     }
-    Err(has_changed(&name))
+    Err(crd_changed_error(&name))
 }
 
 /// Fails if the deletion of the CRD has begun since this create started. The controller that
 /// deletes the CRD's objects could otherwise miss the new object.
-pub(crate) fn confirm_creatable(catalog: &Catalog, resource: &Resource) -> Result<(), Status> {
+pub(crate) fn check_crd_not_terminating(catalog: &Catalog, resource: &Resource) -> Result<(), Status> {
     if resource.is_typed() {
         return Ok(());
     }
     let served = catalog.peek();
     let now = served.resources.of_kind(resource.api_version(), &resource.kind.kind);
     match now.and_then(|now| now.strategy.creation_refusal()) {
-        Some(_) => Err(has_changed(&name_of(resource))),
+        Some(_) => Err(crd_changed_error(&crd_name(resource))),
         None => Ok(()),
     }
 }
 
 /// The name of a custom resource's CRD.
-pub(crate) fn name_of(resource: &Resource) -> String {
+pub(crate) fn crd_name(resource: &Resource) -> String {
     [&resource.described.plural, ".", &resource.kind.group].concat()
 }
 
@@ -233,7 +233,7 @@ pub fn end_watches_if_retired(store: &ObjectStore) {
     }
 }
 
-fn has_changed(name: &str) -> Status {
+fn crd_changed_error(name: &str) -> Status {
     try_again_later(&format!("the CustomResourceDefinition {name:?} has just changed"))
 }
 

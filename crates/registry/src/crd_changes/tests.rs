@@ -154,8 +154,8 @@ async fn the_cleanup_of_a_crd_waits_for_its_own_creates_that_are_being_committed
 }
 
 #[test]
-fn only_a_change_of_its_own_crd_overtakes_a_write() {
-    assert!(was_overtaken(&has_changed(NAME), "example.com", "widgets"));
-    assert!(!was_overtaken(&has_changed(NAME), "example.com", "gadgets"));
+fn a_crd_changed_error_is_recognized_only_for_the_same_crd() {
+    assert!(was_overtaken(&crd_changed_error(NAME), "example.com", "widgets"));
+    assert!(!was_overtaken(&crd_changed_error(NAME), "example.com", "gadgets"));
     assert!(!was_overtaken(&try_again_later(NAME), "example.com", "widgets"));
 }

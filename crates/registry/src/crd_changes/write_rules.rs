@@ -19,11 +19,11 @@ impl WriteRules {
     pub(crate) fn of(crd: &Value) -> Self {
         let mut spec = crd["spec"].clone();
         if let Some(names) = spec.get_mut("names") {
-            remove(names, &["singular", "shortNames", "categories"]);
+            remove_fields(names, &["singular", "shortNames", "categories"]);
         }
         for version in spec.get_mut("versions").and_then(Value::as_array_mut).into_iter().flatten()
         {
-            remove(
+            remove_fields(
                 version,
                 &[
                     "additionalPrinterColumns",
@@ -47,7 +47,7 @@ impl WriteRules {
 /// Removes the documentation from a schema. This follows the schema's structure, because a property
 /// or a member of a default can be named like a keyword.
 fn remove_documentation(schema: &mut Value) {
-    remove(schema, &["description", "title", "example", "externalDocs"]);
+    remove_fields(schema, &["description", "title", "example", "externalDocs"]);
     for nested in ["items", "additionalProperties"] {
         schema.get_mut(nested).into_iter().for_each(remove_documentation);
     }
@@ -56,7 +56,7 @@ fn remove_documentation(schema: &mut Value) {
     }
 }
 
-fn remove(object: &mut Value, names: &[&str]) {
+fn remove_fields(object: &mut Value, names: &[&str]) {
     if let Value::Object(members) = object {
         members.retain(|name, _| !names.contains(&name.as_str()));
     }

@@ -47,12 +47,12 @@ fn groups(resources: &Resources) -> Vec<Group> {
     let mut groups = GroupsByName::new();
     for resource in resources.iter().filter(|resource| !resource.awaits_ca_bundle) {
         let GroupVersionKind { group, version, .. } = &resource.kind;
-        add(&mut groups, group, version, resource.described.clone());
+        add_resource(&mut groups, group, version, resource.described.clone());
     }
-    for (GroupVersion { group, version }, described) in reviews(resources.features().release()) {
-        add(&mut groups, group, version, described.clone());
+    for (GroupVersion { group, version }, described) in review_resources(resources.features().release()) {
+        add_resource(&mut groups, group, version, described.clone());
     }
-    add_unstored(&mut groups);
+    add_unstored_core_resources(&mut groups);
     remove_disabled(&mut groups, resources);
     let mut groups: Vec<Group> =
         groups.into_iter().map(|(name, versions)| Group { name, versions }).collect();
@@ -71,7 +71,7 @@ fn groups(resources: &Resources) -> Vec<Group> {
 }
 
 /// Adds ComponentStatuses and Bindings, which are not stored, and sorts the core resources by name.
-fn add_unstored(groups: &mut GroupsByName) {
+fn add_unstored_core_resources(groups: &mut GroupsByName) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
         let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
@@ -79,7 +79,7 @@ fn add_unstored(groups: &mut GroupsByName) {
         resources.filter(|each| matches!(&*each.plural, "bindings" | "componentstatuses")).collect()
     });
     for described in &*UNSTORED {
-        add(groups, "", "v1", described.clone());
+        add_resource(groups, "", "v1", described.clone());
     }
     for version in groups.get_mut("").into_iter().flatten() {
         version.resources.sort_by(|a, b| a.plural.cmp(&b.plural));
@@ -96,7 +96,7 @@ fn remove_disabled(groups: &mut GroupsByName, resources: &Resources) {
 }
 
 /// The review resources, such as TokenReview: in discovery, but never stored.
-fn reviews(release: Release) -> &'static [(GroupVersion, Described)] {
+fn review_resources(release: Release) -> &'static [(GroupVersion, Described)] {
     static REVIEWS: PerRelease<Vec<(GroupVersion, Described)>> = PerRelease::new(|release| {
         let recorded = recorded::group_versions().iter();
         let recorded = recorded
@@ -113,7 +113,7 @@ fn reviews(release: Release) -> &'static [(GroupVersion, Described)] {
     REVIEWS.get(release)
 }
 
-fn add(groups: &mut GroupsByName, group: &str, version: &str, resource: Described) {
+fn add_resource(groups: &mut GroupsByName, group: &str, version: &str, resource: Described) {
     let versions = groups.entry(group.to_owned()).or_default();
     let at = versions.iter().position(|known| known.name == version).unwrap_or_else(|| {
         versions.push(Version { name: version.to_owned(), resources: Vec::new() });

@@ -18,7 +18,7 @@ pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>
 
 /// Waits for a CPU time slice unless the document is already built. Call this before initialising a
 /// `OnceCell`: a request that waited inside the cell would block other users.
-pub(super) async fn take_turn_unless(is_built: bool) {
+pub(super) async fn wait_for_cpu_unless(is_built: bool) {
     if !is_built {
         work::announce(CpuCost::LONG).await;
     }
@@ -32,28 +32,28 @@ pub async fn body(
     build: impl FnOnce() -> Option<Bytes>,
 ) -> Option<Bytes> {
     let cell = Arc::clone(documents.bodies.lock().entry(name).or_default());
-    take_turn_unless(cell.initialized()).await;
+    wait_for_cpu_unless(cell.initialized()).await;
     cell.get_or_init(|| std::future::ready(build())).await.clone()
 }
 
 /// Calls [`Documents::core_groups`], after waiting for a CPU time slice if the document is not
 /// built yet.
 pub async fn core_groups(documents: &Documents) -> &Aggregated {
-    take_turn_unless(documents.aggregated_core.get().is_some()).await;
+    wait_for_cpu_unless(documents.aggregated_core.get().is_some()).await;
     documents.core_groups()
 }
 
 /// Calls [`Documents::all_groups`], after waiting for a CPU time slice if the document is not built
 /// yet.
 pub async fn all_groups(documents: &Documents) -> &Aggregated {
-    take_turn_unless(documents.aggregated.get().is_some()).await;
+    wait_for_cpu_unless(documents.aggregated.get().is_some()).await;
     documents.all_groups()
 }
 
 /// Calls [`OpenApi::find_v3`], after waiting for a CPU time slice if the list of documents is not
 /// built yet.
 pub async fn find_v3<'a>(openapi: &'a OpenApi, key: &str) -> Option<&'a V3Document> {
-    take_turn_unless(openapi.is_v3_listed()).await;
+    wait_for_cpu_unless(openapi.is_v3_listed()).await;
     openapi.find_v3(key)
 }
 

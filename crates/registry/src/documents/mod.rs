@@ -44,8 +44,8 @@ impl AboutServer {
         let keys_url = format!("{url}/openid/v1/jwks");
         Self {
             server_address: address.to_string(),
-            keys: value(&JsonWebKeySet::new(keys.public_keys())),
-            openid: value(&OpenIdConfiguration::new(keys.issuer(), &keys_url, keys.public_keys())),
+            keys: to_json_value(&JsonWebKeySet::new(keys.public_keys())),
+            openid: to_json_value(&OpenIdConfiguration::new(keys.issuer(), &keys_url, keys.public_keys())),
         }
     }
 
@@ -116,12 +116,12 @@ impl Documents {
 
     /// The discovery document at `/api`, which lists the core group's versions.
     pub fn core_versions(&self) -> Value {
-        value(&discovery::core_versions(self.groups.get(), &self.about.server_address))
+        to_json_value(&discovery::core_versions(self.groups.get(), &self.about.server_address))
     }
 
     /// The discovery document at `/apis`, which lists the API groups.
     pub fn groups(&self) -> Value {
-        value(&discovery::group_list(self.groups.get()))
+        to_json_value(&discovery::group_list(self.groups.get()))
     }
 
     /// The aggregated discovery document at `/api`.
@@ -138,13 +138,13 @@ impl Documents {
 
     /// The discovery document at `/apis/GROUP`; `None` if the group is not served.
     pub fn group(&self, name: &str) -> Option<Value> {
-        discovery::group(self.groups.get(), name).map(|group| value(&group))
+        discovery::group(self.groups.get(), name).map(|group| to_json_value(&group))
     }
 
     /// The resource list at `/apis/GROUP/VERSION`; `None` if the version is not served.
     pub fn group_version(&self, group: &str, version: &str) -> Option<Value> {
         let key = GroupVersion::new(group, version);
-        discovery::resource_list(self.groups.get(), &key).map(|list| value(&list))
+        discovery::resource_list(self.groups.get(), &key).map(|list| to_json_value(&list))
     }
 
     /// The key set at `/openid/v1/jwks`, which verifies service account tokens.
@@ -158,7 +158,7 @@ impl Documents {
     }
 }
 
-fn value(document: &impl serde::Serialize) -> Value {
+fn to_json_value(document: &impl serde::Serialize) -> Value {
     serde_json::to_value(document).unwrap_or_default()
 }
 
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_builds_nothing_and_keeps_the_unchanged_documents() {
+    fn a_catalog_change_builds_documents_lazily_and_reuses_unchanged_ones() {
         let compile = || Compiled::new(&definition()).unwrap().serve(false);
         let widgets = compile();
         let first = documents(&widgets, None);

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::groups::DiscoveryGroups;
-use super::kept::take_turn_unless;
-use super::releases::in_release;
+use super::kept::wait_for_cpu_unless;
+use super::releases::adapt_to_kubernetes_version;
 use crate::{blocking, work};
 
 /// How a document is encoded.
@@ -97,14 +97,14 @@ impl OpenApi {
     pub async fn v2(&self, encoding: Encoding, now: Timestamp) -> Result<&Rendered, Status> {
         let release = self.groups.release();
         let write = move |groups: &[Group]| {
-            let document = in_release(v2::document(groups), release);
+            let document = adapt_to_kubernetes_version(v2::document(groups), release);
             match encoding {
                 Encoding::Json => json::to_vec(&document),
                 Encoding::Protobuf => v2::encode(&document),
             }
         };
         let cell = &self.v2[encoding as usize];
-        take_turn_unless(cell.initialized()).await;
+        wait_for_cpu_unless(cell.initialized()).await;
         Ok(cell.get_or_init(async || self.render(write, now)).await)
     }
 
@@ -137,7 +137,7 @@ impl OpenApi {
     ) -> Result<&'a Rendered, Status> {
         let render = async || self.render_v3(&document.key, encoding, now);
         let cell = &document.encoded[encoding as usize];
-        take_turn_unless(cell.initialized()).await;
+        wait_for_cpu_unless(cell.initialized()).await;
         Ok(cell.get_or_init(render).await)
     }
 
@@ -148,14 +148,14 @@ impl OpenApi {
         now: Timestamp,
     ) -> Result<&'a str, Status> {
         let hash = async || self.render_v3(&document.key, Encoding::Json, now).hash;
-        take_turn_unless(document.hash.initialized()).await;
+        wait_for_cpu_unless(document.hash.initialized()).await;
         Ok(document.hash.get_or_init(hash).await)
     }
 
     fn render_v3(&self, key: &v3::Key, encoding: Encoding, now: Timestamp) -> Rendered {
         let release = self.groups.release();
         let write = |groups: &[Group]| {
-            let document = in_release(v3::document(groups, key).unwrap_or_default(), release);
+            let document = adapt_to_kubernetes_version(v3::document(groups, key).unwrap_or_default(), release);
             match encoding {
                 Encoding::Json => json::to_vec(&document),
                 Encoding::Protobuf => v3::encode(&document),

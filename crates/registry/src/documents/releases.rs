@@ -77,17 +77,17 @@ const FORMERLY_ATOMIC: [(&str, &str, &str); 3] = [
     (META, "Status", "details"),
 ];
 
-pub(super) fn in_release(mut document: Value, release: Release) -> Value {
+pub(super) fn adapt_to_kubernetes_version(mut document: Value, release: Release) -> Value {
     if let Some(version) = document.pointer_mut("/info/version") {
         *version = release.to_string().into();
     }
     if let Some(types) = document.get_mut("definitions") {
-        revert_types(types, release);
+        undo_newer_schema_changes(types, release);
     }
     if let Some(types) = document.pointer_mut("/components/schemas") {
-        revert_types(types, release);
+        undo_newer_schema_changes(types, release);
         if !release.includes(UNDATED) {
-            revert_v3_types(types);
+            undo_newer_v3_schema_changes(types);
         }
     }
     if !release.has(Change::ListShards) {
@@ -105,7 +105,7 @@ fn property<'a>(
     types.get_mut(format!("{package}{name}"))?.get_mut("properties")?.get_mut(field)
 }
 
-fn revert_types(types: &mut Value, release: Release) {
+fn undo_newer_schema_changes(types: &mut Value, release: Release) {
     for (_, name, required) in REQUIRED_BEFORE.iter().filter(|row| !release.includes(row.0)) {
         let Some(schema) = types.get_mut(format!("{KINDS}{name}")) else { continue };
         if required.is_empty() {
@@ -142,7 +142,7 @@ fn revert_types(types: &mut Value, release: Release) {
 }
 
 /// Before [`UNDATED`], the elements of lists and maps have Go's zero value as their default.
-fn revert_v3_types(types: &mut Value) {
+fn undo_newer_v3_schema_changes(types: &mut Value) {
     if let Some(http) = property(types, KINDS, "networking.v1.IngressRule", "http")
         && let Some(reference) = http.items("allOf").first().cloned()
     {
@@ -158,12 +158,12 @@ fn revert_v3_types(types: &mut Value) {
     for (_, schema) in types.iter_mut().filter(|(name, _)| is_built_in(name)) {
         let properties = schema.get_mut("properties").and_then(Value::as_object_mut);
         for (_, property) in properties.into_iter().flatten() {
-            default_elements(property, &structs);
+            add_zero_defaults_to_elements(property, &structs);
         }
     }
 }
 
-fn default_elements(schema: &mut Value, structs: &BTreeSet<String>) {
+fn add_zero_defaults_to_elements(schema: &mut Value, structs: &BTreeSet<String>) {
     for keyword in ["items", "additionalProperties"] {
         let Some(element) = schema.get_mut(keyword) else { continue };
         match element.text("type") {
@@ -172,7 +172,7 @@ fn default_elements(schema: &mut Value, structs: &BTreeSet<String>) {
             _ if structs.contains(element.text("$ref")) => {
                 *element = json!({ "allOf": [element.take()], "default": {} });
             }
-            _ => default_elements(element, structs),
+            _ => add_zero_defaults_to_elements(element, structs),
         }
     }
 }
@@ -205,11 +205,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_release_requires_what_its_published_specification_does() {
+    fn required_fields_match_the_openapi_of_each_kubernetes_version() {
         let latest = v2::document(&recorded::groups());
         let required = |name: &str| {
             let of = |release| {
-                let document = in_release(latest.clone(), release);
+                let document = adapt_to_kubernetes_version(latest.clone(), release);
                 document["definitions"][format!("{KINDS}{name}")].texts("required").join(" ")
             };
             Vec::from_iter(Release::all().skip(2).take(3).map(of))

@@ -10,9 +10,9 @@ use super::ResourceHook;
 use crate::serving::is_built_in;
 use crate::write::WriteContext;
 
-pub(super) struct IgnoredService;
+pub(super) struct IgnoredServiceWarning;
 
-impl ResourceHook for IgnoredService {
+impl ResourceHook for IgnoredServiceWarning {
     fn validate(
         &self,
         write: &WriteContext<'_>,

@@ -51,7 +51,7 @@ pub(super) fn missing_permissions(
             Status::forbidden(write.resource.group_resource(), &denied.name, &denied.cause).message,
         )
     };
-    let claim = write.resource.without_empty(claim);
+    let claim = write.resource.without_empty_fields(claim);
     let status = claim.member("status");
     let before = old.member("status");
     let path = Path::new("status");
@@ -69,7 +69,7 @@ pub(super) fn missing_permissions(
         return errors;
     }
     let scopes =
-        runs_on_its_node(user, status).then_some("associated").into_iter().chain(["arbitrary"]);
+        is_service_account_on_allocated_node(user, status).then_some("associated").into_iter().chain(["arbitrary"]);
     let verbs: Vec<_> = scopes.map(|scope| format!("{scope}-node:{verb}")).collect();
     for driver in changed_drivers(status, before) {
         let denials = verbs.iter().map(|verb| denial(verb, "driver", (write.namespace, driver)));
@@ -99,7 +99,7 @@ fn changed_drivers<'s>(status: &'s Value, before: &'s Value) -> BTreeSet<&'s str
 
 /// Whether the user is a service account whose token is bound to a node, and the claim is allocated
 /// to exactly that node.
-fn runs_on_its_node(user: &User, status: &Value) -> bool {
+fn is_service_account_on_allocated_node(user: &User, status: &Value) -> bool {
     let Some([node]) = user.extra.get(NODE_NAME).map(Vec::as_slice) else { return false };
     let only =
         json!([{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}]);

@@ -20,7 +20,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList};
 
 use self::admin_access::AdminAccess;
-use self::api_services::IgnoredService;
+use self::api_services::IgnoredServiceWarning;
 use self::policy_parameters::PolicyParameters;
 use self::rbac::EscalationCheck;
 use self::services::ServiceNetwork;
@@ -118,7 +118,7 @@ impl Hooks {
     pub fn built_in(services: ServiceNetwork, has_rbac: bool) -> Self {
         let mut rows: Vec<HookEntry> = vec![
             ("", &["services"], Box::new(services)),
-            ("apiregistration.k8s.io", &["apiservices"], Box::new(IgnoredService)),
+            ("apiregistration.k8s.io", &["apiservices"], Box::new(IgnoredServiceWarning)),
             ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(CsrRequesterHook)),
             ("certificates.k8s.io", &["podcertificaterequests"], Box::new(PodCertificateSigner)),
             (policy_parameters::GROUP, &policy_parameters::PLURALS, Box::new(PolicyParameters)),
@@ -137,7 +137,7 @@ impl Hooks {
         found.map(|(_, _, hook)| &**hook)
     }
 
-    fn of_write(&self, write: &WriteContext<'_>, is_create: bool) -> Option<&dyn ResourceHook> {
+    fn hook_for_write(&self, write: &WriteContext<'_>, is_create: bool) -> Option<&dyn ResourceHook> {
         let subresource = write.subresource;
         self.of(write.resource).filter(|hook| {
             subresource.is_none()
@@ -146,7 +146,7 @@ impl Hooks {
     }
 
     pub(crate) fn has_hook(&self, write: &WriteContext<'_>) -> bool {
-        self.of_write(write, false).is_some()
+        self.hook_for_write(write, false).is_some()
     }
 
     pub(crate) async fn authorize(
@@ -155,7 +155,7 @@ impl Hooks {
         object: &Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(()) };
+        let Some(hook) = self.hook_for_write(write, old.is_none()) else { return Ok(()) };
         let authorizer = write.registry.deferred_authorizer();
         authorizer.settle(|authorizer| hook.authorize(write, authorizer, object, old)).await
     }
@@ -166,20 +166,20 @@ impl Hooks {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(()) };
+        let Some(hook) = self.hook_for_write(write, old.is_none()) else { return Ok(()) };
         self.authorize(write, object, old).await?;
         hook.prepare(write, object, old)
     }
 
     /// Prepends the hook's error, if it has one, to the validation errors.
-    pub(crate) fn with_errors(
+    pub(crate) fn prepend_hook_error(
         &self,
         write: &WriteContext<'_>,
         object: &Value,
         old: Option<&Value>,
         errors: ErrorList,
     ) -> ErrorList {
-        match self.of_write(write, old.is_none()).and_then(|hook| hook.error(write, object, old)) {
+        match self.hook_for_write(write, old.is_none()).and_then(|hook| hook.error(write, object, old)) {
             Some(error) => [error].into_iter().chain(errors).collect(),
             None => errors,
         }
@@ -191,7 +191,7 @@ impl Hooks {
         object: &Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(()) };
+        let Some(hook) = self.hook_for_write(write, old.is_none()) else { return Ok(()) };
         let authorizer = write.registry.deferred_authorizer();
         authorizer.settle(|authorizer| hook.validate(write, authorizer, object, old)).await
     }
@@ -202,7 +202,7 @@ impl Hooks {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<Option<Box<dyn Reservation>>, Status> {
-        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(None) };
+        let Some(hook) = self.hook_for_write(write, old.is_none()) else { return Ok(None) };
         hook.allocate(write, object, old).await
     }
 

@@ -63,7 +63,7 @@ impl ResourceHook for PolicyParameters {
         let error = rejection.map(|why| Error::forbidden(&Path::new("spec").child(field), why));
         errors::invalid(
             write.resource,
-            text(&object["metadata"], "name"),
+            string_field(&object["metadata"], "name"),
             &error.into_iter().collect(),
         )
     }
@@ -75,14 +75,14 @@ fn param_kind_rejection(
     user: &User,
     kind: &Value,
 ) -> Option<String> {
-    let is_allowed = authorizer.allows(user, "get", parameters(write, kind).target(ANY, ANY));
+    let is_allowed = authorizer.allows(user, "get", resolve_param_kind(write, kind).target(ANY, ANY));
     (!is_allowed).then(|| {
         format!(
             "user {} must have \"get\" permission on all objects of the referenced paramKind \
                  (kind={}, apiVersion={})",
             format_user(user),
-            text(kind, "kind"),
-            text(kind, "apiVersion")
+            string_field(kind, "kind"),
+            string_field(kind, "apiVersion")
         )
     })
 }
@@ -93,12 +93,12 @@ fn param_ref_rejection(
     user: &User,
     binding: &Value,
 ) -> Option<String> {
-    let policy_name = text(binding, "policyName");
+    let policy_name = string_field(binding, "policyName");
     let policy = bound_policy(write, policy_name);
     let kind = policy.as_ref().map(|policy| &policy["spec"]["paramKind"]);
     let kind = kind.filter(|kind| kind.is_object());
-    let parameters = kind.map_or(ParameterResource::UNKNOWN, |kind| parameters(write, kind));
-    let [namespace, name] = ["namespace", "name"].map(|field| text(&binding["paramRef"], field));
+    let parameters = kind.map_or(ParameterResource::UNKNOWN, |kind| resolve_param_kind(write, kind));
+    let [namespace, name] = ["namespace", "name"].map(|field| string_field(&binding["paramRef"], field));
     let verb = if name.is_empty() { "list" } else { "get" };
     if authorizer.allows(user, verb, parameters.target(namespace, name)) {
         return None;
@@ -107,7 +107,7 @@ fn param_ref_rejection(
     let unable = match (&policy, kind) {
         (None, _) => format!("get policy {policy_name}"),
         (_, Some(kind)) if parameters.plural.is_none() => {
-            format!("resolve paramKind &{{{} {}}}", text(kind, "apiVersion"), text(kind, "kind"))
+            format!("resolve paramKind &{{{} {}}}", string_field(kind, "apiVersion"), string_field(kind, "kind"))
         }
         _ => return Some(format!("{lacks} on the object referenced by paramRef")),
     };
@@ -124,14 +124,14 @@ fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
     Some(found.object.item_value())
 }
 
-fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> ParameterResource<'k> {
-    let api_version = text(kind, "apiVersion");
+fn resolve_param_kind<'k>(write: &WriteContext<'_>, kind: &'k Value) -> ParameterResource<'k> {
+    let api_version = string_field(kind, "apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let mapping = serving::mapping(&write.registry.catalog, api_version, text(kind, "kind"));
+    let mapping = serving::mapping(&write.registry.catalog, api_version, string_field(kind, "kind"));
     ParameterResource { group, version, plural: mapping.map(|found| found.plural) }
 }
 
-fn text<'v>(object: &'v Value, field: &str) -> &'v str {
+fn string_field<'v>(object: &'v Value, field: &str) -> &'v str {
     object[field].as_str().unwrap_or_default()
 }
 

@@ -30,7 +30,7 @@ impl ResourceHook for EscalationCheck {
     ) -> Result<(), Status> {
         let Some(user) = unprivileged_user(write) else { return Ok(()) };
         if old.is_some_and(|old| {
-            only_gc_fields_changed(old, object) && !changes_adoption(write, old, object)
+            only_gc_fields_changed(old, object) && !changes_generated_binding_adoption(write, old, object)
         }) {
             return Ok(());
         }
@@ -53,7 +53,7 @@ fn check_role(
     {
         return Ok(());
     }
-    check_rules(write, user, &Role::deserialize(role).map_err(unreadable)?.rules, role)?;
+    check_user_holds_rules(write, user, &Role::deserialize(role).map_err(unreadable_role_error)?.rules, role)?;
     // An aggregationRule can pull in any present or future rule, so using it requires all
     // permissions.
     let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
@@ -90,7 +90,7 @@ fn check_binding(
         None => role.rules,
         Some(_) => aggregated_rules(write, name)?,
     };
-    check_rules(write, user, &rules, binding)
+    check_user_holds_rules(write, user, &rules, binding)
 }
 
 /// The effective rules of an aggregated ClusterRole, whether or not the controller has written them
@@ -122,7 +122,7 @@ fn is_allowed(
     authorizer.allows(user, verb, target)
 }
 
-fn check_rules(
+fn check_user_holds_rules(
     write: &WriteContext<'_>,
     user: &User,
     rules: &[PolicyRule],
@@ -146,10 +146,10 @@ fn check_rules(
 }
 
 fn read_role(entry: &ObjectEntry) -> Result<Role, Status> {
-    entry.object.parse().map_err(unreadable)
+    entry.object.parse().map_err(unreadable_role_error)
 }
 
-fn unreadable(error: impl std::fmt::Display) -> Status {
+fn unreadable_role_error(error: impl std::fmt::Display) -> Status {
     Status::internal_error(&format!("a role cannot be read: {error}"))
 }
 
@@ -170,7 +170,7 @@ fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
 /// server generated. That result decides whether the binding applies in cluster mode (as the API
 /// server of a real cluster). This is checked in every mode, because a server in cluster mode may
 /// use the same store.
-fn changes_adoption(write: &WriteContext<'_>, live: &Value, object: &Value) -> bool {
+fn changes_generated_binding_adoption(write: &WriteContext<'_>, live: &Value, object: &Value) -> bool {
     write.resource.described.plural == "clusterrolebindings"
         && write.name.starts_with("apiserver:")
         && is_binding_adopted(live) != is_binding_adopted(object)

@@ -60,7 +60,7 @@ pub struct ServiceNetwork {
 
 #[derive(Debug, Default)]
 struct AllocatorState {
-    ports: KnownPorts,
+    ports: NodePortCache,
     /// The addresses whose IPAddress is being written without the lock, because the write may wait
     /// for a webhook.
     set_aside: BTreeMap<IpAddr, Weak<()>>,
@@ -83,7 +83,7 @@ impl AllocatorState {
 
 /// The NodePorts of each Service at a revision, by storage key. With this cache a Service is
 /// decoded again only when it has changed.
-type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
+type NodePortCache = BTreeMap<String, (Revision, Vec<i64>)>;
 
 impl ResourceHook for ServiceNetwork {
     /// Chooses the Service's IP families, and runs the port checks that kube-apiserver runs before
@@ -146,7 +146,7 @@ impl ResourceHook for ServiceNetwork {
     }
 
     fn after_delete<'a>(&'a self, registry: &'a Registry, service: &'a Value) -> BoxFuture<'a, ()> {
-        Box::pin(async move { release(registry, &addresses(service), identity(service)).await })
+        Box::pin(async move { delete_ip_addresses(registry, &addresses(service), namespace_and_name(service)).await })
     }
 }
 
@@ -163,9 +163,9 @@ impl ServiceNetwork {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<Option<Box<ServiceAllocation>>, Status> {
-        let (mut lock, mut fence) = self.lock_and_catch_up(write).await?;
+        let (mut lock, mut fence) = self.lock_and_sync_cache(write).await?;
         let sent = object["spec"].clone();
-        self.assign(write, object, old, &mut lock, &[])?;
+        self.assign_addresses_and_ports(write, object, old, &mut lock, &[])?;
         if write.subresource.is_status() && object["spec"] != sent {
             let why = "a Service that is created through its status must name all of its cluster IPs \
                        and node ports, or none";
@@ -179,19 +179,19 @@ impl ServiceNetwork {
         let new = Vec::from_iter(has.iter().copied().filter(|address| !had.contains(address)));
         let name = metadata::text(object, "name").to_owned();
         let service = (write.namespace, &*name);
-        if is_any_reviewed(write.registry, &new) {
+        if any_address_needs_admission(write.registry, &new) {
             let _set_aside = lock.set_aside(&new);
             drop(lock);
-            claim_all(write.registry, &new, service).await?;
+            create_ip_addresses(write.registry, &new, service).await?;
             match self.assign_ports_again(write, object, old, sent).await {
                 Ok(again) => (lock, fence) = again,
                 Err(status) => {
-                    release(write.registry, &new, service).await;
+                    delete_ip_addresses(write.registry, &new, service).await;
                     return Err(status);
                 }
             }
         } else {
-            claim_all(write.registry, &new, service).await?;
+            create_ip_addresses(write.registry, &new, service).await?;
         }
         let had_ports = old.map(node_ports).unwrap_or_default();
         Ok(Some(Box::new(ServiceAllocation {
@@ -204,7 +204,7 @@ impl ServiceNetwork {
         })))
     }
 
-    async fn lock_and_catch_up(
+    async fn lock_and_sync_cache(
         &self,
         write: &WriteContext<'_>,
     ) -> Result<(OwnedMutexGuard<AllocatorState>, Fence), Status> {
@@ -232,13 +232,13 @@ impl ServiceNetwork {
             sent[field] = object["spec"][field].take();
         }
         object["spec"] = sent;
-        let (mut lock, fence) = self.lock_and_catch_up(write).await?;
-        self.assign(write, object, old, &mut lock, &claimed)?;
+        let (mut lock, fence) = self.lock_and_sync_cache(write).await?;
+        self.assign_addresses_and_ports(write, object, old, &mut lock, &claimed)?;
         Ok((lock, fence))
     }
 
     /// Writes free addresses and ports into the Service.
-    fn assign(
+    fn assign_addresses_and_ports(
         &self,
         write: &WriteContext<'_>,
         object: &mut Value,
@@ -247,7 +247,7 @@ impl ServiceNetwork {
         claimed: &[IpAddr],
     ) -> Result<(), Status> {
         let taken = if has_node_ports(object) {
-            ports_of_others(write, old, &mut state.ports)
+            node_ports_of_other_services(write, old, &mut state.ports)
         } else {
             BTreeSet::new()
         };
@@ -305,7 +305,7 @@ impl ServiceNetwork {
         // Holding the lock blocks all writes of Services. So look for inconsistent addresses
         // without the lock, and recheck only those under it.
         catch_up().await?;
-        let mut suspects = suspects(&served);
+        let mut suspects = find_inconsistent_addresses(&served);
         if suspects.is_empty() {
             return Ok(());
         }
@@ -314,11 +314,11 @@ impl ServiceNetwork {
         suspects.retain(|(_, address)| {
             !address.parse().is_ok_and(|address| lock.is_set_aside(address))
         });
-        let (services, claims) = read_again(&served, &suspects);
+        let (services, claims) = reread_services_and_ip_addresses(&served, &suspects);
         let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
-        let set_aside = is_any_reviewed(registry, &suspected).then(|| lock.set_aside(&suspected));
+        let set_aside = any_address_needs_admission(registry, &suspected).then(|| lock.set_aside(&suspected));
         let _lock = set_aside.is_none().then_some(lock);
-        let held = held_addresses(&services);
+        let held = addresses_in_use(&services);
         let settled_before = registry.clock.timestamp().unix_seconds() - CLAIM_GRACE_SECONDS;
         let is_settled = |claimed: &Value| {
             let created = metadata::text(claimed, "creationTimestamp").parse::<Timestamp>();
@@ -326,10 +326,10 @@ impl ServiceNetwork {
                 || created.is_ok_and(|created| created.unix_seconds() < settled_before)
         };
         for claimed in
-            claims.iter().filter(|claimed| is_stale(claimed, &held) && is_settled(claimed))
+            claims.iter().filter(|claimed| is_leaked_ip_address(claimed, &held) && is_settled(claimed))
         {
             if let Ok(address) = metadata::text(claimed, "name").parse() {
-                release(registry, &[address], parent(claimed)).await;
+                delete_ip_addresses(registry, &[address], parent(claimed)).await;
             }
         }
         let mut result = Ok(());
@@ -338,14 +338,14 @@ impl ServiceNetwork {
             let is_there = || {
                 served
                     .stores
-                    .peek("", "services", identity(service).0, identity(service).1)
+                    .peek("", "services", namespace_and_name(service).0, namespace_and_name(service).1)
                     .is_some()
             };
             for address in addresses(service) {
                 if is_there()
                     && served.stores.peek(GROUP, PLURAL, "", &address.to_string()).is_none()
                 {
-                    result = result.and(claim(registry, address, identity(service)).await);
+                    result = result.and(create_ip_address(registry, address, namespace_and_name(service)).await);
                 }
             }
         }
@@ -368,13 +368,13 @@ struct ServiceAllocation {
 }
 
 impl ServiceAllocation {
-    async fn end(self, registry: &Registry, is_stored: bool) {
+    async fn free_unused_addresses(self, registry: &Registry, is_stored: bool) {
         let Self { namespace, name, claimed, dropped, lock, .. } = self;
         let unused = if is_stored { dropped } else { claimed };
         // Unlock now if deleting the IPAddresses may call a webhook, so that writes of other
         // Services do not wait for it.
-        let _lock = (!is_any_reviewed(registry, &unused)).then_some(lock);
-        release(registry, &unused, (&namespace, &name)).await;
+        let _lock = (!any_address_needs_admission(registry, &unused)).then_some(lock);
+        delete_ip_addresses(registry, &unused, (&namespace, &name)).await;
     }
 }
 
@@ -384,16 +384,16 @@ impl Reservation for ServiceAllocation {
     }
 
     fn commit(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
-        Box::pin(self.end(registry, true))
+        Box::pin(self.free_unused_addresses(registry, true))
     }
 
     fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
-        Box::pin(self.end(registry, false))
+        Box::pin(self.free_unused_addresses(registry, false))
     }
 }
 
 /// The namespace and name of a Service.
-fn identity(service: &Value) -> (&str, &str) {
+fn namespace_and_name(service: &Value) -> (&str, &str) {
     (metadata::text(service, "namespace"), metadata::text(service, "name"))
 }
 
@@ -417,10 +417,10 @@ fn check_repeated_node_ports(service: &Value, range: NodePorts) -> Result<(), St
     Ok(())
 }
 
-fn ports_of_others(
+fn node_ports_of_other_services(
     write: &WriteContext<'_>,
     old: Option<&Value>,
-    known: &mut KnownPorts,
+    known: &mut NodePortCache,
 ) -> BTreeSet<i64> {
     let resource = &write.store.resource;
     let list = write.store.cache.peek_list();
@@ -440,7 +440,7 @@ fn ports_of_others(
 }
 
 /// Whether a webhook or policy may see the creation or the deletion of one of these IPAddresses.
-fn is_any_reviewed(registry: &Registry, addresses: &[IpAddr]) -> bool {
+fn any_address_needs_admission(registry: &Registry, addresses: &[IpAddr]) -> bool {
     let served = registry.served();
     let Some(store) = served.stores.find(GROUP, PLURAL) else { return false };
     addresses.iter().map(IpAddr::to_string).any(|name| {
@@ -451,14 +451,14 @@ fn is_any_reviewed(registry: &Registry, addresses: &[IpAddr]) -> bool {
 }
 
 /// Claims all of the addresses, or none.
-async fn claim_all(
+async fn create_ip_addresses(
     registry: &Registry,
     addresses: &[IpAddr],
     service: (&str, &str),
 ) -> Result<(), Status> {
     for (index, address) in addresses.iter().enumerate() {
-        if let Err(status) = claim(registry, *address, service).await {
-            release(registry, &addresses[..index], service).await;
+        if let Err(status) = create_ip_address(registry, *address, service).await {
+            delete_ip_addresses(registry, &addresses[..index], service).await;
             return Err(status);
         }
     }
@@ -466,7 +466,7 @@ async fn claim_all(
 }
 
 /// Creates the IPAddress of a Service's address.
-async fn claim(
+async fn create_ip_address(
     registry: &Registry,
     address: IpAddr,
     (namespace, service): (&str, &str),
@@ -491,7 +491,7 @@ async fn claim(
 
 /// Deletes the IPAddress of each address, if it belongs to this Service. A deletion that fails in
 /// an etcd outage is retried afterwards. [`ServiceNetwork::repair`] cleans up whatever remains.
-async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service): (&str, &str)) {
+async fn delete_ip_addresses(registry: &Registry, addresses: &[IpAddr], (namespace, service): (&str, &str)) {
     let served = registry.served();
     let Some(store) = served.stores.find(GROUP, PLURAL) else { return };
     for address in addresses {
@@ -503,7 +503,7 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
             && parent["namespace"] == namespace
             && parent["name"] == service;
         if is_ours
-            && may_release(registry, store, &claimed).await
+            && admission_allows_ip_deletion(registry, store, &claimed).await
             && let Err(error) = store.delete(&key, entry.modified).await
         {
             tracing::warn!(%error, %address, "an address cannot be released yet");
@@ -518,7 +518,7 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
 }
 
 /// Whether webhooks and policies allow the deletion of an IPAddress.
-async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) -> bool {
+async fn admission_allows_ip_deletion(registry: &Registry, store: &ObjectStore, claimed: &Value) -> bool {
     let address = metadata::text(claimed, "name");
     if !deletion_needs_admission(registry, &store.resource, ("", address)) {
         return true;
@@ -537,16 +537,16 @@ async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) 
 
 /// A Service's namespace and name, and an address. Either the Service uses the address and its
 /// IPAddress is missing, or the IPAddress names the Service, which does not use it.
-type SuspectAddress = ((String, String), String);
+type InconsistentAddress = ((String, String), String);
 
 /// Finds the addresses about which Services and IPAddresses disagree. Such a mismatch may be
 /// temporary, because a write can be in progress.
-fn suspects(served: &Served) -> Vec<SuspectAddress> {
+fn find_inconsistent_addresses(served: &Served) -> Vec<InconsistentAddress> {
     let services = served.objects("", "services", "");
     let claims = served.objects(GROUP, PLURAL, "");
-    let held = held_addresses(&services);
+    let held = addresses_in_use(&services);
     let named: BTreeSet<_> = claims.iter().map(|claim| metadata::text(claim, "name")).collect();
-    let stale = claims.iter().filter(|claimed| is_stale(claimed, &held));
+    let stale = claims.iter().filter(|claimed| is_leaked_ip_address(claimed, &held));
     let stale = stale.map(|claimed| (parent(claimed), metadata::text(claimed, "name")));
     let all = held.iter().map(|(service, address)| (*service, address.as_str()));
     let suspects = all.filter(|(_, address)| !named.contains(address)).chain(stale);
@@ -557,8 +557,8 @@ fn suspects(served: &Served) -> Vec<SuspectAddress> {
 
 /// Reads the current Services and IPAddresses of the inconsistent addresses. The Services include
 /// the parent of each returned IPAddress.
-fn read_again(served: &Served, suspects: &[SuspectAddress]) -> (Vec<Value>, Vec<Value>) {
-    let claimed = |(_, address): &SuspectAddress| served.object(GROUP, PLURAL, "", address);
+fn reread_services_and_ip_addresses(served: &Served, suspects: &[InconsistentAddress]) -> (Vec<Value>, Vec<Value>) {
+    let claimed = |(_, address): &InconsistentAddress| served.object(GROUP, PLURAL, "", address);
     let claims: Vec<_> = suspects.iter().filter_map(claimed).collect();
     let named = suspects.iter().map(|((namespace, name), _)| (&**namespace, &**name));
     let named: BTreeSet<_> = named.chain(claims.iter().map(parent)).collect();
@@ -574,17 +574,17 @@ fn parent(claimed: &Value) -> (&str, &str) {
 }
 
 /// Each address of each Service, with the Service's namespace and name.
-type HeldAddresses<'a> = BTreeSet<((&'a str, &'a str), String)>;
+type AddressesInUse<'a> = BTreeSet<((&'a str, &'a str), String)>;
 
-fn held_addresses(services: &[Value]) -> HeldAddresses<'_> {
+fn addresses_in_use(services: &[Value]) -> AddressesInUse<'_> {
     let of_service = |service| {
-        addresses(service).into_iter().map(move |address| (identity(service), address.to_string()))
+        addresses(service).into_iter().map(move |address| (namespace_and_name(service), address.to_string()))
     };
     services.iter().flat_map(of_service).collect()
 }
 
 /// Whether this allocator created the IPAddress for a Service that no longer has it.
-fn is_stale(claimed: &Value, held: &HeldAddresses<'_>) -> bool {
+fn is_leaked_ip_address(claimed: &Value, held: &AddressesInUse<'_>) -> bool {
     let parent = &claimed["spec"]["parentRef"];
     if claimed["metadata"]["labels"][MANAGED_BY] != ALLOCATOR || parent["resource"] != "services" {
         return false;
@@ -600,7 +600,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_claim_is_stale_once_its_service_has_another_address() {
+    fn an_ip_address_is_leaked_once_its_service_no_longer_uses_it() {
         let mut claimed = json!({
             "metadata": { "name": "10.0.0.5", "labels": { MANAGED_BY: ALLOCATOR } },
             "spec": { "parentRef": { "resource": "services", "namespace": "n", "name": "s" } },
@@ -609,10 +609,10 @@ mod tests {
             json!({ "metadata": { "namespace": "n", "name": "s" },
                 "spec": { "clusterIPs": [address] } })
         };
-        assert!(!is_stale(&claimed, &held_addresses(&[service("10.0.0.5")])));
-        assert!(is_stale(&claimed, &held_addresses(&[service("10.0.0.6")])));
-        assert!(is_stale(&claimed, &held_addresses(&[])));
+        assert!(!is_leaked_ip_address(&claimed, &addresses_in_use(&[service("10.0.0.5")])));
+        assert!(is_leaked_ip_address(&claimed, &addresses_in_use(&[service("10.0.0.6")])));
+        assert!(is_leaked_ip_address(&claimed, &addresses_in_use(&[])));
         claimed["metadata"]["labels"] = json!({ MANAGED_BY: "somebody.else" });
-        assert!(!is_stale(&claimed, &held_addresses(&[])), "what others claim is theirs");
+        assert!(!is_leaked_ip_address(&claimed, &addresses_in_use(&[])), "what others claim is theirs");
     }
 }

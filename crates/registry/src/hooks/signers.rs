@@ -45,7 +45,7 @@ impl ResourceHook for PodCertificateSigner {
         old: Option<&Value>,
     ) -> Result<(), Status> {
         let Some((old, user)) = old.zip(write.options.user.as_deref()) else { return Ok(()) };
-        if write.resource.without_empty(request)["status"] == old["status"] {
+        if write.resource.without_empty_fields(request)["status"] == old["status"] {
             return Ok(());
         }
         let signer = old["spec"].text("signerName");

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_neighbour_with_a_name_that_serde_json_reserves_changes_no_value() {
+    fn a_sibling_key_reserved_by_serde_json_does_not_affect_a_selectable_field() {
         let names: Arc<[String]> = ["spec.a.c".to_owned()].into();
         for neighbour in [json!(1), json!(r#"{"c":"other"}"#)] {
             let object =

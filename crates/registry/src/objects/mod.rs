@@ -27,7 +27,7 @@ use serde_json::Value;
 use storage::cache::{Attribute, Attributes};
 
 use self::field_values::FieldValues;
-use self::rows::KeptRow;
+use self::rows::CachedRow;
 use crate::resources::{Layout, Resource};
 use crate::work;
 
@@ -65,7 +65,7 @@ pub struct Object {
     item: OnceLock<Bytes>,
     /// Cached data for the object's Table row. The first Table request sets it, if the data is
     /// small.
-    row: OnceLock<Box<KeptRow>>,
+    row: OnceLock<Box<CachedRow>>,
     /// If set, converting the object to the CRD version with this schema is known to change
     /// nothing, so reads skip that conversion.
     pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
@@ -208,7 +208,7 @@ impl Object {
     #[must_use]
     pub fn at(&self, revision: u64, resource: &Resource) -> Self {
         if resource.is_stored_as_served()
-            && let Some(shared) = self.shared_at(revision)
+            && let Some(shared) = self.copy_at_revision(revision)
         {
             return shared;
         }
@@ -217,7 +217,7 @@ impl Object {
 
     /// Returns a copy with `revision` as its resourceVersion. At most the metadata is parsed for
     /// this.
-    fn shared_at(&self, revision: u64) -> Option<Self> {
+    fn copy_at_revision(&self, revision: u64) -> Option<Self> {
         let mut metadata = self.metadata.at(revision.to_string());
         let mut json = self.json.clone();
         if self.version_at.is_none() {
@@ -241,8 +241,8 @@ impl Object {
     }
 
     /// Whether both have the same JSON.
-    pub(crate) fn has_text_of(&self, other: &Self) -> bool {
-        self.item_len() == other.item_len() && self.with_head("{") == other.with_head("{")
+    pub(crate) fn has_same_json_as(&self, other: &Self) -> bool {
+        self.item_len() == other.item_len() && self.json_with_prefix("{") == other.json_with_prefix("{")
     }
 
     /// Its protobuf, with raw JSON as sent; `None` if the kind has no protobuf encoding.
@@ -253,7 +253,7 @@ impl Object {
             let of_value =
                 || protobuf::message(&type_def, &self.value(resource), self.raw.as_deref());
             let text =
-                (resource.is_stored_as_served() && self.raw.is_none()).then(|| self.with_head("{"));
+                (resource.is_stored_as_served() && self.raw.is_none()).then(|| self.json_with_prefix("{"));
             Some(text.and_then(|text| message_of_text(&type_def, &text)).unwrap_or_else(of_value))
         };
         if resource.is_stored_as_served() {
@@ -269,7 +269,7 @@ impl Object {
     #[must_use]
     #[deprecated(since = "0.1.5", note = "use `registry::objects::Object::push_item_json`")]
     pub fn item_json(&self) -> &Bytes {
-        self.item.get_or_init(|| self.with_head("{").into())
+        self.item.get_or_init(|| self.json_with_prefix("{").into())
     }
 
     /// The length of [`Self::item_json`].
@@ -288,7 +288,7 @@ impl Object {
     /// Parses [`Self::item_json`] into a JSON value.
     #[doc(hidden)]
     pub fn item_value(&self) -> Value {
-        parse(&self.with_head("{")).unwrap_or_default()
+        parse(&self.json_with_prefix("{")).unwrap_or_default()
     }
 
     /// Decodes [`Self::item_json`] into a struct. For a [`Value`] use [`Self::value`]: `serde_json`
@@ -298,7 +298,7 @@ impl Object {
     ///
     /// If it is not a `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
-        work::parse_stored(self.json.len(), || serde_json::from_slice(&self.with_head("{")))
+        work::parse_stored(self.json.len(), || serde_json::from_slice(&self.json_with_prefix("{")))
     }
 
     /// Appends its JSON as a list item in the version of `resource`.
@@ -322,7 +322,7 @@ impl Object {
     /// Appends [`Self::full_json`].
     pub fn push_full_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
-            return self.push(self.head(resource), out);
+            return self.push(self.json_prefix(resource), out);
         }
         if self.push_in_other_version(resource, out).is_some() {
             return;
@@ -337,7 +337,7 @@ impl Object {
     /// Its value in the version of `resource`, with `kind` and `apiVersion`.
     #[must_use]
     pub fn value(&self, resource: &Resource) -> Value {
-        let stored = self.with_head(self.head(resource));
+        let stored = self.json_with_prefix(self.json_prefix(resource));
         resource.to_served(parse(&stored).unwrap_or_default())
     }
 
@@ -354,11 +354,11 @@ impl Object {
     }
 
     /// The start of the full JSON: `{`, plus `kind` and `apiVersion` for built-in kinds.
-    fn head<'r>(&self, resource: &'r Resource) -> &'r str {
+    fn json_prefix<'r>(&self, resource: &'r Resource) -> &'r str {
         if self.layout == Layout::Typed { resource.type_meta_json() } else { "{" }
     }
 
-    fn with_head(&self, head: &str) -> Vec<u8> {
+    fn json_with_prefix(&self, head: &str) -> Vec<u8> {
         let mut out = Vec::with_capacity(head.len() + self.item_len());
         self.push(head, &mut out);
         out

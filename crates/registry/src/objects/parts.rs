@@ -24,7 +24,7 @@ pub fn metadata_len(object: &Object) -> usize {
 /// Appends the metadata as JSON, with its fields in the order of ObjectMeta. On failure `out` may
 /// have gained a part of it.
 pub fn push_metadata(object: &Object, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
-    if !object.has_served_metadata(resource) {
+    if !object.can_serve_stored_metadata(resource) {
         return None;
     }
     if object.layout == Layout::Typed {
@@ -32,13 +32,13 @@ pub fn push_metadata(object: &Object, resource: &Resource, out: &mut Vec<u8>) ->
         return Some(());
     }
     let sorted = object.stored_metadata()?;
-    push_in_order(ObjectMeta::type_def()?, &Members::parse(&sorted)?, out)
+    push_fields_in_type_order(ObjectMeta::type_def()?, &Members::parse(&sorted)?, out)
 }
 
 /// The object as the protobuf message PartialObjectMetadata.
 #[must_use]
 pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<Cow<'o, [u8]>> {
-    if !object.has_served_metadata(resource) {
+    if !object.can_serve_stored_metadata(resource) {
         return None;
     }
     // Each built-in message starts with its metadata.
@@ -62,7 +62,7 @@ pub fn is_written_as_its_value(object: &Object, resource: &Resource) -> bool {
 }
 
 /// Appends a struct with its fields in the order of its type.
-fn push_in_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -> Option<()> {
+fn push_fields_in_type_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -> Option<()> {
     let mut written = 0;
     out.push(b'{');
     for field in &type_def.fields {
@@ -70,7 +70,7 @@ fn push_in_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -
         let start = if written == 0 { "\"" } else { ",\"" };
         [start, &field.name, "\":"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
         written += 1;
-        let Some(item_type) = struct_in_list(&field.shape) else {
+        let Some(item_type) = list_item_type(&field.shape) else {
             out.extend_from_slice(text.as_bytes());
             continue;
         };
@@ -80,7 +80,7 @@ fn push_in_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -
             if index > 0 {
                 out.push(b',');
             }
-            push_in_order(item_type, item, out)?;
+            push_fields_in_type_order(item_type, item, out)?;
         }
         out.push(b']');
     }
@@ -88,7 +88,7 @@ fn push_in_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -
     (written == members.iter().count()).then_some(())
 }
 
-fn struct_in_list(shape: &Shape) -> Option<&TypeDef> {
+fn list_item_type(shape: &Shape) -> Option<&TypeDef> {
     let Shape::List(list) = shape else { return None };
     let Shape::Struct(type_def) = &list.item else { return None };
     Some(type_def)
@@ -96,7 +96,7 @@ fn struct_in_list(shape: &Shape) -> Option<&TypeDef> {
 
 impl Object {
     /// Whether `resource` shows the metadata as it is stored. A built-in conversion may change it.
-    fn has_served_metadata(&self, resource: &Resource) -> bool {
+    fn can_serve_stored_metadata(&self, resource: &Resource) -> bool {
         resource.shows_stored_metadata && !self.metadata.json.is_empty()
     }
 
@@ -132,7 +132,7 @@ impl Object {
             return None;
         }
         let start = out.len();
-        self.push_renamed(resource, out).or_else(|| self.push_pruned(resource, out))?;
+        self.push_with_new_api_version(resource, out).or_else(|| self.push_pruned_to_version(resource, out))?;
         debug_assert_eq!(String::from_utf8_lossy(&out[start..]), {
             let mut json = String::new();
             push_value(&mut json, &self.value(resource), Order::Sorted);
@@ -143,7 +143,7 @@ impl Object {
 
     /// Appends the object with only its `apiVersion` replaced; `None` unless both versions have the
     /// same schema.
-    fn push_renamed(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
+    fn push_with_new_api_version(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
         const HEAD: &[u8] = br#"{"apiVersion":""#;
         if !resource.has_storage_schema {
             return None;
@@ -158,7 +158,7 @@ impl Object {
 
     /// Appends the object, pruned by the target version's schema. The metadata is copied as text,
     /// because conversion does not change it and it is often the larger part.
-    fn push_pruned(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
+    fn push_pruned_to_version(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
         let (before, rest) = self.json.split_at(self.metadata_start());
         let content = [before, b"{}", &rest[self.metadata.json.len()..]].concat();
         let content = work::parse_stored(content.len(), || api::json::parse(&content))?;
@@ -190,7 +190,7 @@ pub fn is_in_grace_period(object: &Object) -> bool {
 /// [`Object::value`] without managedFields, which are half of the work of parsing a pod.
 #[must_use]
 pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
-    let mut text = object.with_head(object.head(resource));
+    let mut text = object.json_with_prefix(object.json_prefix(resource));
     let members = str::from_utf8(&object.metadata.json).ok().and_then(Members::parse);
     if let Some(version_at) = object.version_at
         && let Some(fields) = members.and_then(|members| members.get("managedFields"))

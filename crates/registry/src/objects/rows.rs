@@ -26,7 +26,7 @@ const ROW_COST: CpuCost = CpuCost::parsing(100);
 
 /// The cached part of an object's Table row. Ages are not cached, since they change.
 #[derive(Debug, Clone)]
-pub(super) enum KeptRow {
+pub(super) enum CachedRow {
     /// The fields that the row reads, as JSON.
     Fields { projection: Arc<Projection>, json: Box<str> },
     /// The evaluated cells, for each CRD version. This is used for a large custom resource whose
@@ -54,14 +54,14 @@ pub struct TableRow {
 pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<TableRow> {
     let shown =
         |cells: &[Cell]| TableRow { cells: PrinterColumns::shown(cells, now), conditions: None };
-    if let Some(row) = object.with_kept_cells(resource, shown) {
+    if let Some(row) = object.with_cached_cells(resource, shown) {
         return Some(row);
     }
     let fields = row_fields(object, resource)?;
     if let Some(columns) = &resource.columns
         && CpuCost::parsing(object.json.len()).is_long()
-        && let KeptRow::Cells(kept) =
-            &**object.row.get_or_init(|| Box::new(KeptRow::Cells(Arc::default())))
+        && let CachedRow::Cells(kept) =
+            &**object.row.get_or_init(|| Box::new(CachedRow::Cells(Arc::default())))
     {
         let cells = columns.evaluate(&fields);
         let row = shown(&cells);
@@ -87,13 +87,13 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Table
 pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     let projection = resource.row_fields.as_ref()?;
     let parse = |json: &str| Some(resource.to_served(api::json::parse(json.as_bytes())?));
-    if let Some(kept) = object.kept_fields(resource) {
+    if let Some(kept) = object.cached_row_fields(resource) {
         return parse(kept);
     }
-    let json = projection.apply(&object.with_head("{"))?;
+    let json = projection.apply(&object.json_with_prefix("{"))?;
     let fields = work::parse_stored(json.len(), || parse(&json));
     if json.len() <= SMALL_ROW_BYTES.get().max(object.json.len() / KEPT_ROW_RATIO.get()) {
-        let kept = KeptRow::Fields { projection: Arc::clone(projection), json: json.into() };
+        let kept = CachedRow::Fields { projection: Arc::clone(projection), json: json.into() };
         object.row.get_or_init(|| Box::new(kept));
     }
     fields
@@ -102,23 +102,23 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
 /// Estimates the CPU cost of [`row`], or of parsing the whole object if that is needed instead.
 #[must_use]
 pub fn row_cost(object: &Object, resource: &Resource) -> CpuCost {
-    let kept_bytes = object.kept_fields(resource).map(str::len);
-    let kept_bytes = kept_bytes.or_else(|| object.with_kept_cells(resource, |_| 0));
+    let kept_bytes = object.cached_row_fields(resource).map(str::len);
+    let kept_bytes = kept_bytes.or_else(|| object.with_cached_cells(resource, |_| 0));
     ROW_COST + CpuCost::scanning(kept_bytes.unwrap_or(object.json.len()))
 }
 
 impl Object {
-    fn kept_fields(&self, resource: &Resource) -> Option<&str> {
-        let KeptRow::Fields { projection, json } = &**self.row.get()? else { return None };
+    fn cached_row_fields(&self, resource: &Resource) -> Option<&str> {
+        let CachedRow::Fields { projection, json } = &**self.row.get()? else { return None };
         (Some(projection) == resource.row_fields.as_ref()).then_some(json)
     }
 
-    fn with_kept_cells<T>(
+    fn with_cached_cells<T>(
         &self,
         resource: &Resource,
         read: impl FnOnce(&[Cell]) -> T,
     ) -> Option<T> {
-        let KeptRow::Cells(kept) = &**self.row.get()? else { return None };
+        let CachedRow::Cells(kept) = &**self.row.get()? else { return None };
         let columns = Arc::as_ptr(resource.columns.as_ref()?);
         kept.lock()
             .iter()

@@ -163,17 +163,17 @@ impl ObjectStore {
         expected: Option<Revision>,
         conditions: CommitConditions,
     ) -> Result<ObjectEntry, Error> {
-        match self.put_as(key, &value, &value, expected, conditions.clone()).await {
+        match self.put_encoded(key, &value, &value, expected, conditions.clone()).await {
             Err(Error::TooLarge { .. }) if self.is_shared() => {}
             result => return result,
         }
         let compressed = storage::internal::compress(&value)?;
-        self.put_as(key, &value, &compressed, expected, conditions).await
+        self.put_encoded(key, &value, &compressed, expected, conditions).await
     }
 
     /// Commits the bytes `written`, which are the JSON `value` or its compressed form, and waits
     /// until the cache has the change.
-    pub(crate) async fn put_as(
+    pub(crate) async fn put_encoded(
         &self,
         key: &str,
         value: &Bytes,
@@ -283,7 +283,7 @@ impl ObjectStore {
     /// Whether the backend is shared with other replicas, and the watch on it is healthy. The
     /// caches then have all writes that this replica has acknowledged, and get the writes of other
     /// replicas a moment later.
-    pub(crate) fn follows_shared_store(&self) -> bool {
+    pub(crate) fn is_shared_and_healthy(&self) -> bool {
         self.is_shared() && self.backend.status().failure.is_none()
     }
 

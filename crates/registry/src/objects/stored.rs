@@ -15,7 +15,7 @@ use storage::internal::{decompress, is_compressed};
 
 use super::field_values::FieldValues;
 use super::in_flight::{PreparedCacheEntry, UncachedWrites};
-use super::summary::{MetadataOffsets, ObjectSummary, precedes_version};
+use super::summary::{MetadataOffsets, ObjectSummary, precedes_resource_version};
 use super::{Object, metadata};
 use crate::resources::{Layout, Resource};
 use crate::work;
@@ -44,7 +44,7 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
         let fields = fields.iter().filter(|(name, _)| *name != "resourceVersion");
         push_object(json, fields, order, |json, name, field| {
             push_value(json, field, order);
-            precedes &= precedes_version(name, layout);
+            precedes &= precedes_resource_version(name, layout);
             if precedes {
                 version = Some(json.len());
             }
@@ -68,10 +68,10 @@ pub(super) fn encode_and_summarize(
     fields: Option<&[u8]>,
 ) -> (Bytes, Option<Box<ObjectSummary>>) {
     if !raw.is_empty() || !resource.raw.is_empty() {
-        return (with_fields(encode(&object, resource.layout, raw), fields), None);
+        return (insert_fields_v1(encode(&object, resource.layout, raw), fields), None);
     }
     let (encoded, offsets) = encode_with_offsets(&object, resource.layout);
-    let stored = with_fields(encoded.clone(), fields);
+    let stored = insert_fields_v1(encoded.clone(), fields);
     let summary = offsets.and_then(|mut offsets| {
         offsets.metadata.end += stored.len() - encoded.len();
         ObjectSummary::of(&object, &stored, offsets, resource)
@@ -79,7 +79,7 @@ pub(super) fn encode_and_summarize(
     let is_same = |read: Value| encode(&read, resource.layout, raw) == encoded;
     let is_read_as_stored = !may_change_on_read(resource)
         || (object["apiVersion"] == resource.api_version()
-            && resource.changed_by_reading(object).is_none_or(is_same));
+            && resource.read_stored_if_changed(object).is_none_or(is_same));
     let summary = if is_read_as_stored { summary.map(Box::new) } else { None };
     (stored, summary)
 }
@@ -116,13 +116,13 @@ impl Decoder for ObjectDecoder {
             PreparedCacheEntry::Summary(summary) => {
                 Some(summary.into_object(stored, &self.resource))
             }
-            PreparedCacheEntry::Decoded(object) => object.shared_at(stored.modified.0),
+            PreparedCacheEntry::Decoded(object) => object.copy_at_revision(stored.modified.0),
         });
         prepared.unwrap_or_else(|| work::parse_stored(stored.value.len(), || self.parse(stored)))
     }
 
     fn decode_deleted(&self, stored: &KeyValue, last: &Object) -> Object {
-        last.shared_at(stored.modified.0).unwrap_or_else(|| self.decode(stored))
+        last.copy_at_revision(stored.modified.0).unwrap_or_else(|| self.decode(stored))
     }
 }
 
@@ -191,7 +191,7 @@ fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<Field
 
 /// Replaces the empty `fieldsV1` in a built-in object's JSON with `fields`. The first text match is
 /// the right one: the metadata comes first, and no label or annotation has an object as its value.
-fn with_fields(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
+fn insert_fields_v1(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
     const EMPTY: &[u8] = br#""fieldsV1":{}"#;
     let filled = fields.and_then(|fields| {
         let end = encoded.windows(EMPTY.len()).position(|window| window == EMPTY)? + EMPTY.len();

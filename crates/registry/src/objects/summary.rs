@@ -34,7 +34,7 @@ impl ObjectSummary {
     pub(super) fn read(stored: &[u8], resource: &Resource) -> Option<Self> {
         // A watch needs each object on one line.
         let text = std::str::from_utf8(stored).ok().filter(|text| !text.contains('\n'))?;
-        if !text.starts_with(head(resource)) {
+        if !text.starts_with(json_prefix(resource)) {
             return None;
         }
         let members = Members::parse(text)?;
@@ -45,7 +45,7 @@ impl ObjectSummary {
         }
         let (_, before) = metadata
             .iter()
-            .take_while(|(name, _)| precedes_version(name, resource.layout))
+            .take_while(|(name, _)| precedes_resource_version(name, resource.layout))
             .last()?;
         let range = |part: &str| {
             let start = part.as_ptr().addr() - text.as_ptr().addr();
@@ -66,7 +66,7 @@ impl ObjectSummary {
         offsets: MetadataOffsets,
         resource: &Resource,
     ) -> Option<Self> {
-        let summary = stored.starts_with(head(resource).as_bytes()).then(|| {
+        let summary = stored.starts_with(json_prefix(resource).as_bytes()).then(|| {
             let mut metadata = CachedMetadata::read(object.member("metadata"), Bytes::new());
             metadata.resource_version.clear();
             Self { metadata, fields: FieldValues::of(resource.fields.cached(), object), offsets }
@@ -80,18 +80,18 @@ impl ObjectSummary {
         let Self { mut metadata, fields, offsets } = self;
         metadata.json = stored.value.slice(offsets.metadata);
         metadata.resource_version = stored.modified.0.to_string();
-        let start = head(resource).len() - 1;
+        let start = json_prefix(resource).len() - 1;
         let object = Object::of(metadata, resource.layout, stored.value.slice(start..));
         Object { version_at: Some(offsets.version - start), fields, ..object }
     }
 }
 
-fn head(resource: &Resource) -> &str {
+fn json_prefix(resource: &Resource) -> &str {
     if resource.is_typed() { resource.type_meta_json() } else { "{" }
 }
 
 /// Whether a metadata field is written before the resourceVersion.
-pub(super) fn precedes_version(name: &str, layout: Layout) -> bool {
+pub(super) fn precedes_resource_version(name: &str, layout: Layout) -> bool {
     match layout {
         Layout::Typed => metadata::BEFORE_RESOURCE_VERSION.contains(&name),
         Layout::Sorted => name < "resourceVersion",

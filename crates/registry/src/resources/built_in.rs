@@ -41,7 +41,7 @@ pub(super) fn resource(
     let deprecated =
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));
     let mut resource =
-        Resource::typed(group_version, described, table, Box::new(strategy)).with_known_table();
+        Resource::typed(group_version, described, table, Box::new(strategy)).with_table_projection();
     resource.deprecation = resource.deprecation.or(deprecated);
     resource.known_strategy = Some(KnownStrategy::BuiltIn);
     resource

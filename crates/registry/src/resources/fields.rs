@@ -51,7 +51,7 @@ impl SelectableFields {
 
     /// Makes the watch cache extract every field that is selectable in any version of the CRD.
     #[must_use]
-    pub(crate) fn caching(self, of_any_version: &Self) -> Self {
+    pub(crate) fn with_cached_fields_of(self, of_any_version: &Self) -> Self {
         Self { cached: Arc::clone(&of_any_version.cached), ..self }
     }
 

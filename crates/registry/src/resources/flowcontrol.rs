@@ -42,7 +42,7 @@ pub(super) fn resource(
         conversion,
         release,
     });
-    Some(Resource::typed(group_version, described, table, strategy).with_known_table())
+    Some(Resource::typed(group_version, described, table, strategy).with_table_projection())
 }
 
 /// The strategy of FlowSchemas and PriorityLevelConfigurations. The two kinds differ only in
@@ -61,7 +61,7 @@ impl FlowControlStrategy {
     }
 
     /// The object in the hub version, which validation expects.
-    fn hub<'a>(&self, object: &'a Value) -> Cow<'a, Value> {
+    fn to_hub_version<'a>(&self, object: &'a Value) -> Cow<'a, Value> {
         match self.conversion {
             None => Cow::Borrowed(object),
             Some(conversion) => {
@@ -74,7 +74,7 @@ impl FlowControlStrategy {
 
     /// Rewrites errors to use the wording of the emulated Kubernetes version, and this API
     /// version's name for concurrency shares.
-    fn served(&self, errors: ErrorList) -> ErrorList {
+    fn reword_errors_for_version(&self, errors: ErrorList) -> ErrorList {
         let untagged = |error: Error| {
             let supported = match error.field.as_str() {
                 _ if error.error_type != ErrorType::Required
@@ -116,13 +116,13 @@ impl Strategy for FlowControlStrategy {
     }
 
     fn validate_create(&self, object: &Value, context: Context<'_>) -> ErrorList {
-        self.served(self.rules().create(&self.hub(object), context))
+        self.reword_errors_for_version(self.rules().create(&self.to_hub_version(object), context))
     }
 
     fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
-        let object = self.hub(object);
-        let old = self.hub(old);
-        self.served(self.rules().update(&object, &old, "", context))
+        let object = self.to_hub_version(object);
+        let old = self.to_hub_version(old);
+        self.reword_errors_for_version(self.rules().update(&object, &old, "", context))
     }
 
     fn validate_status_update(
@@ -131,8 +131,8 @@ impl Strategy for FlowControlStrategy {
         old: &Value,
         context: Context<'_>,
     ) -> ErrorList {
-        let object = self.hub(object);
-        let old = self.hub(old);
-        self.served(self.rules().update(&object, &old, "status", context))
+        let object = self.to_hub_version(object);
+        let old = self.to_hub_version(old);
+        self.reword_errors_for_version(self.rules().update(&object, &old, "status", context))
     }
 }

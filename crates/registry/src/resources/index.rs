@@ -36,7 +36,7 @@ fn resource(
 impl Resource {
     /// Rebuilds this built-in resource for another Kubernetes version or other feature gates;
     /// `None` if it does not exist there.
-    pub(crate) fn under_features(&self, features: Features) -> Option<Self> {
+    pub(crate) fn rebuild_for_features(&self, features: Features) -> Option<Self> {
         let key = GroupVersion::new(&self.kind.group, &self.kind.version);
         let version =
             recorded::group_versions().iter().find(|version| *version.group_version() == key)?;
@@ -75,7 +75,7 @@ impl Resources {
         for recorded in recorded::group_versions() {
             let key = recorded.group_version();
             let of_version = recorded.resources_in(features.release());
-            disabled.note(config, key, &of_version);
+            disabled.record_disabled(config, key, &of_version);
             for described in of_version.into_iter().filter(|kind| kind.storage.is_some()) {
                 older.extend(older_versions::aliases(key, &described));
                 all.push((key.clone(), described));
@@ -92,7 +92,7 @@ impl Resources {
         let unserved = others
             .filter(|other| {
                 other.is_stored_as_served()
-                    && (served.versions_of(other).next().is_some() || is_enforced(other, &features))
+                    && (served.versions_of(other).next().is_some() || takes_effect_when_hidden(other, &features))
             })
             .collect();
         let missing = missing::enabled(features.release(), config, &served);
@@ -195,7 +195,7 @@ impl Resources {
 
 /// Whether stored objects stay in force when `--runtime-config` hides their resource. Otherwise a
 /// policy or FlowSchema would be skipped, or an address allocated twice.
-fn is_enforced(resource: &Resource, features: &Features) -> bool {
+fn takes_effect_when_hidden(resource: &Resource, features: &Features) -> bool {
     let GroupVersionKind { group, version, .. } = &resource.kind;
     let plural = &*resource.described.plural;
     (matches!(group.as_str(), "admissionregistration.k8s.io" | api::flowcontrol::GROUP)

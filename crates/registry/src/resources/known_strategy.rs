@@ -31,7 +31,7 @@ impl Resource {
     }
 
     /// Like [`Self::read_stored`] for an object of this version, but `None` if it is known to be unchanged.
-    pub(crate) fn changed_by_reading(&self, mut object: Value) -> Option<Value> {
+    pub(crate) fn read_stored_if_changed(&self, mut object: Value) -> Option<Value> {
         match &self.known_strategy {
             Some(KnownStrategy::Custom(strategy)) => {
                 strategy.read_in_place(&mut object).then_some(object)

@@ -24,7 +24,7 @@ pub(super) fn enabled(
         let has_beta = served
             .iter()
             .any(|resource| resource.kind.group == group && resource.described.plural == plural);
-        config.enables_later((group, version, plural), has_beta)
+        config.enables_newer_version((group, version, plural), has_beta)
     });
     missing_versions(release).filter(is_enabled).chain(later).collect()
 }

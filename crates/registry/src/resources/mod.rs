@@ -163,7 +163,7 @@ impl Resource {
 
     /// Lets Table rows be built from only a part of each object. Use it only with the Table that
     /// the crate `kinds` defines, because any other Table may read any field.
-    fn with_known_table(mut self) -> Self {
+    fn with_table_projection(mut self) -> Self {
         let GroupVersionKind { group, kind, .. } = &self.kind;
         if self.is_stored_as_served() && kinds::convert::derived_annotation(group, kind).is_none() {
             self.row_fields = Some(Arc::new(printer::row_fields(group, &self.described)));
@@ -285,7 +285,7 @@ impl Resource {
     }
 
     /// Whether `status` can be written only through the `/status` subresource.
-    pub(crate) fn protects_status(&self) -> bool {
+    pub(crate) fn status_is_subresource_only(&self) -> bool {
         self.has_status && !self.strategy.traits().main_writes_status
     }
 
@@ -340,7 +340,7 @@ impl Resource {
     }
 
     /// The object after [`Self::drop_empty`], copied only if that changes it.
-    pub(crate) fn without_empty<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
+    pub(crate) fn without_empty_fields<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
         let dropped = || {
             let mut object = object.clone();
             self.drop_empty(&mut object);

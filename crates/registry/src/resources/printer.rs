@@ -60,7 +60,7 @@ pub(super) struct BuiltInPrinter {
 
 impl BuiltInPrinter {
     /// The object in the storage version, from which cells and metadata are taken.
-    fn stored<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
+    fn in_storage_version<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
         let Some(conversion) = self.conversion else { return Cow::Borrowed(object) };
         let mut object = object.clone();
         (conversion.to_hub)(&mut object);
@@ -78,11 +78,11 @@ impl Printer for BuiltInPrinter {
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        (self.choice.table().cells)(&self.stored(object), now)
+        (self.choice.table().cells)(&self.in_storage_version(object), now)
     }
 
     fn metadata(&self, object: &Value) -> Value {
-        let mut metadata = self.stored(object)["metadata"].clone();
+        let mut metadata = self.in_storage_version(object)["metadata"].clone();
         if let Some(derived) = self.derived_annotation
             && let Some(annotations) =
                 metadata.get_mut("annotations").and_then(Value::as_object_mut)

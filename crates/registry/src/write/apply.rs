@@ -6,7 +6,7 @@ use patch::managed::ApplyError;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Shown};
 
-use super::empty::respell_zero_deletion_times;
+use super::empty::restore_zero_deletion_times;
 use super::update::has_same_desired_state;
 use super::{UpdatedObject, WriteContext};
 use crate::errors;
@@ -51,7 +51,7 @@ impl WriteContext<'_> {
         Merged { object: mut merged, is_same }: Merged,
         live: Option<&Value>,
     ) -> Result<Value, Status> {
-        respell_zero_deletion_times(&mut merged);
+        restore_zero_deletion_times(&mut merged);
         let (object, _) = self.decode(merged).map_err(Status::other)?;
         // The apply changed something, but decoding or the defaults have undone that change.
         if let Some(live) = live

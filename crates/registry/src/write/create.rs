@@ -67,10 +67,10 @@ impl WriteContext<'_> {
         self.prepare_create(&mut object)?;
         // As in kube-apiserver, managedFields are computed before the status is dropped. So a list item
         // without its key, even in the status, leaves the object without managedFields.
-        let fields = self.track_new(&mut object);
+        let fields = self.set_initial_managed_fields(&mut object);
         let fields = fields.as_deref();
         let sent_name = metadata::text(&object, "name").to_owned();
-        let raw = self.admit_new(&mut object, raw, &mut labels).await?;
+        let raw = self.mutate_and_initialize(&mut object, raw, &mut labels).await?;
         if metadata::text(&object, "name").is_empty() {
             if !metadata::text(&object, "generateName").is_empty() {
                 return self.create_with_generated_name(object, raw, fields).await;
@@ -79,7 +79,7 @@ impl WriteContext<'_> {
                 metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
             }
         }
-        Ok(self.store_new(object, &sent_name, raw, fields, labels).await?)
+        Ok(self.validate_and_store_new(object, &sent_name, raw, fields, labels).await?)
     }
 
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
@@ -114,8 +114,8 @@ impl WriteContext<'_> {
 
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
-        let raw = self.admit_new(&mut object, raw, &mut labels).await?;
-        Ok(self.store_new(object, self.name, raw, None, labels).await?)
+        let raw = self.mutate_and_initialize(&mut object, raw, &mut labels).await?;
+        Ok(self.validate_and_store_new(object, self.name, raw, None, labels).await?)
     }
 
     /// Stores the object under its `generateName` and a random suffix, and tries again if that name is taken.
@@ -133,7 +133,7 @@ impl WriteContext<'_> {
             metadata::set(&mut named, "name", json!(name));
             // Pass `LabelSource::Own`: kube-apiserver copies the object for each attempt, so a Job
             // no longer shares its labels with its template.
-            match self.store_new(named, "", raw.clone(), fields, LabelSource::Own).await {
+            match self.validate_and_store_new(named, "", raw.clone(), fields, LabelSource::Own).await {
                 Err(CreateError::NameTaken(_)) => last_name = name,
                 created => return Ok(created?),
             }
@@ -142,8 +142,8 @@ impl WriteContext<'_> {
     }
 
     /// Validates an object that has its name, and stores it. `fields` is the encoded field set of its
-    /// managedFields entry, if [`Self::track_new`] has left that out of the object.
-    async fn store_new(
+    /// managedFields entry, if [`Self::set_initial_managed_fields`] has left that out of the object.
+    async fn validate_and_store_new(
         &self,
         mut object: Value,
         sent_name: &str,
@@ -174,9 +174,9 @@ impl WriteContext<'_> {
         let key = self.resource.key(self.namespace, &name);
         if self.options.dry_run {
             // Quota and allocation can reject a dry run too.
-            self.reserve_admitted(&request, &mut object, unallocated_spec).await?.cancel().await;
-            if let Some(existing) = self.existing(&key).await? {
-                return Err(self.name_taken(&name, Some(&existing.object)));
+            self.reserve_or_reallocate(&request, &mut object, unallocated_spec).await?.cancel().await;
+            if let Some(existing) = self.read_existing(&key).await? {
+                return Err(self.already_exists_error(&name, Some(&existing.object)));
             }
             // kube-apiserver rejects a resourceVersion only when it stores, so a dry run returns it.
             if !sent_version.is_empty() {
@@ -189,18 +189,18 @@ impl WriteContext<'_> {
             return Err(Status::other(why).into());
         }
 
-        let mut stored = self.stored(object).await?;
+        let mut stored = self.to_storage_version(object).await?;
         let created = loop {
             // The write consumes the object. Only a store with several replicas can need a retry.
             let for_retry = self.store.is_shared().then(|| stored.clone());
-            let reserved = self.reserve_admitted(&request, &mut stored, unallocated_spec).await?;
+            let reserved = self.reserve_or_reallocate(&request, &mut stored, unallocated_spec).await?;
             let put = PutRequest {
                 key: &key,
                 raw: &raw,
                 expected: None,
                 conditions: reserved.conditions(),
                 // A strategic merge patch never creates an object, so this can only be an apply.
-                is_apply: self.merges_by_schema(),
+                is_apply: self.is_apply_or_strategic_patch(),
             };
             let created = self.put_within_limit(stored, fields, put).await;
             // Commit or cancel the reservations now, because converting the response may wait for a
@@ -213,10 +213,10 @@ impl WriteContext<'_> {
             }
         };
         match created {
-            Ok(entry) => Ok(self.written(entry).await?),
+            Ok(entry) => Ok(self.stored_result(entry).await?),
             Err(PutError::Storage(storage::Error::KeyExists(_))) => {
-                let existing = self.existing(&key).await?;
-                Err(self.name_taken(&name, existing.as_ref().map(|entry| &entry.object)))
+                let existing = self.read_existing(&key).await?;
+                Err(self.already_exists_error(&name, existing.as_ref().map(|entry| &entry.object)))
             }
             Err(error) => Err(error.status().into()),
         }
@@ -247,7 +247,7 @@ impl WriteContext<'_> {
         hooks.prepare(self, object, None).await?;
         admission.restrict_async(request, object).await?;
 
-        let found = hooks.with_errors(self, object, None, self.errors_of_new(object));
+        let found = hooks.prepend_hook_error(self, object, None, self.create_validation_errors(object));
         errors::invalid_object(self.resource, object, name, &found)?;
         hooks.validate(self, object, None).await?;
         if let Some(recorder) = &self.options.recorder {
@@ -260,7 +260,7 @@ impl WriteContext<'_> {
 
     /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more error,
     /// which kube-apiserver lists after those about the name.
-    fn errors_of_new(&self, object: &Value) -> ErrorList {
+    fn create_validation_errors(&self, object: &Value) -> ErrorList {
         let errors = self.resource.strategy.validate_create(object, self.registry.validation());
         if !self.resource.described.namespaced || !self.namespace.is_empty() {
             return errors;
@@ -275,7 +275,7 @@ impl WriteContext<'_> {
     }
 
     /// The 409 for a name that is in use. It says so if the other object is being deleted.
-    fn name_taken(&self, name: &str, existing: Option<&Object>) -> CreateError {
+    fn already_exists_error(&self, name: &str, existing: Option<&Object>) -> CreateError {
         let mut status = Status::already_exists(self.resource.group_resource(), name);
         if existing.is_some_and(|existing| existing.metadata.deletion_timestamp.is_some()) {
             status.message = format!("object is being deleted: {}", status.message);
@@ -288,17 +288,17 @@ impl WriteContext<'_> {
         if let Some(why) = self.resource.strategy.creation_refusal() {
             return Err(self.forbidden(object, why));
         }
-        self.clear_metadata(object)
+        self.clear_system_metadata(object)
     }
 
     /// Clears the metadata that neither clients nor webhooks may set, and sets the namespace.
-    fn clear_metadata(&self, object: &mut Value) -> Result<(), Status> {
+    fn clear_system_metadata(&self, object: &mut Value) -> Result<(), Status> {
         unstored::clear_system_fields(object);
         self.ensure_namespace(object)
     }
 
     /// Runs mutating admission, and only then sets the uid, creationTimestamp and generation.
-    pub(super) async fn admit_new(
+    pub(super) async fn mutate_and_initialize(
         &self,
         object: &mut Value,
         mut raw: RawTexts,
@@ -312,7 +312,7 @@ impl WriteContext<'_> {
             *labels = labels_if_mutated;
             raw = raw.compacted();
             self.drop_repeated_owners(object);
-            self.clear_metadata(object)?;
+            self.clear_system_metadata(object)?;
         }
         self.reset_status(object, None);
         metadata::set(object, "uid", json!(uuid::Uuid::new_v4().to_string()));

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_wait_ends_with_the_earlier_creates_of_its_namespace() {
+    async fn a_wait_ignores_later_creates_and_other_namespaces() {
         let creates = RunningCreates::default();
         let begin =
             |name: &str| creates.begin(ObjectParents { namespace: name.to_owned(), crd: None });

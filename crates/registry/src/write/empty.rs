@@ -45,7 +45,7 @@ impl WriteContext<'_> {
 
     /// Validates the object with and without its empty lists and maps, and adds the errors that
     /// occur only with them.
-    pub(super) fn add_errors_of_empty(
+    pub(super) fn add_errors_from_empty_collections(
         &self,
         errors: &mut ErrorList,
         mut object: Value,
@@ -69,7 +69,7 @@ impl WriteContext<'_> {
 /// Writes a `null` deletionTimestamp back as Go's zero time, in `metadata` and in a claim
 /// template's `spec.metadata`. Decoding turns the zero time into `null`, which a second decoding
 /// would lose.
-pub(super) fn respell_zero_deletion_times(object: &mut Value) {
+pub(super) fn restore_zero_deletion_times(object: &mut Value) {
     for path in [&["metadata"][..], &["spec", "metadata"]] {
         let metadata = path.iter().try_fold(&mut *object, |parent, name| parent.get_mut(*name));
         if let Some(time @ Value::Null) =

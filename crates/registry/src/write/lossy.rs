@@ -21,13 +21,13 @@ impl WriteContext<'_> {
     /// Restores the spec or the status, whichever this request does not write.
     pub(super) fn restore_unwritten_part(&self, stored: &mut Value, existing: &Object) {
         let part = if self.subresource.path().starts_with(&["status"]) { "spec" } else { "status" };
-        restore(self.resource, &[part], stored, existing);
+        restore_fields_if_lossy(self.resource, &[part], stored, existing);
     }
 }
 
 /// If this version's conversion is lossy, restores the top-level fields `parts` from the existing
 /// object.
-pub(super) fn restore(resource: &Resource, parts: &[&str], stored: &mut Value, existing: &Object) {
+pub(super) fn restore_fields_if_lossy(resource: &Resource, parts: &[&str], stored: &mut Value, existing: &Object) {
     if resource.is_lossy() {
         let mut before = existing.as_stored();
         parts.iter().for_each(|part| stored[part] = before[part].take());

@@ -42,7 +42,7 @@ impl WriteContext<'_> {
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
         let sent = object;
-        let mut object = self.resource.without_empty(sent);
+        let mut object = self.resource.without_empty_fields(sent);
         // Restore some empty lists, because kube-apiserver compares Go values. There an empty list
         // differs from a missing one inside an atomic list, and wherever Go serializes a missing
         // list as `null`.
@@ -129,7 +129,7 @@ struct ResourceVersions<'a> {
 }
 
 impl ResourceVersions<'_> {
-    fn fail(&self, why: &dyn ToString) {
+    fn record_failure(&self, why: &dyn ToString) {
         self.failure.get_or_init(|| why.to_string());
     }
 
@@ -143,7 +143,7 @@ impl Versions for ResourceVersions<'_> {
         if self.written.crd_versions.is_empty() {
             return self.find(group_version).map(|resource| &**resource.type_def());
         }
-        self.written.crd_versions.type_def(group_version).map_err(|why| self.fail(&why)).ok()
+        self.written.crd_versions.type_def(group_version).map_err(|why| self.record_failure(&why)).ok()
     }
 
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value> {
@@ -166,7 +166,7 @@ impl Versions for ResourceVersions<'_> {
             }
         };
         if let Err(why) = validate(self.type_def(to)?, &converted, Duplicates::Allowed) {
-            self.fail(&format!("{step}{why}"));
+            self.record_failure(&format!("{step}{why}"));
         }
         Some(converted)
     }

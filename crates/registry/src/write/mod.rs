@@ -223,23 +223,23 @@ impl<'c> WriteContext<'c> {
     fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
         let keeps_sent_status =
             old.is_none() && self.resource.strategy.traits().keeps_status_on_create;
-        if !self.resource.protects_status() || keeps_sent_status {
+        if !self.resource.status_is_subresource_only() || keeps_sent_status {
             return;
         }
         let status = match old {
             None => self.resource.zero().get("status").cloned(),
             Some(old) => old.get("status").cloned(),
         };
-        put_status(object, status);
+        set_or_remove_status(object, status);
     }
 
     /// Fails with a 429 if the resource's CRD has changed since the write began.
-    fn confirm_crd(&self) -> Result<(), Status> {
-        crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)
+    fn check_crd_unchanged(&self) -> Result<(), Status> {
+        crd_changes::check_crd_unchanged(&self.registry.catalog, self.resource, self.store)
     }
 
     /// Reads an object consistently, and converts it to the request's version.
-    async fn existing(&self, key: &str) -> Result<Option<ObjectEntry>, Status> {
+    async fn read_existing(&self, key: &str) -> Result<Option<ObjectEntry>, Status> {
         let found = self.store.cache.get(key, Freshness::Consistent).await;
         let Some(entry) = found.map_err(|error| errors::read(&error))? else { return Ok(None) };
         // An object whose version was removed from its CRD cannot be converted. The server's own
@@ -251,7 +251,7 @@ impl<'c> WriteContext<'c> {
         let served = conversion::as_served(self.registry, self.resource, vec![entry]).await;
         // If conversion fails, report a changed CRD first, so that the request is retried: the
         // object may be stored in a version that only the newer CRD has.
-        Ok(served.or_else(|failure| self.confirm_crd().and(Err(failure)))?.pop())
+        Ok(served.or_else(|failure| self.check_crd_unchanged().and(Err(failure)))?.pop())
     }
 
     /// Whether the object is stored in a version that its CRD no longer has, with no webhook to convert it.
@@ -263,11 +263,11 @@ impl<'c> WriteContext<'c> {
 
     /// The stored object; `None` if there is none.
     pub async fn live(&self) -> Result<Option<ObjectEntry>, Status> {
-        self.existing(&self.resource.key(self.namespace, self.name)).await
+        self.read_existing(&self.resource.key(self.namespace, self.name)).await
     }
 
     /// Converts the object to the storage version, and rejects it if it is nested too deeply.
-    async fn stored(&self, object: Value) -> Result<Value, Status> {
+    async fn to_storage_version(&self, object: Value) -> Result<Value, Status> {
         let stored = conversion::as_stored(self.registry, self.resource, object).await?;
         if levels(&stored) > LEVELS_MAX {
             return Err(Status::bad_request(format!(
@@ -287,7 +287,7 @@ impl<'c> WriteContext<'c> {
     }
 
     /// Converts a stored object to the request's version.
-    async fn written(&self, entry: ObjectEntry) -> Result<Written, Status> {
+    async fn stored_result(&self, entry: ObjectEntry) -> Result<Written, Status> {
         let mut served =
             conversion::as_served(self.registry, self.resource, vec![Arc::clone(&entry)]).await?;
         Ok(Written::Stored(served.pop().unwrap_or(entry)))
@@ -303,9 +303,9 @@ impl<'c> WriteContext<'c> {
             } else if strategy.traits().changes_on_read {
                 strategy.fill_defaults(&mut object);
             }
-            return Ok(self.unstored(object, raw));
+            return Ok(self.unstored_result(object, raw));
         }
-        let stored = self.store.resource.read_stored(Box::pin(self.stored(object)).await?);
+        let stored = self.store.resource.read_stored(Box::pin(self.to_storage_version(object)).await?);
         let stored = Box::new(Object::unstored(stored, self.resource.layout));
         Ok(Written::Unstored(
             conversion::one_as_served(self.registry, self.resource, stored).await?,
@@ -313,7 +313,7 @@ impl<'c> WriteContext<'c> {
     }
 
     /// A result that is returned to the client, but is not in the store.
-    fn unstored(&self, object: Value, raw: RawTexts) -> Written {
+    fn unstored_result(&self, object: Value, raw: RawTexts) -> Written {
         let stored = self.resource.to_stored(object);
         Written::Unstored(Box::new(Object::with_raw(stored, None, self.resource.layout, raw)))
     }
@@ -331,7 +331,7 @@ impl<'c> WriteContext<'c> {
 }
 
 /// Sets or removes the status.
-fn put_status(object: &mut Value, status: Option<Value>) {
+fn set_or_remove_status(object: &mut Value, status: Option<Value>) {
     match (status, object) {
         (Some(status), object) => object["status"] = status,
         (None, Value::Object(fields)) => drop(fields.shift_remove("status")),

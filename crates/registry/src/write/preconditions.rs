@@ -45,7 +45,7 @@ impl WriteContext<'_> {
     /// writes one, and on the main resource.
     pub async fn authorize_create(&self) -> Result<(), Status> {
         let authorizer = self.registry.deferred_authorizer();
-        authorizer.settle(|authorizer| self.check_create(authorizer)).await
+        authorizer.settle(|authorizer| self.check_create_permission(authorizer)).await
     }
 
     /// Like [`Self::authorize_create`]. If the create is denied and `object` would also escalate
@@ -59,11 +59,11 @@ impl WriteContext<'_> {
     #[doc(hidden)]
     #[deprecated(since = "0.1.5", note = "use `registry::write::WriteContext::authorize_create`")]
     pub fn check_may_create(&self) -> Result<(), Status> {
-        self.check_create(&*self.registry.authorizer)
+        self.check_create_permission(&*self.registry.authorizer)
     }
 
     /// Fails with a 403 unless the user may create this object. The server itself always may.
-    fn check_create(&self, authorizer: &dyn Authorizer) -> Result<(), Status> {
+    fn check_create_permission(&self, authorizer: &dyn Authorizer) -> Result<(), Status> {
         let Some(user) = self.options.user.as_deref() else { return Ok(()) };
         let target = ResourceTarget {
             group: &self.resource.kind.group,
@@ -85,12 +85,12 @@ impl WriteContext<'_> {
     }
 
     /// Checks the object's resourceVersion against the stored one.
-    pub(super) fn check_version(&self, object: &Value, stored: Revision) -> Result<(), StoreError> {
+    pub(super) fn check_sent_resource_version(&self, object: &Value, stored: Revision) -> Result<(), StoreError> {
         let text = metadata::text(object, "resourceVersion");
         let version = if text.is_empty() { 0 } else { parse_uint(text).map_err(Status::other)? };
         match version {
             0 if self.resource.strategy.traits().allows_unconditional_update => Ok(()),
-            0 => Err(self.version_missing().into()),
+            0 => Err(self.missing_resource_version_error().into()),
             version if version == stored.0 => Ok(()),
             _ => {
                 let resource = self.resource.group_resource();
@@ -100,7 +100,7 @@ impl WriteContext<'_> {
     }
 
     /// The 422 for an update without a resourceVersion, where the kind requires one.
-    pub(super) fn version_missing(&self) -> Status {
+    pub(super) fn missing_resource_version_error(&self) -> Status {
         let path = Path::new("metadata").child("resourceVersion");
         let error = Error::invalid(&path, Shown::json(&0), "must be specified for an update");
         let errors: ErrorList = std::iter::once(error).collect();

@@ -86,14 +86,14 @@ impl WriteContext<'_> {
         let mut object = live.clone();
         let mut found = ErrorList::default();
         let raw = self.raw_texts(&mut object, Some(&stored.object));
-        let changed = self.changed_raw((&object, &raw), (live, &stored.object.raw()));
-        check(&changed, (&object, &raw), live, &mut found);
+        let changed = self.changed_raw_fields((&object, &raw), (live, &stored.object.raw()));
+        check_immutable_fields(&changed, (&object, &raw), live, &mut found);
         errors::invalid(self.resource, self.name, &found)
     }
 
     /// Increments the generation if only the text of raw JSON in `spec` changed, which comparing
     /// values misses.
-    pub(super) fn count_raw_change(
+    pub(super) fn bump_generation_for_raw_change(
         &self,
         changed: &[&RawMember],
         object: &mut Value,
@@ -110,7 +110,7 @@ impl WriteContext<'_> {
     }
 
     /// The raw JSON fields that change.
-    pub(super) fn changed_raw(
+    pub(super) fn changed_raw_fields(
         &self,
         (object, raw): (&Value, &RawTexts),
         (live, live_raw): (&Value, &RawTexts),
@@ -123,7 +123,7 @@ impl WriteContext<'_> {
 }
 
 /// Rejects changes to immutable raw JSON fields.
-pub(super) fn check(
+pub(super) fn check_immutable_fields(
     changed: &[&'static RawMember],
     (object, raw): (&Value, &RawTexts),
     live: &Value,
@@ -154,7 +154,7 @@ pub(super) fn check(
 /// Returns `live` with a placeholder in place of changed raw JSON inside atomic lists.
 /// managedFields and validation then see a change even if only the text differs. The placeholder
 /// must be valid, because an invalid stored object relaxes validation.
-pub(super) fn masked<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
+pub(super) fn mask_changed_raw_json<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
     fn mask(value: &mut Value, path: &[&str]) {
         match (path, value) {
             ([], value) => *value = serde_json::json!({"\0": "changed"}),

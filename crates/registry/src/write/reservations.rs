@@ -13,7 +13,7 @@ use super::creates::{ObjectParents, RunningCreateGuard};
 use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
-use crate::crd_changes::{confirm_creatable, name_of};
+use crate::crd_changes::{check_crd_not_terminating, crd_name};
 use crate::internal::CONFLICT_TRIES;
 use crate::{Registry, errors};
 
@@ -62,7 +62,7 @@ impl<'c> WriteContext<'c> {
     /// Like [`Self::reserve`]. If another write has taken an address or port that validating
     /// admission saw, this picks new ones from the `unallocated` spec and runs validating admission
     /// again.
-    pub(super) async fn reserve_admitted(
+    pub(super) async fn reserve_or_reallocate(
         &self,
         request: &Attributes<'_>,
         object: &mut Value,
@@ -116,7 +116,7 @@ impl<'c> WriteContext<'c> {
         // The create is registered before the last checks that its namespace and its CRD are not
         // being deleted.
         let creating = request.old.is_none().then(|| {
-            let crd = (!self.resource.is_typed()).then(|| name_of(self.resource));
+            let crd = (!self.resource.is_typed()).then(|| crd_name(self.resource));
             registry
                 .catalog
                 .creates
@@ -127,9 +127,9 @@ impl<'c> WriteContext<'c> {
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
             // The CRD is checked last, because taking the reservations can mean a long wait for a
             // lock.
-            self.confirm_crd()?;
+            self.check_crd_unchanged()?;
             if request.old.is_none() {
-                confirm_creatable(&registry.catalog, self.resource)?;
+                check_crd_not_terminating(&registry.catalog, self.resource)?;
             }
             Ok(())
         };

@@ -20,8 +20,8 @@ const SHAPE_BYTES_MAX: Tunable = Tunable::new(16 << 10);
 impl WriteContext<'_> {
     /// Sets the managedFields of a new object. If their `fieldsV1` is left empty, returns its
     /// encoded text, which is inserted when the object is stored.
-    pub(super) fn track_new(&self, object: &mut Value) -> Option<FieldsText> {
-        let Some((mut entries, text)) = self.entries_of_shape(object) else {
+    pub(super) fn set_initial_managed_fields(&self, object: &mut Value) -> Option<FieldsText> {
+        let Some((mut entries, text)) = self.cached_managed_fields(object) else {
             let entries = self.managed_fields(None, object);
             metadata::set(object, "managedFields", entries);
             return None;
@@ -33,8 +33,8 @@ impl WriteContext<'_> {
     }
 
     /// The object's managedFields entries with an empty `fieldsV1`, and the encoded `fieldsV1`.
-    fn entries_of_shape(&self, object: &Value) -> Option<(Value, FieldsText)> {
-        let shape = self.shape(object)?;
+    fn cached_managed_fields(&self, object: &Value) -> Option<(Value, FieldsText)> {
+        let shape = self.managed_fields_cache_key(object)?;
         if let Some(known) = self.store.shapes.get(&shape) {
             return Some(known);
         }
@@ -52,7 +52,7 @@ impl WriteContext<'_> {
 
     /// The key under which the object's managedFields are cached; `None` if anything reads or
     /// converts them before they are stored.
-    fn shape(&self, object: &Value) -> Option<Vec<u8>> {
+    fn managed_fields_cache_key(&self, object: &Value) -> Option<Vec<u8>> {
         let request = self.attributes(metadata::text(object, "name"), None);
         let is_shown = |phase| self.registry.admission.shows_object(phase, &request);
         let is_plain = self.resource.is_typed()

@@ -66,11 +66,11 @@ pub(super) struct PutRequest<'a> {
 
 impl WriteContext<'_> {
     /// Whether the request is an apply or a strategic merge patch.
-    pub(super) fn merges_by_schema(&self) -> bool {
+    pub(super) fn is_apply_or_strategic_patch(&self) -> bool {
         matches!(self.options.raw_json, RawJson::Maps)
     }
 
-    /// Commits an object in its storage version. `fields` is the result of [`Self::track_new`].
+    /// Commits an object in its storage version. `fields` is the result of [`Self::set_initial_managed_fields`].
     pub(super) async fn put_within_limit(
         &self,
         object: Value,
@@ -80,9 +80,9 @@ impl WriteContext<'_> {
         let encoded = self.store.encode(put.key, object, put.raw, fields);
         let json = &encoded.value;
         // Protobuf is hardly ever longer than JSON, so an object well below the limit is not measured.
-        if json.len() <= self.assumed_limit().min(CLIENT_BYTES_MAX) / 16 * 15 {
+        if json.len() <= self.assumed_etcd_limit().min(CLIENT_BYTES_MAX) / 16 * 15 {
             let conditions = put.conditions.clone();
-            match self.store.put_as(put.key, json, json, put.expected, conditions).await {
+            match self.store.put_encoded(put.key, json, json, put.expected, conditions).await {
                 // This etcd has a lower limit than usual.
                 Err(Error::TooLarge { .. }) if self.store.is_shared() => {}
                 result => return Ok(result?),
@@ -108,8 +108,8 @@ impl WriteContext<'_> {
         }
 
         let mut object = parse();
-        let bytes = self.upstream_bytes(&object, raw, put);
-        if self.fits(bytes).await? || self.has_inherited_size(bytes, put).await? {
+        let bytes = self.upstream_transaction_bytes(&object, raw, put);
+        if self.fits_etcd_limit(bytes).await? || self.may_stay_oversized(bytes, put).await? {
             return Ok(put_whole().await?);
         }
         // Like kube-apiserver, try again without managedFields, except for an apply. Upstream: the
@@ -118,39 +118,39 @@ impl WriteContext<'_> {
             return Err(PutError::TooLarge(bytes));
         }
         metadata::set(&mut object, "managedFields", Value::Null);
-        let bytes = self.upstream_bytes(&object, raw, put);
-        if !self.fits(bytes).await? {
+        let bytes = self.upstream_transaction_bytes(&object, raw, put);
+        if !self.fits_etcd_limit(bytes).await? {
             return Err(PutError::TooLarge(bytes));
         }
         Ok(self.store.write(key, object, (raw, None), expected, put.conditions.clone()).await?)
     }
 
     /// The size limit of a transaction, in bytes, that is assumed without asking a real etcd.
-    fn assumed_limit(&self) -> usize {
+    fn assumed_etcd_limit(&self) -> usize {
         let limit = self.registry.catalog.modes.imitated_etcd_limit;
         limit.unwrap_or(ETCD_REQUEST_BYTES_MAX).saturating_sub(RAFT_HEADER_BYTES)
     }
 
-    fn upstream_bytes(&self, object: &Value, raw: &RawTexts, put: &PutRequest<'_>) -> usize {
+    fn upstream_transaction_bytes(&self, object: &Value, raw: &RawTexts, put: &PutRequest<'_>) -> usize {
         let value_bytes = upstream_size::value_bytes(&self.store.resource, object, raw);
         let key_bytes = upstream_size::key_bytes(&self.store.resource, put.key);
         upstream_size::transaction_bytes(key_bytes, value_bytes, put.expected)
     }
 
-    async fn fits(&self, bytes: usize) -> Result<bool, Error> {
+    async fn fits_etcd_limit(&self, bytes: usize) -> Result<bool, Error> {
         if bytes > CLIENT_BYTES_MAX {
             Ok(false)
         } else if self.store.is_shared() {
             self.store.backend.takes_request_of(bytes).await
         } else {
-            Ok(bytes <= self.assumed_limit())
+            Ok(bytes <= self.assumed_etcd_limit())
         }
     }
 
     /// Whether an oversized update is allowed because the stored object is already too large, and
     /// either does not grow or is being deleted. An earlier version of this server or an import may
     /// have stored it, and its finalizers must still be removable.
-    async fn has_inherited_size(&self, bytes: usize, put: &PutRequest<'_>) -> Result<bool, Error> {
+    async fn may_stay_oversized(&self, bytes: usize, put: &PutRequest<'_>) -> Result<bool, Error> {
         let Some(expected) = put.expected else { return Ok(false) };
         // If the object is no longer at revision `expected`, `KeyNotFound` makes the update start
         // again, as after any concurrent write.
@@ -158,22 +158,22 @@ impl WriteContext<'_> {
         let entry = entry.ok_or(Error::KeyNotFound)?;
         let mut stored = entry.object.value(&self.store.resource);
         metadata::set(&mut stored, "resourceVersion", Value::Null);
-        let stored_bytes = self.upstream_bytes(&stored, &entry.object.raw(), put);
+        let stored_bytes = self.upstream_transaction_bytes(&stored, &entry.object.raw(), put);
         if bytes <= stored_bytes {
             return Ok(true);
         }
-        Ok(metadata::is_being_deleted(&stored) && !self.fits(stored_bytes).await?)
+        Ok(metadata::is_being_deleted(&stored) && !self.fits_etcd_limit(stored_bytes).await?)
     }
 
     fn warn_if_too_large(&self, mut object: Value, put: &PutRequest<'_>) {
         let Some(recorder) = &self.options.recorder else { return };
-        let bytes = self.upstream_bytes(&object, put.raw, put);
-        if bytes <= self.assumed_limit() {
+        let bytes = self.upstream_transaction_bytes(&object, put.raw, put);
+        if bytes <= self.assumed_etcd_limit() {
             return;
         }
         metadata::set(&mut object, "managedFields", Value::Null);
         let is_rejected =
-            put.is_apply || self.upstream_bytes(&object, put.raw, put) > self.assumed_limit();
+            put.is_apply || self.upstream_transaction_bytes(&object, put.raw, put) > self.assumed_etcd_limit();
         let result = if is_rejected { "reject it" } else { "drop its managedFields" };
         recorder.warn(format!(
             "this object is too large for etcd, so Kubernetes would {result}: it needs {} bytes, \

@@ -20,7 +20,7 @@ fn config_map(name: &str) -> Value {
 }
 
 #[tokio::test]
-async fn create_sets_the_server_owned_fields_and_a_name_is_taken_once() {
+async fn create_sets_the_server_owned_fields_and_rejects_a_duplicate_name() {
     let cluster = TestCluster::start().await;
     let mut sent = config_map("a");
     sent["metadata"]["uid"] = json!("forged");
@@ -67,7 +67,7 @@ async fn update_checks_the_resource_version_and_skips_a_write_that_changes_nothi
 }
 
 #[tokio::test]
-async fn spec_and_status_are_written_apart() {
+async fn a_status_update_ignores_the_spec_and_a_main_update_ignores_the_status() {
     let cluster = TestCluster::start().await;
     let mut budget = json!({ "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
         "metadata": { "name": "a", "namespace": "ns" }, "spec": { "minAvailable": 1 } });
@@ -156,7 +156,7 @@ async fn the_write_path_names_no_kind() {
 }
 
 #[tokio::test]
-async fn an_object_that_other_flags_allow_keeps_its_finalizers_unless_it_predates_an_upgrade() {
+async fn finalizer_removal_fails_if_only_other_flags_allow_the_object_unless_it_predates_an_upgrade() {
     let oci = json!({"ref": format!("example.com/a@sha256:{}", "0".repeat(64))});
     for (kind, upgraded_at, refusal) in [
         ("OCI", None, Some(422)),
@@ -236,7 +236,7 @@ async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_
 }
 
 #[tokio::test]
-async fn objects_of_equal_and_of_similar_shapes_get_the_managed_fields_of_a_dry_run() {
+async fn cached_managed_fields_equal_the_ones_computed_in_a_dry_run() {
     let mut cluster = TestCluster::start().await;
     for (name, key, finalizer) in
         [("aa", "k", "a/x"), ("bb", "k", "a/x"), ("cc", "l", "a/x"), ("dd", "k", "a/y")]
@@ -256,7 +256,7 @@ async fn objects_of_equal_and_of_similar_shapes_get_the_managed_fields_of_a_dry_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pod_stays_marked_during_the_deletion_pause() {
+async fn a_pod_is_readable_with_its_deletion_timestamp_during_the_deletion_pause() {
     let mut cluster = TestCluster::start().await;
     let pause = std::time::Duration::from_secs(2);
     cluster.registry.hooks = Hooks::default().with_pod_deletion_pause(pause);
@@ -292,7 +292,7 @@ async fn a_delete_that_has_marked_a_pod_succeeds_although_another_client_removes
 }
 
 #[tokio::test]
-async fn a_job_that_inherits_its_labels_in_decode_gets_the_generated_ones_in_create() {
+async fn only_a_job_without_its_own_labels_gets_the_generated_template_labels() {
     let cluster = TestCluster::start().await;
     let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c", "image": "i" }] });
     let template = json!({ "metadata": { "labels": { "app": "a" } }, "spec": pod });

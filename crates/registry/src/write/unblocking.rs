@@ -32,7 +32,7 @@ impl WriteContext<'_> {
     ) -> bool {
         self.resource.is_typed()
             && self.only_removes_blockers(object, live)
-            && self.are_inherited(errors, object, live)
+            && self.errors_predate_update(errors, object, live)
             && (predates_upgrade(&self.registry.catalog, live)
                 || self.is_invalid_under_all_flags(existing))
     }
@@ -53,13 +53,13 @@ impl WriteContext<'_> {
         Release::all()
             .map(Features::of)
             .flat_map(variants)
-            .filter_map(|features| self.resource.under_features(features))
+            .filter_map(|features| self.resource.rebuild_for_features(features))
             .all(|other| !other.strategy.validate_update(&stored, &stored, context).is_empty())
     }
 
     /// Whether `errors` come from the stored object and not from this update: the stored object
     /// could not be created today, and a no-op update would get the same errors.
-    fn are_inherited(&self, errors: &ErrorList, object: &Value, live: &Value) -> bool {
+    fn errors_predate_update(&self, errors: &ErrorList, object: &Value, live: &Value) -> bool {
         let context = Context { observer: &Silent, ..self.registry.validation() };
         let mut unchanged = object.clone();
         unchanged["metadata"] = live["metadata"].clone();
@@ -80,8 +80,8 @@ impl WriteContext<'_> {
     /// Whether the update removes finalizers or owner references, or unblocks an owner's deletion,
     /// and changes nothing else.
     fn only_removes_blockers(&self, object: &Value, live: &Value) -> bool {
-        let new = blockers(object);
-        let old = blockers(live);
+        let new = deletion_blockers(object);
+        let old = deletion_blockers(live);
         if new == old || !is_subsequence(&new, &old) {
             return false;
         }
@@ -108,7 +108,7 @@ impl WriteContext<'_> {
 
 /// Lists the finalizers and owner references that can delay the deletion of an object or of its
 /// owners. A Namespace also has finalizers in its spec.
-fn blockers(object: &Value) -> Vec<(&'static str, Value)> {
+fn deletion_blockers(object: &Value) -> Vec<(&'static str, Value)> {
     let metadata = object.member("metadata");
     let mut blockers = Vec::new();
     for (place, holder) in [("metadata", metadata), ("spec", object.member("spec"))] {

@@ -77,14 +77,14 @@ impl<'c> WriteContext<'c> {
     ) -> Result<Written, Status> {
         let key = self.resource.key(self.namespace, self.name);
         for attempt in 0..CONFLICT_TRIES {
-            let base = self.base(&key, attempt == 0).await?;
+            let base = self.find_object_to_update(&key, attempt == 0).await?;
             let live = self.in_this_release(&base.existing.object);
             let updated = self.with_conversions(|| propose(&live)).await.flatten();
             match self.boxed_attempt(&key, &base, live, updated).await {
                 Ok(written) => return Ok(written),
                 // Other requests get the CPU before the next attempt. If the client sent a
                 // resourceVersion, that attempt fails with a 409.
-                Err(StoreError::Conflict) => work::give_up_turn().await,
+                Err(StoreError::Conflict) => work::yield_cpu_slice().await,
                 Err(StoreError::Rejected(status)) => return Err(*status),
             }
         }
@@ -105,7 +105,7 @@ impl<'c> WriteContext<'c> {
         match self.boxed_attempt(&key, &base, live, Ok(updated)).await {
             Ok(written) => Ok(Some(written)),
             Err(StoreError::Conflict) => {
-                work::give_up_turn().await;
+                work::yield_cpu_slice().await;
                 Ok(None)
             }
             Err(StoreError::Rejected(status)) => Err(*status),
@@ -113,16 +113,16 @@ impl<'c> WriteContext<'c> {
     }
 
     /// Finds the object to update: in the cache if that is allowed, otherwise by a consistent read.
-    async fn base(&self, key: &str, is_first_attempt: bool) -> Result<UpdateBase, Status> {
+    async fn find_object_to_update(&self, key: &str, is_first_attempt: bool) -> Result<UpdateBase, Status> {
         if is_first_attempt
             && self.may_start_from_cache()
-            && let Some(existing) = self.cached(key).await
+            && let Some(existing) = self.read_from_cache(key).await
         {
             return Ok(UpdateBase { existing, may_be_stale: true });
         }
         let missing = || Status::not_found(self.resource.group_resource(), self.name);
         Ok(UpdateBase {
-            existing: self.existing(key).await?.ok_or_else(missing)?,
+            existing: self.read_existing(key).await?.ok_or_else(missing)?,
             may_be_stale: false,
         })
     }
@@ -137,11 +137,11 @@ impl<'c> WriteContext<'c> {
         is_from_client
             && !self.options.dry_run
             && !self.registry.hooks.has_hook(self)
-            && self.store.follows_shared_store()
+            && self.store.is_shared_and_healthy()
     }
 
     /// The cached object in the request's version; `None` if it is missing or cannot be converted.
-    async fn cached(&self, key: &str) -> Option<ObjectEntry> {
+    async fn read_from_cache(&self, key: &str) -> Option<ObjectEntry> {
         let cached = self.store.cache.peek(key)?;
         conversion::as_served(self.registry, self.resource, vec![cached]).await.ok()?.pop()
     }
@@ -181,7 +181,7 @@ impl<'c> WriteContext<'c> {
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
-        let is_apply = self.merges_by_schema() && updated.as_ref().is_ok_and(|new| new.applied);
+        let is_apply = self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
         let steps = async {
             let mut draft = self.track(updated?, existing, &live).await?;
             self.mutate(&mut draft, existing, &live).await?;
@@ -229,7 +229,7 @@ impl<'c> WriteContext<'c> {
         let has_webhooks = self.registry.admission.shows_object(Phase::Mutate, &request);
         // Mutating webhooks also see a stale update, so `mutate` checks the version after them.
         if !has_webhooks {
-            self.check_version(&object, existing.modified)?;
+            self.check_sent_resource_version(&object, existing.modified)?;
         }
         let raw = if is_tracked && self.keeps_raw_texts(&object, live) {
             existing.object.raw()
@@ -241,9 +241,9 @@ impl<'c> WriteContext<'c> {
             // A change in only the text of a `RawExtension` counts too, unless a subresource is written.
             let mut changed = Vec::new();
             if self.subresource.is_none() {
-                changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
+                changed = self.changed_raw_fields((&object, &raw), (live, &existing.object.raw()));
             }
-            self.update_managed_fields(&mut object, &raw::masked(live, &changed)).await;
+            self.update_managed_fields(&mut object, &raw::mask_changed_raw_json(live, &changed)).await;
         }
         let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
         Ok(UpdateDraft {
@@ -291,7 +291,7 @@ impl<'c> WriteContext<'c> {
             self.drop_repeated_owners(object);
         }
         if is_mutated || has_webhooks {
-            self.check_version(object, existing.modified)?;
+            self.check_sent_resource_version(object, existing.modified)?;
         }
         let may_have_unwritable_changes =
             is_mutated || has_webhooks || self.subresource.is_defaulted_by_admission();
@@ -317,10 +317,10 @@ impl<'c> WriteContext<'c> {
         }
         self.registry.hooks.prepare(self, object, Some(live)).await?;
         self.restrict(object, live).await?;
-        self.count_generation(object, live);
+        self.bump_generation_if_changed(object, live);
         raw.keep_to(object);
-        *changed_raw = self.changed_raw((object, raw), (live, &existing.object.raw()));
-        self.count_raw_change(changed_raw, object, live);
+        *changed_raw = self.changed_raw_fields((object, raw), (live, &existing.object.raw()));
+        self.bump_generation_for_raw_change(changed_raw, object, live);
         Ok(())
     }
 
@@ -337,11 +337,11 @@ impl<'c> WriteContext<'c> {
         let context = self.registry.validation();
         // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then sees a
         // change even if only the text differs.
-        let before = raw::masked(live, changed_raw);
+        let before = raw::mask_changed_raw_json(live, changed_raw);
         let (mut errors, warnings) =
             self.resource.check_update(self.subresource.name, object, &before, context);
         if let Some(with_empty) = with_empty.take() {
-            self.add_errors_of_empty(&mut errors, with_empty, live);
+            self.add_errors_from_empty_collections(&mut errors, with_empty, live);
         }
         if *has_zero_deletion_time {
             errors.push(Error::invalid(
@@ -354,8 +354,8 @@ impl<'c> WriteContext<'c> {
         if !errors.is_empty() && self.only_unblocks_deletion(object, existing, live, &errors) {
             errors = ErrorList::default();
         }
-        raw::check(changed_raw, (object, raw), live, &mut errors);
-        let errors = self.registry.hooks.with_errors(self, object, Some(live), errors);
+        raw::check_immutable_fields(changed_raw, (object, raw), live, &mut errors);
+        let errors = self.registry.hooks.prepend_hook_error(self, object, Some(live), errors);
         if !errors.is_empty()
             && let Some(recorder) = &self.options.recorder
         {
@@ -389,40 +389,40 @@ impl<'c> WriteContext<'c> {
         metadata::set(&mut object, "selfLink", Value::Null);
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
-            self.confirm_crd()?;
+            self.check_crd_unchanged()?;
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(UpdateDecision::Remove(object, raw));
         }
         // A no-op update is not stored, unless the stored bytes need a migration. If the object was
         // converted, equality in the request's version proves nothing, so the stored forms are
         // compared further down.
-        let is_converted = self.is_converted(&existing.object);
+        let is_converted = self.is_converted_on_read(&existing.object);
         let is_unchanged = !is_converted && changed_raw.is_empty() && is_equal(&object, live);
-        let may_equal_stored = is_converted && self.may_convert_to_stored(&object, live);
+        let may_equal_stored = is_converted && self.may_be_no_op_after_conversion(&object, live);
         if is_unchanged && !self.store.is_stale(key).await {
             // If the CRD has just changed, this may not be a no-op: the old schema may have pruned
             // the client's change, or a new storage version may need a write.
-            self.confirm_crd()?;
+            self.check_crd_unchanged()?;
             return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
-            self.reserve_admitted(&request, &mut object, unallocated_spec).await?.cancel().await;
+            self.reserve_or_reallocate(&request, &mut object, unallocated_spec).await?.cancel().await;
             return Ok(UpdateDecision::Respond(self.dry_run_result(object, raw).await?));
         }
-        let mut stored = self.stored(object).await?;
+        let mut stored = self.to_storage_version(object).await?;
         self.restore_unwritten_part(&mut stored, &existing.object);
         if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
-            self.confirm_crd()?;
+            self.check_crd_unchanged()?;
             return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
-        let reserved = self.reserve_admitted(&request, &mut stored, unallocated_spec).await?;
+        let reserved = self.reserve_or_reallocate(&request, &mut stored, unallocated_spec).await?;
         Ok(UpdateDecision::Store(stored, raw, reserved))
     }
 
     /// Whether the request's view of the object differs from the stored one, through a conversion between
     /// versions or through defaults that a read adds.
-    fn is_converted(&self, existing: &Object) -> bool {
+    fn is_converted_on_read(&self, existing: &Object) -> bool {
         let has_conversion_webhook = self.resource.reviewed.is_some();
         has_conversion_webhook
             || self.resource.crd_versions.are_several()
@@ -432,7 +432,7 @@ impl<'c> WriteContext<'c> {
 
     /// Whether a converted update may turn out to change nothing. For most built-in kinds kube-apiserver
     /// compares it with the object as read, so any difference from `live` counts as a change.
-    fn may_convert_to_stored(&self, object: &Value, live: &Value) -> bool {
+    fn may_be_no_op_after_conversion(&self, object: &Value, live: &Value) -> bool {
         !self.resource.is_typed() || self.resource.is_lossy() || object == live
     }
 
@@ -449,7 +449,7 @@ impl<'c> WriteContext<'c> {
             UpdateDecision::Respond(written) => Ok(written),
             UpdateDecision::Remove(object, raw) => {
                 self.remove(key, expected, &old).await?;
-                Ok(self.unstored(object, raw))
+                Ok(self.unstored_result(object, raw))
             }
             UpdateDecision::Store(stored, raw, reserved) => {
                 // A large object need not stay in memory while the write waits for the disk.
@@ -459,7 +459,7 @@ impl<'c> WriteContext<'c> {
                     PutRequest { key, raw: &raw, expected: Some(expected), conditions, is_apply };
                 let updated = self.put_within_limit(stored, None, put).await;
                 reserved.settle(updated.as_ref().err()).await;
-                Ok(self.written(updated?).await?)
+                Ok(self.stored_result(updated?).await?)
             }
         }
     }
@@ -468,10 +468,10 @@ impl<'c> WriteContext<'c> {
     async fn restrict(&self, object: &Value, live: &Value) -> Result<(), Status> {
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
-        if !admission.restricts(&request) {
+        if !admission.has_restricting_plugin(&request) {
             return Ok(());
         }
-        admission.restrict_async(&request, &self.resource.without_empty(object)).await
+        admission.restrict_async(&request, &self.resource.without_empty_fields(object)).await
     }
 
     /// Makes the request's field manager the owner of the fields that differ from `live`.
@@ -531,11 +531,11 @@ impl<'c> WriteContext<'c> {
     /// Increments the generation if anything but metadata and status has changed. This applies only
     /// to kinds with `counts_every_change`, such as custom resources. Other kinds increment it in
     /// their strategy.
-    pub(super) fn count_generation(&self, object: &mut Value, live: &Value) {
+    pub(super) fn bump_generation_if_changed(&self, object: &mut Value, live: &Value) {
         if self.subresource.is_status() || !self.resource.strategy.traits().counts_every_change {
             return;
         }
-        let desired = self.resource.without_empty(object);
+        let desired = self.resource.without_empty_fields(object);
         if !has_same_desired_state(&desired, live, self.resource.has_status) {
             let generation = live["metadata"]["generation"].as_i64().unwrap_or(0);
             metadata::set(object, "generation", json!(generation + 1));

@@ -19,7 +19,7 @@ pub(super) fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -
         return json_bytes();
     }
     match (resource.kind.group.as_str(), codec::internal::wire_type(&resource.kind)) {
-        ("apiextensions.k8s.io", _) => json_bytes() - repeated_bytes(object),
+        ("apiextensions.k8s.io", _) => json_bytes() - bytes_saved_by_v1beta1(object),
         ("apiregistration.k8s.io", _) | (_, None) => json_bytes(),
         (_, Some(type_def)) => {
             protobuf::seal(&resource.kind, &protobuf::message(&type_def, object, Some(raw))).len()
@@ -29,7 +29,7 @@ pub(super) fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -
 
 /// Returns how many bytes kube-apiserver saves by storing a CRD as `v1beta1`, which has only one
 /// copy of the fields that are equal in all versions.
-fn repeated_bytes(crd: &Value) -> usize {
+fn bytes_saved_by_v1beta1(crd: &Value) -> usize {
     let [first, others @ ..] = crd.member("spec").items("versions") else { return 0 };
     let mut bytes = 0;
     for name in ["schema", "subresources", "additionalPrinterColumns", "selectableFields"] {

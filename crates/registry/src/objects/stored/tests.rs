@@ -25,11 +25,11 @@ fn decode(resource: &Arc<Resource>, value: &Bytes) -> Object {
     ObjectDecoder::new(resource).decode(&key_value(value))
 }
 
-fn stored(resource: &Arc<Resource>, value: &Value) -> Bytes {
+fn stored_bytes(resource: &Arc<Resource>, value: &Value) -> Bytes {
     encode(value, resource.layout, &RawTexts::default())
 }
 
-fn shares(object: &Object, stored: &Bytes) -> bool {
+fn shares_stored_bytes(object: &Object, stored: &Bytes) -> bool {
     stored.as_ptr_range().contains(&object.json.as_ptr())
 }
 
@@ -55,10 +55,10 @@ fn pod() -> Value {
 #[test]
 fn a_built_in_object_is_served_from_the_stored_bytes() {
     let pods = built_in("pods");
-    let bytes = stored(&pods, &pod());
+    let bytes = stored_bytes(&pods, &pod());
     assert!(!String::from_utf8_lossy(&bytes).contains("resourceVersion"));
     let object = decode(&pods, &bytes);
-    assert!(shares(&object, &bytes));
+    assert!(shares_stored_bytes(&object, &bytes));
     assert_served_as(&object, &pods, &pod());
     assert_served_as(&object.clone(), &pods, &pod());
 }
@@ -66,7 +66,7 @@ fn a_built_in_object_is_served_from_the_stored_bytes() {
 #[test]
 fn the_full_metadata_is_available_on_demand() {
     let pods = built_in("pods");
-    let object = decode(&pods, &stored(&pods, &pod()));
+    let object = decode(&pods, &stored_bytes(&pods, &pod()));
     assert_eq!((object.metadata.generation, &*object.metadata.labels["app"]), (3, "<web>"));
     let whole: ObjectMeta = object.metadata.clone();
     assert_eq!((&*whole.resource_version, &*whole.managed_fields[0].manager), ("41", "m"));
@@ -74,14 +74,14 @@ fn the_full_metadata_is_available_on_demand() {
 }
 
 #[test]
-fn every_selectable_field_is_read_as_from_the_whole_object() {
+fn cached_selectable_fields_match_the_fully_parsed_object() {
     let event = json!({ "kind": "Event", "apiVersion": "v1", "metadata": { "name": "e" },
         "involvedObject": { "kind": "Pod" }, "source": {}, "reportingComponent": "kubelet" });
     for (plural, value, (field, expected)) in
         [("pods", pod(), ("status.podIPs", "")), ("events", event, ("source", "kubelet"))]
     {
         let resource = built_in(plural);
-        let object = decode(&resource, &stored(&resource, &value));
+        let object = decode(&resource, &stored_bytes(&resource, &value));
         assert_eq!(object.field(field), Some(expected));
         for field in resource.fields.cached().iter() {
             assert_eq!(object.field(field), field_text(&object, Some(&value), field).as_deref());
@@ -95,7 +95,7 @@ fn bytes_that_another_tool_wrote_are_encoded_anew() {
     let mut reordered = pod();
     reordered.sort_all_objects();
     let indented = serde_json::to_string_pretty(&pod()).unwrap();
-    let broken_line = String::from_utf8(stored(&pods, &pod()).into()).unwrap();
+    let broken_line = String::from_utf8(stored_bytes(&pods, &pod()).into()).unwrap();
     let broken_line = broken_line.replace(",\"spec\"", ",\n\"spec\"");
     for (text, value) in [
         (pod().to_string(), pod()),
@@ -105,7 +105,7 @@ fn bytes_that_another_tool_wrote_are_encoded_anew() {
     ] {
         let bytes = Bytes::from(text);
         let object = decode(&pods, &bytes);
-        assert!(!shares(&object, &bytes));
+        assert!(!shares_stored_bytes(&object, &bytes));
         assert_eq!(object.value(&pods)["metadata"]["resourceVersion"], "41");
         assert_eq!(object.value(&pods)["spec"], value["spec"]);
         assert_eq!(object.field("spec.nodeName"), Some("n\u{e9}"));
@@ -115,7 +115,7 @@ fn bytes_that_another_tool_wrote_are_encoded_anew() {
 #[test]
 fn damaged_bytes_are_listed_without_content() {
     let pods = built_in("pods");
-    let bytes = stored(&pods, &pod());
+    let bytes = stored_bytes(&pods, &pod());
     let object = decode(&pods, &bytes.slice(..bytes.len() - 2));
     assert_served_as(&object, &pods, &pods.zero());
 }
@@ -126,14 +126,14 @@ fn a_custom_resource_shares_the_stored_bytes_unless_its_schema_changes_it() {
     let mut value = json!({ "kind": "Widget", "spec": { "size": 1, "color": "red" },
         "metadata": { "uid": "u", "name": "a", "resourceVersion": "7" },
         "apiVersion": "example.com/v1" });
-    let bytes = stored(&widgets, &value);
-    assert!(shares(&decode(&widgets, &bytes), &bytes));
+    let bytes = stored_bytes(&widgets, &value);
+    assert!(shares_stored_bytes(&decode(&widgets, &bytes), &bytes));
     assert_served_as(&decode(&widgets, &bytes), &widgets, &value);
 
     value["spec"] = json!({ "size": 1, "dropped": true });
-    let bytes = stored(&widgets, &value);
+    let bytes = stored_bytes(&widgets, &value);
     value["spec"] = json!({ "size": 1, "color": "blue" });
-    assert!(!shares(&decode(&widgets, &bytes), &bytes));
+    assert!(!shares_stored_bytes(&decode(&widgets, &bytes), &bytes));
     assert_served_as(&decode(&widgets, &bytes), &widgets, &value);
 }
 
@@ -144,7 +144,7 @@ fn widget(version: &str, spec: &Value) -> Value {
 }
 
 #[test]
-fn the_summary_of_a_write_gives_the_object_that_parsing_gives() {
+fn an_object_built_from_its_summary_equals_the_parsed_object() {
     let mut new_pod = pod();
     new_pod["metadata"]["managedFields"][0]["fieldsV1"] = json!({});
     for (resource, value, fields) in [
@@ -159,7 +159,7 @@ fn the_summary_of_a_write_gives_the_object_that_parsing_gives() {
 }
 
 #[test]
-fn a_write_that_reading_would_change_has_no_summary() {
+fn an_object_that_is_changed_on_read_gets_no_summary() {
     for value in [
         widget("v1", &json!({ "size": 1 })),
         widget("v1", &json!({ "size": 1, "color": "red", "dropped": true })),
@@ -172,14 +172,14 @@ fn a_write_that_reading_would_change_has_no_summary() {
 }
 
 #[test]
-fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
+fn a_prepared_cache_entry_needs_identical_bytes_and_a_running_write() {
     let pods = built_in("pods");
     let in_flight = UncachedWrites::default();
     let offer = || {
         let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
         in_flight.offer("/k", bytes, PreparedCacheEntry::Summary(summary.unwrap()))
     };
-    let is_taken = |value: &Value| in_flight.take(&key_value(&stored(&pods, value))).is_some();
+    let is_taken = |value: &Value| in_flight.take(&key_value(&stored_bytes(&pods, value))).is_some();
     let mut other = pod();
     other["metadata"]["uid"] = "v".into();
     for (committed, expected) in [(pod(), true), (other, false)] {
@@ -191,14 +191,14 @@ fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
 }
 
 #[test]
-fn an_object_at_another_revision_equals_the_one_decoded_at_it() {
+fn copying_an_object_to_a_revision_equals_decoding_it_at_that_revision() {
     let outdated = json!({ "apiVersion": "example.com/v1beta1", "kind": "Widget",
         "metadata": { "name": "w", "uid": "u" }, "spec": { "old": "pruned", "size": 1 } });
     for (resource, value) in [(built_in("pods"), pod()), (widgets(), outdated)] {
         let decoder = ObjectDecoder::new(&resource);
-        let last = key_value(&stored(&resource, &value));
+        let last = key_value(&stored_bytes(&resource, &value));
         let deletion = KeyValue { modified: Revision(123_456), ..last.clone() };
-        let moved = decoder.decode(&last).shared_at(123_456).unwrap();
+        let moved = decoder.decode(&last).copy_at_revision(123_456).unwrap();
         let decoded = decoder.decode(&deletion);
         assert_eq!(moved.full_json(&resource), decoded.full_json(&resource));
         assert_eq!(moved.metadata.json, decoded.metadata.json);
@@ -219,7 +219,7 @@ fn managed_fields_are_skipped_and_the_grace_period_is_found_in_the_text() {
         metadata::set(&mut pod, GRACE, seconds);
         pod["metadata"]["labels"][GRACE] = json!("5");
         pod["metadata"]["annotations"]["managedFields"] = format!(r#","{GRACE}":5"#).into();
-        let object = decode(&pods, &stored(&pods, &pod));
+        let object = decode(&pods, &stored_bytes(&pods, &pod));
         assert_eq!(is_in_grace_period(&object), is_running);
         metadata::set(&mut pod, "managedFields", Value::Null);
         metadata::set_resource_version(&mut pod, 41);

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_the_wrong_type_stay_but_not_in_metadata() {
+    fn a_wrong_type_fails_decoding_only_in_metadata() {
         let text = format!(r#"{{{HEAD},"metadata":{{"name":"a"}},"spec":{{"size":"x"}}}}"#);
         assert_eq!(decoded(&text).unwrap().value["spec"]["size"], "x");
         let text = format!(r#"{{{HEAD},"metadata":{{"name":1}}}}"#);

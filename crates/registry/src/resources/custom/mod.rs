@@ -220,7 +220,7 @@ impl ResourceBuilder<'_> {
             layout: Layout::Sorted,
             printer: Box::new(Arc::clone(&columns)),
             fields: SelectableFields::custom(fields, *namespaced)
-                .caching(&self.shared.selectable_fields),
+                .with_cached_fields_of(&self.shared.selectable_fields),
             strategy: strategy.clone(),
             deprecation: version
                 .deprecation_warning
@@ -231,7 +231,7 @@ impl ResourceBuilder<'_> {
             stored_group: group.clone(),
         };
         let mut resource =
-            Resource::new(&GroupVersion::new(group, &version.name), self.described(version), parts);
+            Resource::new(&GroupVersion::new(group, &version.name), self.describe_for_discovery(version), parts);
         resource.known_strategy = Some(KnownStrategy::Custom(strategy));
         resource.crd_versions = self.shared.versions.clone();
         resource.awaits_ca_bundle = self.shared.awaits_ca_bundle;
@@ -261,7 +261,7 @@ impl ResourceBuilder<'_> {
         Some(Arc::new(Reviewed::new(webhook.as_ref()?, config, served, stored, versions.clone())))
     }
 
-    fn described(&self, version: &Version) -> Described {
+    fn describe_for_discovery(&self, version: &Version) -> Described {
         let Definition { group, namespaced, names, .. } = &self.shared.crd;
         let type_def = version.schema.type_def();
         let is_listed = |verb: &Verb| {
@@ -307,7 +307,7 @@ impl ResourceBuilder<'_> {
 mod tests {
     use serde_json::json;
 
-    use super::testing::{definition, named};
+    use super::testing::{definition, subresource_names};
     use super::*;
 
     #[test]
@@ -336,7 +336,7 @@ mod tests {
         crd["spec"]["names"]["shortNames"] = json!(["taken"]);
         let described = Compiled::new(&crd).unwrap().stored().described.clone();
         assert_eq!(described.short_names, ["wd"]);
-        assert_eq!(named(&described.subresources), ["status", "scale"]);
+        assert_eq!(subresource_names(&described.subresources), ["status", "scale"]);
     }
 
     #[test]
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn crd_versions_share_data_whose_size_grows_with_their_number() {
+    fn crd_versions_share_one_version_list_and_one_selectable_field_list() {
         let served = Compiled::new(&definition()).unwrap().serve(false).served;
         assert!(Arc::ptr_eq(&served[0].crd_versions.0, &served[1].crd_versions.0));
         assert!(Arc::ptr_eq(served[0].fields.cached(), served[1].fields.cached()));

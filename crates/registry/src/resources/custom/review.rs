@@ -217,7 +217,7 @@ impl Reviewed {
         }
         for indexes in others.values() {
             let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
-            let converted = self.convert_all(services, &sent, &wanted.api_version, size).await;
+            let converted = self.convert_in_batches(services, &sent, &wanted.api_version, size).await;
             let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why });
             let converted = converted.inspect_err(log_failure)?;
             for (index, object) in indexes.iter().zip(converted) {
@@ -235,7 +235,7 @@ impl Reviewed {
     /// Converts the objects in batches. A failed batch is retried in smaller batches, and only a
     /// failed call with a single object is an error. kube-apiserver sends single objects, so a
     /// webhook that works there may refuse, drop or reorder several.
-    async fn convert_all(
+    async fn convert_in_batches(
         &self,
         services: &dyn Services,
         objects: &[Value],
@@ -245,15 +245,15 @@ impl Reviewed {
         let mut converted = Vec::with_capacity(objects.len());
         while converted.len() < objects.len() {
             let rest = &objects[converted.len()..];
-            let batch = until_repeated_uid(&rest[..size.next().min(rest.len())]);
+            let batch = prefix_with_unique_uids(&rest[..size.next().min(rest.len())]);
             let began = Instant::now();
             match self.call_webhook(services, batch, wanted).await {
                 Ok(part) => {
                     converted.extend(part);
-                    size.succeeded(batch.len(), began.elapsed());
+                    size.record_success(batch.len(), began.elapsed());
                 }
                 Err(failure) if batch.len() == 1 => return Err(failure),
-                Err(_) => size.failed(batch.len(), began.elapsed()),
+                Err(_) => size.record_failure(batch.len(), began.elapsed()),
             }
         }
         Ok(converted)
@@ -277,16 +277,16 @@ impl Reviewed {
         let reply = reply.map_err(|error| ConversionFailure::Call(error.to_string()))?;
         let reply = https::webhook::decode(&reply).map_err(ConversionFailure::Call)?;
         if self.review_version == V1 {
-            check_v1(&reply, &uid).map_err(ConversionFailure::Response)?;
+            check_v1_response(&reply, &uid).map_err(ConversionFailure::Response)?;
         }
-        converted(reply, objects, wanted)
+        extract_converted_objects(reply, objects, wanted)
     }
 }
 
 /// The longest prefix of `objects` in which no uid repeats. A webhook that collects its results by
 /// uid would return the same state for two states of an object, and the response would still look
 /// valid.
-fn until_repeated_uid(objects: &[Value]) -> &[Value] {
+fn prefix_with_unique_uids(objects: &[Value]) -> &[Value] {
     let mut seen = BTreeSet::new();
     let uids = objects.iter().map(|object| object.member("metadata").text("uid"));
     &objects[..uids.take_while(|uid| uid.is_empty() || seen.insert(*uid)).count()]
@@ -312,7 +312,7 @@ fn kind_of(objects: &[Value]) -> GroupVersionKind {
 }
 
 /// Checks the type and the uid of a response. kube-apiserver checks neither in `v1beta1`.
-fn check_v1(reply: &Value, uid: &str) -> Result<(), String> {
+fn check_v1_response(reply: &Value, uid: &str) -> Result<(), String> {
     if reply["apiVersion"] != V1 || reply["kind"] != "ConversionReview" {
         let given = kind_of(std::slice::from_ref(reply));
         return Err(format!(
@@ -326,7 +326,7 @@ fn check_v1(reply: &Value, uid: &str) -> Result<(), String> {
 }
 
 /// The converted objects of a response. In metadata, only labels and annotations may change.
-fn converted(
+fn extract_converted_objects(
     mut reply: Value,
     sent: &[Value],
     wanted: &str,
@@ -347,11 +347,11 @@ fn converted(
     if objects.len() != sent.len() {
         return Err(ConversionFailure::Count { received: objects.len(), expected: sent.len() });
     }
-    objects.zip(sent).map(|(object, original)| restored(object.take(), original, wanted)).collect()
+    objects.zip(sent).map(|(object, original)| check_and_restore_metadata(object.take(), original, wanted)).collect()
 }
 
 /// Validates the labels or annotations that a webhook changed.
-fn check_changed(field: &str, value: &Value) -> Result<(), String> {
+fn validate_labels_or_annotations(field: &str, value: &Value) -> Result<(), String> {
     let Value::Object(entries) = value else {
         let found = go_text::type_name(value);
         return Err(format!("invalid metadata.{field} of type {found} in converted object"));
@@ -368,7 +368,7 @@ fn check_changed(field: &str, value: &Value) -> Result<(), String> {
     errors.aggregate().map_or(Ok(()), |why| Err(why.replace(".annotations:", ".annotation:")))
 }
 
-fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, ConversionFailure> {
+fn check_and_restore_metadata(mut object: Value, original: &Value, wanted: &str) -> Result<Value, ConversionFailure> {
     for (field, expected, received) in [
         ("groupVersion", wanted, object.text("apiVersion")),
         ("kind", original.text("kind"), object.text("kind")),
@@ -393,7 +393,7 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
         match changed.get(member).filter(|value| !value.is_null()) {
             Some(value) if *value == metadata[member] => {}
             Some(value) => {
-                check_changed(member, value).map_err(ConversionFailure::Metadata)?;
+                validate_labels_or_annotations(member, value).map_err(ConversionFailure::Metadata)?;
                 metadata[member] = value.clone();
             }
             None => {
@@ -495,7 +495,7 @@ mod tests {
 
     /// Starts a webhook that sends the HTTP response `raw` whenever `fails` is true for the
     /// objects, and otherwise converts them.
-    async fn failing(raw: String, fails: fn(&[Value]) -> bool) -> Answering {
+    async fn start_failing_webhook(raw: String, fails: fn(&[Value]) -> bool) -> Answering {
         let respond = move |sent: Value| {
             if fails(sent["request"].items("objects")) {
                 raw.clone()
@@ -511,12 +511,12 @@ mod tests {
         let statuses = ["403 Forbidden", "502 Bad Gateway", "504 Gateway Timeout", "200 OK"];
         let responses = statuses.map(|status| response(status, "no"));
         for raw in responses.into_iter().chain(["no HTTP\r\n\r\n".to_owned()]) {
-            assert_converts_all(&failing(raw, |objects| objects.len() > 1).await).await;
+            assert_converts_all(&start_failing_webhook(raw, |objects| objects.len() > 1).await).await;
         }
     }
 
     #[tokio::test]
-    async fn no_review_has_one_uid_twice() {
+    async fn objects_with_the_same_uid_go_in_separate_conversion_reviews() {
         let webhook = Answering::start(|sent| {
             let mut reply = convert(&sent);
             for object in reply["response"].items_mut("convertedObjects") {
@@ -542,7 +542,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_batch_size_is_kept_from_one_source_version_to_the_next() {
-        let webhook = failing(response("502 Bad Gateway", "no"), |objects| objects.len() > 1).await;
+        let webhook = start_failing_webhook(response("502 Bad Gateway", "no"), |objects| objects.len() > 1).await;
         let stored = ["v1alpha1", "v1beta1"].map(|version| vec![widget(version, "a"); 3]).concat();
         reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
         // One call for each object, and one failed batch.
@@ -554,7 +554,7 @@ mod tests {
         let always: fn(&[Value]) -> bool = |_| true;
         let after_one: fn(&[Value]) -> bool = |objects| objects[0]["metadata"]["name"] != "w0";
         for (fails, calls) in [(always, 1), (after_one, 3)] {
-            let webhook = failing(response("502 Bad Gateway", "down"), fails).await;
+            let webhook = start_failing_webhook(response("502 Bad Gateway", "down"), fails).await;
             let stored = (0..64).map(|number| widget("v1beta1", &format!("w{number}"))).collect();
             let failed = reviewed(&webhook.client_config()).to_served(&NoServices, stored).await;
             assert_eq!((failed.is_err(), webhook.0.seen.lock().len()), (true, calls));
@@ -611,10 +611,10 @@ mod tests {
     #[test]
     fn a_v1_response_needs_its_type_and_uid() {
         let mut reply = json!({ "response": { "uid": "u" } });
-        assert!(check_v1(&reply, "u").unwrap_err().starts_with("expected webhook response of"));
+        assert!(check_v1_response(&reply, "u").unwrap_err().starts_with("expected webhook response of"));
         (reply["apiVersion"], reply["kind"]) = (V1.into(), "ConversionReview".into());
-        assert_eq!(check_v1(&reply, "u"), Ok(()));
-        assert_eq!(check_v1(&reply, "v").unwrap_err(), r#"expected response.uid="v", got "u""#);
+        assert_eq!(check_v1_response(&reply, "u"), Ok(()));
+        assert_eq!(check_v1_response(&reply, "v").unwrap_err(), r#"expected response.uid="v", got "u""#);
     }
 
     #[test]
@@ -625,7 +625,7 @@ mod tests {
             change(&mut object);
             let reply = json!({ "response": { "uid": "u", "result": { "status": "Success" },
                 "convertedObjects": [object] } });
-            converted(reply, std::slice::from_ref(&original), "example.com/v1")
+            extract_converted_objects(reply, std::slice::from_ref(&original), "example.com/v1")
         };
         assert!(reply(&|_| {}).is_ok());
         let metadata = |field: &str, value: Value| {
@@ -670,7 +670,7 @@ mod tests {
             (json!({}), "failed: no response provided"),
             (json!({ "response": {} }), "failed: response.result.status was '', not 'Success'"),
         ] {
-            let error = converted(reply, &[widget("v1beta1", "a")], "example.com/v1").unwrap_err();
+            let error = extract_converted_objects(reply, &[widget("v1beta1", "a")], "example.com/v1").unwrap_err();
             assert_eq!(error.to_string(), why);
         }
     }

@@ -111,14 +111,14 @@ impl Strategy for CustomStrategy {
             return errors;
         }
         errors.extend(object_meta::validate(&Metadata::of(object), NameRule::DnsSubdomain));
-        errors = self.with_metadata_tags(errors, (object, None), context);
+        errors = self.add_declarative_metadata_errors(errors, (object, None), context);
         errors = self.schema.validate_after(reword(errors, self.schema.release()), object, None);
         errors.extend(self.check_scale(object, true));
-        self.reworded(errors)
+        self.reword_for_kubernetes_version(errors)
     }
 
     fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
-        self.findings(object, old, true, context).errors
+        self.collect_update_errors(object, old, true, context).errors
     }
 
     fn validate_status_update(
@@ -127,7 +127,7 @@ impl Strategy for CustomStrategy {
         old: &Value,
         context: Context<'_>,
     ) -> ErrorList {
-        self.findings(object, old, false, context).errors
+        self.collect_update_errors(object, old, false, context).errors
     }
 }
 
@@ -155,14 +155,14 @@ impl CustomStrategy {
         context: Context<'_>,
     ) -> (ErrorList, Option<Vec<String>>) {
         let Findings { errors, tolerated } =
-            self.findings(object, old, subresource != "status", context);
+            self.collect_update_errors(object, old, subresource != "status", context);
         // Return warnings only for a valid object, because after an error the CEL rules may not
         // have run.
         let warnings = errors.is_empty().then(|| warnings(object, Some(old), &tolerated));
         (errors, warnings)
     }
 
-    fn findings(&self, object: &Value, old: &Value, whole: bool, context: Context<'_>) -> Findings {
+    fn collect_update_errors(&self, object: &Value, old: &Value, whole: bool, context: Context<'_>) -> Findings {
         let mut errors = self.check_type_meta(object);
         if !errors.is_empty() {
             return Findings { errors, ..Findings::default() };
@@ -173,7 +173,7 @@ impl CustomStrategy {
         // kube-apiserver checks the update twice, and declarative validation replaces only the
         // errors of the second check.
         errors.extend(of_update.iter().cloned());
-        errors.extend(self.with_metadata_tags(of_update, (object, Some(old)), context));
+        errors.extend(self.add_declarative_metadata_errors(of_update, (object, Some(old)), context));
         errors = reword(errors, self.schema.release());
         let Findings { mut errors, tolerated } = if whole {
             check_object(&self.schema, errors, object, Some(old))
@@ -183,12 +183,12 @@ impl CustomStrategy {
             Findings { errors, tolerated: found.tolerated }
         };
         errors.extend(self.check_scale(object, whole));
-        Findings { errors: self.reworded(errors).without_repetitions(), tolerated }
+        Findings { errors: self.reword_for_kubernetes_version(errors).without_repetitions(), tolerated }
     }
 
     /// Adds the errors from declarative validation of the metadata. Every declarative rule also has
     /// a handwritten twin, so this is skipped if the handwritten rules found nothing.
-    fn with_metadata_tags(
+    fn add_declarative_metadata_errors(
         &self,
         handwritten: ErrorList,
         objects: (&Value, Option<&Value>),
@@ -204,7 +204,7 @@ impl CustomStrategy {
         TaggedPart::Metadata.add_tag_errors(handwritten, objects, features, context)
     }
 
-    fn reworded(&self, errors: ErrorList) -> ErrorList {
+    fn reword_for_kubernetes_version(&self, errors: ErrorList) -> ErrorList {
         errors.into_iter().map(|error| reword_custom(error, self.schema.release())).collect()
     }
 
@@ -286,16 +286,16 @@ fn warnings(object: &Value, old: Option<&Value>, tolerated: &ErrorList) -> Vec<S
     let before: BTreeSet<_> = old.into_iter().flat_map(metadata::finalizers).collect();
     let new = finalizers.iter().filter(|finalizer| !before.contains(*finalizer));
     let unqualified =
-        new.filter(|finalizer| !is_qualified(finalizer)).map(|finalizer| unqualified(finalizer));
+        new.filter(|finalizer| !is_qualified_finalizer(finalizer)).map(|finalizer| unqualified_finalizer_warning(finalizer));
     tolerated.iter().map(ToString::to_string).chain(unqualified).collect()
 }
 
 /// Whether a finalizer is domain-qualified or built in.
-fn is_qualified(finalizer: &str) -> bool {
+fn is_qualified_finalizer(finalizer: &str) -> bool {
     finalizer.contains('/') || ["orphan", "foregroundDeletion", "kubernetes"].contains(&finalizer)
 }
 
-fn unqualified(finalizer: &str) -> String {
+fn unqualified_finalizer_warning(finalizer: &str) -> String {
     let path = if finalizer.contains('.') { " including a path (/)" } else { "" };
     format!(
         "metadata.finalizers: {finalizer:?}: prefer a domain-qualified finalizer name{path} to \

@@ -75,6 +75,6 @@ pub fn reviewed(client_config: &Value) -> Arc<Reviewed> {
 }
 
 #[cfg(test)]
-pub(crate) fn named(subresources: &[Subresource]) -> Vec<&str> {
+pub(crate) fn subresource_names(subresources: &[Subresource]) -> Vec<&str> {
     subresources.iter().map(|subresource| subresource.name.as_str()).collect()
 }

@@ -28,7 +28,7 @@ impl Deletion<'_> {
             // For other kinds, kube-apiserver takes `orphanDependents=false` as foreground
             // deletion.
             if options.orphans_asked == Some(false) {
-                return with_policy(finalizers, Propagation::Foreground);
+                return with_propagation_finalizer(finalizers, Propagation::Foreground);
             }
         } else if !self.registry.catalog.modes.collects_garbage {
             // The garbage collector is disabled, so leave the finalizers as they are. As in
@@ -36,7 +36,7 @@ impl Deletion<'_> {
             // above.
             return finalizers;
         }
-        self.with_policy_or_default(finalizers, options.propagation)
+        self.with_requested_or_default_propagation(finalizers, options.propagation)
     }
 
     /// Whether the propagation policy removes the object's last finalizer, and nothing else blocks
@@ -49,7 +49,7 @@ impl Deletion<'_> {
         let before = &entry.object.metadata.finalizers;
         if before.is_empty()
             || !self.registry.catalog.modes.collects_garbage
-            || !self.with_policy_or_default(before.clone(), options.propagation).is_empty()
+            || !self.with_requested_or_default_propagation(before.clone(), options.propagation).is_empty()
         {
             return false;
         }
@@ -65,18 +65,18 @@ impl Deletion<'_> {
     /// Adjusts the finalizers to the requested propagation policy. If none is requested, an
     /// existing `orphan` or `foregroundDeletion` finalizer stays. Otherwise the kind's default
     /// policy applies.
-    fn with_policy_or_default(
+    fn with_requested_or_default_propagation(
         &self,
         finalizers: Vec<String>,
         requested: Option<Propagation>,
     ) -> Vec<String> {
         let traits = self.resource.strategy.traits();
-        let has_policy = finalizers.iter().any(|finalizer| is_policy(finalizer));
+        let has_policy = finalizers.iter().any(|finalizer| is_propagation_finalizer(finalizer));
         match requested {
-            _ if traits.ignores_propagation => with_policy(finalizers, Propagation::Background),
-            Some(policy) => with_policy(finalizers, policy),
+            _ if traits.ignores_propagation => with_propagation_finalizer(finalizers, Propagation::Background),
+            Some(policy) => with_propagation_finalizer(finalizers, policy),
             None if traits.orphans_by_default && !has_policy => {
-                with_policy(finalizers, Propagation::Orphan)
+                with_propagation_finalizer(finalizers, Propagation::Orphan)
             }
             None => finalizers,
         }
@@ -85,21 +85,21 @@ impl Deletion<'_> {
 
 /// Adds the finalizer that stands for `policy`, and removes the finalizers of other propagation
 /// policies. `Background` has no finalizer.
-fn with_policy(mut finalizers: Vec<String>, policy: Propagation) -> Vec<String> {
+fn with_propagation_finalizer(mut finalizers: Vec<String>, policy: Propagation) -> Vec<String> {
     let wanted = match policy {
         Propagation::Background => None,
         Propagation::Foreground => Some(FOREGROUND),
         Propagation::Orphan => Some(ORPHAN),
     };
     // Leave a list that already matches the policy untouched, so that its order is kept.
-    let is_right = finalizers.iter().filter(|finalizer| is_policy(finalizer)).eq(wanted);
+    let is_right = finalizers.iter().filter(|finalizer| is_propagation_finalizer(finalizer)).eq(wanted);
     if !is_right {
-        finalizers.retain(|finalizer| !is_policy(finalizer));
+        finalizers.retain(|finalizer| !is_propagation_finalizer(finalizer));
         finalizers.extend(wanted.map(str::to_owned));
     }
     finalizers
 }
 
-fn is_policy(finalizer: &str) -> bool {
+fn is_propagation_finalizer(finalizer: &str) -> bool {
     finalizer == ORPHAN || finalizer == FOREGROUND
 }

@@ -11,19 +11,19 @@ use crate::options::DeleteOptions;
 impl Deletion<'_> {
     /// Whether the object is already waiting for its deletion, and this request does not shorten the wait.
     /// Such a request changes nothing: it skips admission, and its propagation policy is ignored.
-    pub(super) fn is_repeated(&self, object: &Value, options: &DeleteOptions) -> bool {
-        let keeps_grace_period = current_grace(object)
-            .is_some_and(|current| requested_grace(options).is_none_or(|asked| asked >= current));
+    pub(super) fn is_redundant_delete(&self, object: &Value, options: &DeleteOptions) -> bool {
+        let keeps_grace_period = current_grace_period(object)
+            .is_some_and(|current| requested_grace_period(options).is_none_or(|asked| asked >= current));
         metadata::is_being_deleted(object)
             && (keeps_grace_period || self.resource.strategy.holds(object))
     }
 
     /// The grace period in seconds that this delete sets; `None` if it sets none.
-    pub(super) fn new_grace(&self, object: &Value, options: &DeleteOptions) -> Option<i64> {
-        let asked = requested_grace(options);
-        if current_grace(object).is_some() {
+    pub(super) fn new_grace_period(&self, object: &Value, options: &DeleteOptions) -> Option<i64> {
+        let asked = requested_grace_period(options);
+        if current_grace_period(object).is_some() {
             // The request shortens the running grace period. A request that does not has already
-            // been caught by `is_repeated`.
+            // been caught by `is_redundant_delete`.
             asked
         } else if metadata::is_being_deleted(object) {
             // The object waits only for its finalizers.
@@ -42,7 +42,7 @@ impl Deletion<'_> {
             options.uid = metadata::uid(object);
         }
         if !marks_first || metadata::is_being_deleted(object) {
-            options.grace_period_seconds = self.new_grace(object, sent).or(requested_grace(sent));
+            options.grace_period_seconds = self.new_grace_period(object, sent).or(requested_grace_period(sent));
         }
         options
     }
@@ -97,11 +97,11 @@ impl Deletion<'_> {
 }
 
 /// The running grace period of an object in seconds, if it has one.
-pub(super) fn current_grace(object: &Value) -> Option<i64> {
+pub(super) fn current_grace_period(object: &Value) -> Option<i64> {
     object["metadata"]["deletionGracePeriodSeconds"].as_i64().filter(|seconds| *seconds > 0)
 }
 
 /// The grace period that the client asks for. A negative one means one second.
-fn requested_grace(options: &DeleteOptions) -> Option<i64> {
+fn requested_grace_period(options: &DeleteOptions) -> Option<i64> {
     options.grace_period_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds })
 }

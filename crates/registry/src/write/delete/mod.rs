@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use storage::Error;
 use storage::cache::Freshness;
 
-use self::grace::current_grace;
+use self::grace::current_grace_period;
 use super::committing::UncancellableWrite;
 use super::preconditions::{precondition_failure, storage_conflict};
 use super::{StoreError, lossy};
@@ -149,7 +149,7 @@ impl Deletion<'_> {
                     Box::pin(conversion::as_served(self.registry, self.resource, read)).await;
                 // If conversion fails, report a changed CRD first, so that the request is retried:
                 // the object may be stored in a version that only the newer CRD has.
-                served.or_else(|failure| self.confirm_crd().and(Err(failure)))?;
+                served.or_else(|failure| self.check_crd_unchanged().and(Err(failure)))?;
             }
             let conflict =
                 |why: &str| storage_conflict(self.resource, (namespace, name), false, why);
@@ -171,7 +171,7 @@ impl Deletion<'_> {
             {
                 return Err(conflict(&why));
             }
-            let shown = self.options_to_admit(&request, &entry, deleter);
+            let shown = self.options_for_admission(&request, &entry, deleter);
             let admitted = shown.as_ref().map(|options| Attributes {
                 name: if is_collection_delete(deleter) { "" } else { name },
                 delete_options: Some(options),
@@ -179,13 +179,13 @@ impl Deletion<'_> {
             });
             let admitted = admitted.as_ref();
             if let Some(request) = admitted {
-                Box::pin(self.admit(*request, &entry)).await?;
+                Box::pin(self.run_admission(*request, &entry)).await?;
             }
             if continues_empty && options.dry_run {
-                return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
+                return Ok(Deleted::Gone(self.response_object(self.resource.zero(), RawTexts::default())));
             }
 
-            self.confirm_crd()?;
+            self.check_crd_unchanged()?;
             // A pod is marked and removed in two writes. Both must happen even if the client leaves.
             let _committing = deleter.map(|deleter| UncancellableWrite::begin(deleter.recorder));
             match self
@@ -200,29 +200,29 @@ impl Deletion<'_> {
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
     }
 
-    fn confirm_crd(&self) -> Result<(), Status> {
-        crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)
+    fn check_crd_unchanged(&self) -> Result<(), Status> {
+        crate::crd_changes::check_crd_unchanged(&self.registry.catalog, self.resource, self.store)
     }
 
     /// Whether this delete only sets the deletionTimestamp at first, as for a CRD or a Namespace, so
     /// that a controller can clean up. As in kube-apiserver, a `deletecollection` skips that step.
-    fn marks_first(&self, deleter: Option<Deleter<'_>>) -> bool {
+    fn needs_cleanup_before_removal(&self, deleter: Option<Deleter<'_>>) -> bool {
         self.resource.strategy.traits().marks_first && !is_collection_delete(deleter)
     }
 
     /// The options that admission is to see; `None` if this delete needs no admission.
-    fn options_to_admit(
+    fn options_for_admission(
         &self,
         request: &Attributes<'_>,
         entry: &ObjectEntry,
         deleter: Option<Deleter<'_>>,
     ) -> Option<DeleteOptions> {
         let sent = request.delete_options?;
-        if !self.registry.admission.handles_unstored(request) {
+        if !self.registry.admission.mutates_or_validates(request) {
             return None;
         }
         let object = entry.object.value(self.resource);
-        if self.is_repeated(&object, sent) {
+        if self.is_redundant_delete(&object, sent) {
             None
         } else if is_collection_delete(deleter) {
             Some(sent.clone())
@@ -232,7 +232,7 @@ impl Deletion<'_> {
     }
 
     /// Runs admission on the stored object, which may call a conversion webhook.
-    async fn admit(&self, request: Attributes<'_>, entry: &ObjectEntry) -> Result<(), Status> {
+    async fn run_admission(&self, request: Attributes<'_>, entry: &ObjectEntry) -> Result<(), Status> {
         let served = vec![Arc::clone(entry)];
         let served = conversion::as_served(self.registry, self.resource, served).await?;
         let old = served.first().unwrap_or(entry).object.value(self.resource);
@@ -248,15 +248,15 @@ impl Deletion<'_> {
         let mut object =
             stored.undecorated(self.resource).unwrap_or_else(|| stored.value(self.resource));
         let raw = stored.raw();
-        if self.is_repeated(&object, options) {
-            return Ok(Deleted::Waiting(self.unstored(object, raw)));
+        if self.is_redundant_delete(&object, options) {
+            return Ok(Deleted::Waiting(self.response_object(object, raw)));
         }
-        let marks_first = self.marks_first(deleter);
+        let marks_first = self.needs_cleanup_before_removal(deleter);
         let only_marks = marks_first && !metadata::is_being_deleted(&object);
         let finalizers_before = metadata::finalizers(&object);
         let finalizers =
             self.finalizers_after_delete(finalizers_before.clone(), options, only_marks);
-        let grace = self.new_grace(&object, options);
+        let grace = self.new_grace_period(&object, options);
 
         let must_wait = !finalizers.is_empty()
             || grace.unwrap_or(0) != 0
@@ -268,7 +268,7 @@ impl Deletion<'_> {
         let is_marked = !object["metadata"]["deletionGracePeriodSeconds"].is_null();
         let changes_nothing = is_marked && finalizers == finalizers_before && grace.is_none();
         if changes_nothing {
-            return Ok(Deleted::Waiting(self.unstored(object, raw)));
+            return Ok(Deleted::Waiting(self.response_object(object, raw)));
         }
 
         if stored.is_of_former_version && self.resource.reviewed.is_some() {
@@ -284,11 +284,11 @@ impl Deletion<'_> {
         }
         if !options.dry_run {
             let mut written = self.resource.to_stored(object.clone());
-            lossy::restore(self.resource, &["spec", "status"], &mut written, stored);
+            lossy::restore_fields_if_lossy(self.resource, &["spec", "status"], &mut written, stored);
             let updated = self.store.update(key, &written, raw.clone(), entry.modified).await?;
             metadata::set_resource_version(&mut object, updated.modified.0);
         }
-        Ok(Deleted::Waiting(self.unstored(object, raw)))
+        Ok(Deleted::Waiting(self.response_object(object, raw)))
     }
 
     /// Converts an object from an earlier storage version to the current one. Like an update, it
@@ -298,7 +298,7 @@ impl Deletion<'_> {
         let served = conversion::as_served(self.registry, self.resource, served).await?;
         let served = served.first().unwrap_or(entry).object.value(self.resource);
         let stored = conversion::as_stored(self.registry, self.resource, served).await?;
-        self.confirm_crd()?;
+        self.check_crd_unchanged()?;
         Ok(stored)
     }
 
@@ -311,10 +311,10 @@ impl Deletion<'_> {
         raw: RawTexts,
         has_grace_period: bool,
     ) -> Result<Deleted, StoreError> {
-        let was_in_grace_period = current_grace(&object).is_some();
+        let was_in_grace_period = current_grace_period(&object).is_some();
         if has_grace_period {
             metadata::set(&mut object, "finalizers", Value::Null);
-            self.mark_deleted(&mut object, 0, self.marks_first(deleter));
+            self.mark_deleted(&mut object, 0, self.needs_cleanup_before_removal(deleter));
         }
         if !options.dry_run {
             let mut revision = entry.modified;
@@ -335,7 +335,7 @@ impl Deletion<'_> {
                 if let Some((request, marked)) = admitted.zip(last.as_ref())
                     && unstored::is_shown(request)
                 {
-                    Box::pin(self.admit(*request, marked)).await?;
+                    Box::pin(self.run_admission(*request, marked)).await?;
                 }
                 if !was_in_grace_period && is_single_delete(deleter) {
                     self.registry.hooks.before_removal(self.resource).await;
@@ -362,7 +362,7 @@ impl Deletion<'_> {
         if self.resource.is_typed() {
             object = self.resource.strategy.read_stored(object);
         }
-        Ok(Deleted::Gone(self.unstored(object, raw)))
+        Ok(Deleted::Gone(self.response_object(object, raw)))
     }
 
     /// Whether the cached object can be the response, which saves encoding it again.
@@ -374,7 +374,7 @@ impl Deletion<'_> {
     }
 
     /// Wraps a value as the object for the response, without storing it.
-    fn unstored(&self, object: Value, raw: RawTexts) -> Box<Object> {
+    fn response_object(&self, object: Value, raw: RawTexts) -> Box<Object> {
         let stored = self.resource.to_stored(object);
         Box::new(Object::with_raw(stored, None, self.resource.layout, raw))
     }

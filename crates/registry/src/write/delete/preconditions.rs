@@ -19,7 +19,7 @@ impl Deletion<'_> {
         let uid = &entry.object.metadata.uid;
         let version = entry.modified.to_string();
         if self.resource.strategy.traits().marks_first {
-            return self.check_preconditions_of_marking(name, options, uid, &version);
+            return self.check_crd_or_namespace_preconditions(name, options, uid, &version);
         }
         // kube-apiserver names the kind in these conflicts, not the resource.
         let kind = self.store.resource.group_kind();
@@ -43,7 +43,7 @@ impl Deletion<'_> {
 
     /// Checks the preconditions for a CRD or a Namespace, where kube-apiserver words the errors
     /// differently.
-    fn check_preconditions_of_marking(
+    fn check_crd_or_namespace_preconditions(
         &self,
         name: &str,
         options: &DeleteOptions,

@@ -33,7 +33,7 @@ impl LoggingPlugin {
         }
     }
 
-    fn reserved(&self, step: &str, object: &Value) -> Admitting<'_, Option<Box<dyn Reservation>>> {
+    fn log_and_reserve(&self, step: &str, object: &Value) -> Admitting<'_, Option<Box<dyn Reservation>>> {
         let called = self.call(step, object);
         Box::pin(async { called.map(|()| Some(Box::new(self.clone()) as _)) })
     }
@@ -75,7 +75,7 @@ impl Plugin for LoggingPlugin {
         _: &'a Attributes<'a>,
         object: &'a Value,
     ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
-        self.reserved("reserve", object)
+        self.log_and_reserve("reserve", object)
     }
 }
 
@@ -105,7 +105,7 @@ impl ResourceHook for LoggingPlugin {
         object: &'a mut Value,
         _: Option<&'a Value>,
     ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
-        self.reserved("allocate", object)
+        self.log_and_reserve("allocate", object)
     }
 
     fn after_delete<'a>(&'a self, _: &'a Registry, _: &'a Value) -> BoxFuture<'a, ()> {
@@ -125,7 +125,7 @@ impl Reservation for LoggingPlugin {
 
 /// Starts a cluster with the plugins `a` and `b` and a hook. The returned function returns and
 /// clears the log of their calls.
-async fn probed() -> (TestCluster, impl Fn() -> String) {
+async fn cluster_with_logging_plugins() -> (TestCluster, impl Fn() -> String) {
     let mut cluster = TestCluster::start().await;
     let calls = Arc::default();
     let probe = |name| Box::new(LoggingPlugin { name, calls: Arc::clone(&calls) });
@@ -134,7 +134,7 @@ async fn probed() -> (TestCluster, impl Fn() -> String) {
     (cluster, move || std::mem::take(&mut *calls.lock()).join(" "))
 }
 
-fn labelled(key: &str, value: &str) -> Value {
+fn config_map_with_label(key: &str, value: &str) -> Value {
     let mut object = config_map("a");
     object["metadata"]["labels"] = json!({ key: value });
     object
@@ -145,17 +145,17 @@ const BEFORE_COMMIT: &str = "hook.validate a.validate b.validate a.reserve b.res
 
 #[tokio::test]
 async fn create_and_update_run_the_same_steps_in_the_same_order() {
-    let (cluster, calls) = probed().await;
+    let (cluster, calls) = cluster_with_logging_plugins().await;
     let expected = format!("{BEFORE_VALIDATION} {BEFORE_COMMIT} hook.commit b.commit a.commit");
     cluster.create(&config_map("a")).await.unwrap();
     assert_eq!(calls(), expected);
-    cluster.update(&labelled("k", "v"), Subresource::NONE).await.unwrap();
+    cluster.update(&config_map_with_label("k", "v"), Subresource::NONE).await.unwrap();
     assert_eq!(calls(), expected);
 }
 
 #[tokio::test]
 async fn delete_is_restricted_before_the_object_is_looked_up() {
-    let (cluster, calls) = probed().await;
+    let (cluster, calls) = cluster_with_logging_plugins().await;
     assert!(cluster.delete(&config_map("a"), &DeleteOptions::default()).await.is_err());
     assert_eq!(calls(), "a.restrict b.restrict");
     cluster.create(&config_map("a")).await.unwrap();
@@ -169,25 +169,25 @@ async fn delete_is_restricted_before_the_object_is_looked_up() {
 
 #[tokio::test]
 async fn an_invalid_object_reaches_no_validating_plugin() {
-    let (cluster, calls) = probed().await;
+    let (cluster, calls) = cluster_with_logging_plugins().await;
     assert_eq!(cluster.create(&config_map("A")).await.unwrap_err().code, 422);
     assert_eq!(calls(), BEFORE_VALIDATION);
 }
 
 #[tokio::test]
 async fn a_change_reinvokes_all_mutating_plugins_once() {
-    let (cluster, calls) = probed().await;
-    cluster.create(&labelled("change", "b")).await.unwrap();
+    let (cluster, calls) = cluster_with_logging_plugins().await;
+    cluster.create(&config_map_with_label("change", "b")).await.unwrap();
     let calls = calls();
     assert!(calls.starts_with("a.mutate b.mutate a.reinvoke b.reinvoke hook.prepare"), "{calls}");
 }
 
 #[tokio::test]
 async fn a_rejection_at_any_step_ends_the_write_and_cancels_the_reservations() {
-    let (cluster, calls) = probed().await;
+    let (cluster, calls) = cluster_with_logging_plugins().await;
     let steps = format!("{BEFORE_VALIDATION} {BEFORE_COMMIT}");
     for step in steps.split(' ') {
-        assert_eq!(cluster.create(&labelled("reject", step)).await.unwrap_err().message, step);
+        assert_eq!(cluster.create(&config_map_with_label("reject", step)).await.unwrap_err().message, step);
         let cancelled = match step {
             "b.reserve" => " a.cancel",
             "hook.allocate" => " b.cancel a.cancel",
@@ -201,7 +201,7 @@ async fn a_rejection_at_any_step_ends_the_write_and_cancels_the_reservations() {
 
 #[tokio::test]
 async fn a_failed_commit_cancels_the_reservations() {
-    let (cluster, calls) = probed().await;
+    let (cluster, calls) = cluster_with_logging_plugins().await;
     cluster.create(&config_map("a")).await.unwrap();
     calls();
     assert_eq!(cluster.create(&config_map("a")).await.unwrap_err().code, 409);

@@ -76,7 +76,7 @@ impl Backend for ReadCountingBackend {
 impl ReadCountingBackend {
     /// Replaces or deletes the only object, as another replica would. The cache sees the change
     /// only when the test next awaits.
-    fn change_elsewhere(&self, data: Option<&str>) -> Revision {
+    fn write_as_other_replica(&self, data: Option<&str>) -> Revision {
         let all = self.range("", At::Latest, Page::default()).now_or_never();
         let KeyValue { key, value, modified: expected, .. } = all.unwrap().unwrap().value.remove(0);
         let mut object: Value = serde_json::from_slice(&value).unwrap();
@@ -89,7 +89,7 @@ impl ReadCountingBackend {
     }
 }
 
-async fn with_one_object() -> (TestCluster, Arc<ReadCountingBackend>, Value) {
+async fn cluster_with_one_object() -> (TestCluster, Arc<ReadCountingBackend>, Value) {
     let store = Arc::new(ReadCountingBackend { memory: Memory::new(), reads: AtomicUsize::new(0) });
     let cluster = TestCluster::on(Arc::clone(&store) as _).await;
     let object = cluster.create(&config_map("a")).await.unwrap();
@@ -98,8 +98,8 @@ async fn with_one_object() -> (TestCluster, Arc<ReadCountingBackend>, Value) {
 }
 
 #[tokio::test]
-async fn an_update_that_is_committed_reads_nothing() {
-    let (cluster, store, mut object) = with_one_object().await;
+async fn a_successful_update_needs_no_read_from_etcd() {
+    let (cluster, store, mut object) = cluster_with_one_object().await;
     object["data"]["k"] = json!("2");
     let updated = cluster.update(&object, Subresource::NONE).await.unwrap();
     assert_eq!((&updated["data"]["k"], store.reads.load(Ordering::Relaxed)), (&json!("2"), 0));
@@ -107,8 +107,8 @@ async fn an_update_that_is_committed_reads_nothing() {
 
 #[tokio::test]
 async fn an_update_that_equals_a_stale_cached_object_is_stored() {
-    let (cluster, store, _) = with_one_object().await;
-    let other = store.change_elsewhere(Some("2"));
+    let (cluster, store, _) = cluster_with_one_object().await;
+    let other = store.write_as_other_replica(Some("2"));
     let updated = cluster.update(&config_map("a"), Subresource::NONE).await.unwrap();
     assert_eq!(updated["data"]["k"], "1");
     assert_eq!(updated["metadata"]["resourceVersion"], other.next().to_string());
@@ -117,8 +117,8 @@ async fn an_update_that_equals_a_stale_cached_object_is_stored() {
 #[tokio::test]
 async fn a_resource_version_is_compared_with_the_stored_one() {
     for (is_newer, data, code) in [(true, "3", 200), (false, "3", 409), (false, "1", 409)] {
-        let (cluster, store, mut object) = with_one_object().await;
-        let other = store.change_elsewhere(Some("2"));
+        let (cluster, store, mut object) = cluster_with_one_object().await;
+        let other = store.write_as_other_replica(Some("2"));
         object["data"]["k"] = json!(data);
         if is_newer {
             object["metadata"]["resourceVersion"] = json!(other.to_string());
@@ -129,10 +129,10 @@ async fn a_resource_version_is_compared_with_the_stored_one() {
 }
 
 #[tokio::test]
-async fn an_object_that_is_only_cached_is_not_found() {
+async fn updating_an_object_that_another_replica_deleted_returns_404() {
     for data in ["1", "2"] {
-        let (cluster, store, mut object) = with_one_object().await;
-        store.change_elsewhere(None);
+        let (cluster, store, mut object) = cluster_with_one_object().await;
+        store.write_as_other_replica(None);
         object["data"]["k"] = json!(data);
         assert_eq!(cluster.update(&object, Subresource::NONE).await.unwrap_err().code, 404);
     }
@@ -149,7 +149,7 @@ impl Plugin for NoOpMutatingPlugin {
 
 #[tokio::test]
 async fn etcd_is_read_before_the_writes_that_depend_on_other_objects() {
-    let (mut cluster, store, _) = with_one_object().await;
+    let (mut cluster, store, _) = cluster_with_one_object().await;
     cluster.registry.admission =
         [Box::new(NoOpMutatingPlugin) as Box<dyn Plugin>].into_iter().collect();
     let network = ServiceNetwork::new(vec!["10.0.0.0/24".parse().unwrap()], NodePorts::default());

@@ -33,15 +33,15 @@ impl BatchSize {
 
     /// Records a successful call, and picks the largest next batch that is expected to finish
     /// within [`CALL_AIM`].
-    pub(super) fn succeeded(&mut self, objects: usize, took: Duration) {
+    pub(super) fn record_success(&mut self, objects: usize, took: Duration) {
         // Ignore a partial batch: its duration says little about a full one.
         if objects < self.next {
             return;
         }
-        let if_proportional = objects.saturating_mul(times_within(CALL_AIM, took));
+        let if_proportional = objects.saturating_mul(divide_durations(CALL_AIM, took));
         let if_partly_fixed = match self.last {
             Some((fewer, before)) if fewer < objects => {
-                let steps = times_within(CALL_AIM.saturating_sub(took), took.abs_diff(before));
+                let steps = divide_durations(CALL_AIM.saturating_sub(took), took.abs_diff(before));
                 objects.saturating_add(steps.saturating_mul(objects - fewer))
             }
             // A second batch size is needed to learn how much of the duration is constant overhead
@@ -56,7 +56,7 @@ impl BatchSize {
 
     /// Records a failed call. The next call sends a single object, which shows whether the webhook
     /// works at all.
-    pub(super) fn failed(&mut self, objects: usize, took: Duration) {
+    pub(super) fn record_failure(&mut self, objects: usize, took: Duration) {
         // After a slow failure, lower the ceiling sharply. Repeated halving would take too long.
         let divisor = if took > CALL_AIM { GROWTH_MAX } else { 2 };
         *self = Self { next: 1, ceiling: (objects / divisor).max(1), last: None };
@@ -64,7 +64,7 @@ impl BatchSize {
 }
 
 /// How often `part` fits into `whole`.
-fn times_within(whole: Duration, part: Duration) -> usize {
+fn divide_durations(whole: Duration, part: Duration) -> usize {
     usize::try_from(whole.as_millis() / part.as_millis().max(1)).unwrap_or(usize::MAX)
 }
 
@@ -84,9 +84,9 @@ mod tests {
             let objects = size.next();
             let took = fixed + each * u32::try_from(objects).unwrap();
             if objects > limit {
-                size.failed(objects, took);
+                size.record_failure(objects, took);
             } else {
-                size.succeeded(objects, took);
+                size.record_success(objects, took);
             }
             objects
         };
@@ -101,18 +101,18 @@ mod tests {
     }
 
     #[test]
-    fn a_fixed_delay_does_not_keep_batches_small() {
+    fn a_constant_delay_per_call_does_not_keep_batches_small() {
         let sizes = |each| sizes_with_delay(Duration::from_secs(8), each, 999);
         assert_eq!(sizes(Duration::ZERO), [1, 2, 32, 256, 256, 256, 256, 256]);
         assert_eq!(sizes(Duration::from_secs(1)), [1, 2, 7, 7, 7, 7, 7, 7]);
     }
 
     #[test]
-    fn a_failed_batch_is_followed_by_a_single_object_and_is_not_reached_again() {
+    fn after_a_failure_batches_restart_at_one_and_stay_below_the_failed_size() {
         assert_eq!(sizes(Duration::ZERO, 200), [1, 16, 256, 1, 16, 128, 128, 128]);
         let mut size = BatchSize::new();
-        size.failed(16, super::super::TIMEOUT);
-        size.succeeded(1, Duration::ZERO);
+        size.record_failure(16, super::super::TIMEOUT);
+        size.record_success(1, Duration::ZERO);
         assert_eq!(size.next(), 1);
     }
 }
