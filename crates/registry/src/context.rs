@@ -1,7 +1,7 @@
 //! The request on whose behalf a future runs.
 //!
-//! Like a tracing span, it is a task-local value: a request also waits for the server's own writes that
-//! it causes, such as a quota's status, and those have no [`crate::admission::Recorder`].
+//! Like a tracing span, it is a task-local value: a request also waits for the server's own writes
+//! that it causes, such as a quota's status, and those have no [`crate::admission::Recorder`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,8 @@ pub enum WriteDependency {
 pub trait RequestContext: Send + Sync {
     /// Records how long the write waited for a webhook or for storage.
     fn waited(&self, on: WriteDependency, took: Duration);
-    /// Adds an annotation that reveals part of the object, if the audit level is `Request` or higher.
+    /// Adds an annotation that reveals part of the object, if the audit level is `Request` or
+    /// higher.
     fn annotate_content(&self, key: String, value: &dyn Fn() -> String);
     /// Whether the deadline has passed. If not, a dropped future means that the client left.
     fn has_timed_out(&self) -> bool;

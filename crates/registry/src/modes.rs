@@ -13,7 +13,8 @@ use crate::catalog::Catalog;
 pub struct ServerModes {
     /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
     pub collects_garbage: bool,
-    /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every request.
+    /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every
+    /// request.
     pub simulates_webhooks: bool,
     /// Under envtest, the local store replaces etcd. This is the `--max-request-bytes` that etcd
     /// would have had, if known.

@@ -32,7 +32,8 @@ pub static SERVER: ControllerUser = ControllerUser::new(None, false);
 pub struct ControllerUser {
     /// The name of a service account in `kube-system`; `None` for the API server's own user.
     account: Option<&'static str>,
-    /// Whether it deletes with `deletecollection`, so that admission gets no name and no preconditions.
+    /// Whether it deletes with `deletecollection`, so that admission gets no name and no
+    /// preconditions.
     pub deletes_collections: bool,
     user: OnceLock<User>,
 }

@@ -1,8 +1,8 @@
 //! Decides who serves a group version: this server, or an aggregated API server. Routing, admission
 //! and the controllers all ask here.
 //!
-//! The answer comes from the cache of APIServices, which is filled before anything else starts. So it
-//! does not depend on a controller, nor on whether the other server is available.
+//! The answer comes from the cache of APIServices, which is filled before anything else starts. So
+//! it does not depend on a controller, nor on whether the other server is available.
 
 use std::sync::Arc;
 
@@ -139,7 +139,8 @@ pub fn is_taken_over(served: &Served, resource: &Resource) -> bool {
         && api_service_of(served, &resource.kind.group, &resource.kind.version).is_some()
 }
 
-/// The first version under which discovery lists a store's objects. For Events, the core group comes first.
+/// The first version under which discovery lists a store's objects. For Events, the core group
+/// comes first.
 #[must_use]
 pub fn preferred<'a>(served: &'a Served, store: &ObjectStore) -> Option<&'a Arc<Resource>> {
     let listed = served.resources.versions_of(&store.resource).filter(|resource| {

@@ -1,4 +1,5 @@
-//! What admission needs for objects that are posted but never stored, such as a Binding or a TokenReview.
+//! What admission needs for objects that are posted but never stored, such as a Binding or a
+//! TokenReview.
 
 use std::sync::Arc;
 
@@ -42,8 +43,8 @@ pub fn clear_system_fields(object: &mut Value) {
     }
 }
 
-/// Runs the restricting and the mutating plugins on a posted object. If there is a `manager`, the object
-/// first gets its managedFields.
+/// Runs the restricting and the mutating plugins on a posted object. If there is a `manager`, the
+/// object first gets its managedFields.
 ///
 /// # Errors
 ///

@@ -1,8 +1,8 @@
 //! Keeps requests from being served with an older CRD than the server has seen.
 //!
-//! After a CRD is changed, the controller compiles it and fills a new cache, which can take seconds. Meanwhile
-//! the stored CRD differs from the one in force, and requests for that one resource wait. Writes go on if
-//! the change cannot affect them.
+//! After a CRD is changed, the controller compiles it and fills a new cache, which can take
+//! seconds. Meanwhile the stored CRD differs from the one in force, and requests for that one
+//! resource wait. Writes go on if the change cannot affect them.
 
 mod write_rules;
 
@@ -179,8 +179,8 @@ pub fn was_overtaken(failure: &Status, group: &str, plural: &str) -> bool {
     failure.code == 429 && *failure == crd_changed_error(&[plural, ".", group].concat())
 }
 
-/// Checks, just before a write is committed, that the CRD's rules have not changed since it began. The
-/// object would otherwise be stored without the new fields, or in the former storage version.
+/// Checks, just before a write is committed, that the CRD's rules have not changed since it began.
+/// The object would otherwise be stored without the new fields, or in the former storage version.
 pub(crate) fn check_crd_unchanged(
     catalog: &Catalog,
     resource: &Resource,

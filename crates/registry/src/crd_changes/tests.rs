@@ -18,7 +18,8 @@ use crate::write::{Deletion, UpdatedObject, WriteContext};
 const NAME: &str = "widgets.example.com";
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// Stores the CRD of widgets with this metadata, and returns what the controller would report once it is in force.
+/// Stores the CRD of widgets with this metadata, and returns what the controller would report once
+/// it is in force.
 async fn store_crd(catalog: &Catalog, metadata: Value) -> BTreeMap<String, CrdState> {
     let served = catalog.now();
     let crds = served.stores.find("apiextensions.k8s.io", "customresourcedefinitions").unwrap();

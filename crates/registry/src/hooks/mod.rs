@@ -33,7 +33,8 @@ use crate::write::WriteContext;
 
 pub use signers::allows_signer;
 
-/// The steps that a resource adds to creates, and to updates of its main resource. `old` is the stored object.
+/// The steps that a resource adds to creates, and to updates of its main resource. `old` is the
+/// stored object.
 pub(crate) trait ResourceHook: Send + Sync {
     /// Whether the steps also run for updates of `status`.
     fn covers_status(&self) -> bool {

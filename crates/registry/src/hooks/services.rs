@@ -401,7 +401,8 @@ fn has_node_ports(service: &Value) -> bool {
     matches!(service["spec"]["type"].as_str(), Some("NodePort" | "LoadBalancer"))
 }
 
-/// In an update, a repeated node port is a 500 instead of a validation error. Upstream: `updateNodePorts`.
+/// In an update, a repeated node port is a 500 instead of a validation error. Upstream:
+/// `updateNodePorts`.
 fn check_repeated_node_ports(service: &Value, range: NodePorts) -> Result<(), Status> {
     let mut seen = BTreeSet::new();
     for port in service["spec"].items("ports") {

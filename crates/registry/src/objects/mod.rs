@@ -69,7 +69,8 @@ pub struct Object {
     /// If set, converting the object to the CRD version with this schema is known to change
     /// nothing, so reads skip that conversion.
     pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
-    /// The stored text of a custom resource that was pruned, defaulted or converted when it was read.
+    /// The stored text of a custom resource that was pruned, defaulted or converted when it was
+    /// read.
     outdated: Option<Box<Bytes>>,
 }
 

@@ -30,7 +30,8 @@ impl Resource {
         }
     }
 
-    /// Like [`Self::read_stored`] for an object of this version, but `None` if it is known to be unchanged.
+    /// Like [`Self::read_stored`] for an object of this version, but `None` if it is known to be
+    /// unchanged.
     pub(crate) fn read_stored_if_changed(&self, mut object: Value) -> Option<Value> {
         match &self.known_strategy {
             Some(KnownStrategy::Custom(strategy)) => {

@@ -207,7 +207,8 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Whether the first delete only sets the deletionTimestamp, with no grace period or new generation.
+    /// Whether the first delete only sets the deletionTimestamp, with no grace period or new
+    /// generation.
     fn marks_first(&self) -> bool {
         self.finalizer().is_some()
     }

@@ -63,7 +63,8 @@ impl WriteContext<'_> {
         Ok(object)
     }
 
-    /// Decodes the metadata of an applied custom resource, and prunes and defaults the rest by its schema.
+    /// Decodes the metadata of an applied custom resource, and prunes and defaults the rest by its
+    /// schema.
     fn decode_applied_custom(
         &self,
         mut object: Value,
@@ -82,8 +83,9 @@ impl WriteContext<'_> {
         Ok(object)
     }
 
-    /// Replaces a malformed creationTimestamp or deletionTimestamp by the stored one, as the write would
-    /// do anyway. It is an error only in an update of the main resource where the stored object has none.
+    /// Replaces a malformed creationTimestamp or deletionTimestamp by the stored one, as the write
+    /// would do anyway. It is an error only in an update of the main resource where the stored
+    /// object has none.
     fn replace_malformed_times(
         &self,
         object: &mut Value,

@@ -45,8 +45,8 @@ impl Conversions {
 }
 
 impl WriteContext<'_> {
-    /// Runs `track_fields`. If it needed a conversion that is not cached, this calls the webhook and runs
-    /// it again, until it has all that it needs.
+    /// Runs `track_fields`. If it needed a conversion that is not cached, this calls the webhook
+    /// and runs it again, until it has all that it needs.
     pub(super) async fn with_conversions<T>(
         &self,
         track_fields: impl Fn() -> T,

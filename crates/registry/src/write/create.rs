@@ -65,8 +65,8 @@ impl WriteContext<'_> {
     ) -> Result<Written, Status> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
-        // As in kube-apiserver, managedFields are computed before the status is dropped. So a list item
-        // without its key, even in the status, leaves the object without managedFields.
+        // As in kube-apiserver, managedFields are computed before the status is dropped. So a list
+        // item without its key, even in the status, leaves the object without managedFields.
         let fields = self.set_initial_managed_fields(&mut object);
         let fields = fields.as_deref();
         let sent_name = metadata::text(&object, "name").to_owned();
@@ -118,7 +118,8 @@ impl WriteContext<'_> {
         Ok(self.validate_and_store_new(object, self.name, raw, None, labels).await?)
     }
 
-    /// Stores the object under its `generateName` and a random suffix, and tries again if that name is taken.
+    /// Stores the object under its `generateName` and a random suffix, and tries again if that name
+    /// is taken.
     pub(super) async fn create_with_generated_name(
         &self,
         object: Value,
@@ -141,8 +142,9 @@ impl WriteContext<'_> {
         Err(Status::generate_name_conflict(self.resource.group_resource(), &last_name))
     }
 
-    /// Validates an object that has its name, and stores it. `fields` is the encoded field set of its
-    /// managedFields entry, if [`Self::set_initial_managed_fields`] has left that out of the object.
+    /// Validates an object that has its name, and stores it. `fields` is the encoded field set of
+    /// its managedFields entry, if [`Self::set_initial_managed_fields`] has left that out of the
+    /// object.
     async fn validate_and_store_new(
         &self,
         mut object: Value,
@@ -178,7 +180,8 @@ impl WriteContext<'_> {
             if let Some(existing) = self.read_existing(&key).await? {
                 return Err(self.already_exists_error(&name, Some(&existing.object)));
             }
-            // kube-apiserver rejects a resourceVersion only when it stores, so a dry run returns it.
+            // kube-apiserver rejects a resourceVersion only when it stores, so a dry run returns
+            // it.
             if !sent_version.is_empty() {
                 metadata::set(&mut object, "resourceVersion", sent_version.into());
             }
@@ -207,7 +210,8 @@ impl WriteContext<'_> {
             // webhook.
             reserved.settle(created.as_ref().err()).await;
             match (created, for_retry) {
-                // Another replica has allocated a port or counted quota since the reservations were made.
+                // Another replica has allocated a port or counted quota since the reservations were
+                // made.
                 (Err(PutError::Storage(storage::Error::Conflict(_))), Some(copy)) => stored = copy,
                 (created, _) => break created,
             }
@@ -258,8 +262,8 @@ impl WriteContext<'_> {
         Ok(())
     }
 
-    /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more error,
-    /// which kube-apiserver lists after those about the name.
+    /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more
+    /// error, which kube-apiserver lists after those about the name.
     fn create_validation_errors(&self, object: &Value) -> ErrorList {
         let errors = self.resource.strategy.validate_create(object, self.registry.validation());
         if !self.resource.described.namespaced || !self.namespace.is_empty() {
@@ -283,7 +287,8 @@ impl WriteContext<'_> {
         CreateError::NameTaken(status)
     }
 
-    /// Rejects the create if the resource takes no new objects now, and clears server-owned metadata.
+    /// Rejects the create if the resource takes no new objects now, and clears server-owned
+    /// metadata.
     pub(super) fn prepare_create(&self, object: &mut Value) -> Result<(), Status> {
         if let Some(why) = self.resource.strategy.creation_refusal() {
             return Err(self.forbidden(object, why));

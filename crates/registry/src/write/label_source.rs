@@ -16,8 +16,8 @@ pub enum LabelSource {
     /// The labels are independent of the template's: the client sent them, or kube-apiserver would
     /// have copied the object after defaulting.
     Own,
-    /// The object had no labels before it was defaulted, or that is not known. Labels that differ from
-    /// the template's are kept in either case.
+    /// The object had no labels before it was defaulted, or that is not known. Labels that differ
+    /// from the template's are kept in either case.
     Defaulted,
 }
 

@@ -1,5 +1,5 @@
-//! Writes through a version that cannot express the stored object exactly, such as `autoscaling/v1`.
-//! kube-apiserver converts such a request first, and works on the result.
+//! Writes through a version that cannot express the stored object exactly, such as
+//! `autoscaling/v1`. kube-apiserver converts such a request first, and works on the result.
 
 use std::borrow::Cow;
 

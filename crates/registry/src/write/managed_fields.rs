@@ -57,8 +57,8 @@ impl WriteContext<'_> {
         let (entries, failure) = self.with_endpoint(|endpoint, writer| {
             patch::internal::updated_entries_with(endpoint, live, &object, writer, encode)
         });
-        // If the object cannot be converted to some manager's version, the update still succeeds. Newer
-        // Kubernetes versions then keep the old managedFields, and older ones drop them.
+        // If the object cannot be converted to some manager's version, the update still succeeds.
+        // Newer Kubernetes versions then keep the old managedFields, and older ones drop them.
         if failure.is_some() {
             let keeps_old = self.registry.catalog.features().has(Change::KeptManagedFields);
             return match live {

@@ -1,9 +1,9 @@
 //! Create, update and delete, for clients and controllers alike. Errors are the Status that the
 //! client gets.
 //!
-//! Start reading at `create.rs`, `update.rs` or `delete/mod.rs`. Their large futures are boxed by functions
-//! named `boxed_…`, which are never inlined, because the compiler would otherwise generate the code of an
-//! `async fn` again in each crate that awaits it.
+//! Start reading at `create.rs`, `update.rs` or `delete/mod.rs`. Their large futures are boxed by
+//! functions named `boxed_…`, which are never inlined, because the compiler would otherwise
+//! generate the code of an `async fn` again in each crate that awaits it.
 
 mod apply;
 pub(crate) mod committing;
@@ -254,7 +254,8 @@ impl<'c> WriteContext<'c> {
         Ok(served.or_else(|failure| self.check_crd_unchanged().and(Err(failure)))?.pop())
     }
 
-    /// Whether the object is stored in a version that its CRD no longer has, with no webhook to convert it.
+    /// Whether the object is stored in a version that its CRD no longer has, with no webhook to
+    /// convert it.
     fn is_in_removed_version(&self, object: &Object) -> bool {
         self.resource.reviewed.is_none()
             && object.is_of_former_version
@@ -277,8 +278,8 @@ impl<'c> WriteContext<'c> {
         if self.resource.is_stored_as_served() {
             return Ok(stored);
         }
-        // Some versions carry fields in annotations, which the conversion has just unpacked. Those came
-        // from the client unchecked, so the result is decoded again.
+        // Some versions carry fields in annotations, which the conversion has just unpacked. Those
+        // came from the client unchecked, so the result is decoded again.
         let decoded = self.store.resource.decode_in_place(stored).map_err(Status::bad_request)?;
         let mut stored = decoded.value;
         self.store.resource.drop_empty(&mut stored);
@@ -293,8 +294,8 @@ impl<'c> WriteContext<'c> {
         Ok(Written::Stored(served.pop().unwrap_or(entry)))
     }
 
-    /// The object that a dry run returns: what a read would show after a real write. A custom resource
-    /// is converted to its storage version and back for that.
+    /// The object that a dry run returns: what a read would show after a real write. A custom
+    /// resource is converted to its storage version and back for that.
     async fn dry_run_result(&self, mut object: Value, raw: RawTexts) -> Result<Written, Status> {
         if self.resource.is_typed() {
             let strategy = &self.resource.strategy;
@@ -353,7 +354,8 @@ impl From<Status> for StoreError {
     }
 }
 
-/// An object that has changed or vanished since it was read is a conflict, after which the write is retried.
+/// An object that has changed or vanished since it was read is a conflict, after which the write is
+/// retried.
 impl From<storage::Error> for StoreError {
     fn from(error: storage::Error) -> Self {
         match error {

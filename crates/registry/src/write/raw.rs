@@ -130,7 +130,8 @@ pub(super) fn check_immutable_fields(
     errors: &mut ErrorList,
 ) {
     for field in changed {
-        // `name` is the path of the immutable field that holds this raw JSON. It gets at most one error.
+        // `name` is the path of the immutable field that holds this raw JSON. It gets at most one
+        // error.
         let Some(name) = field.immutable else { continue };
         if errors.iter().any(|error| error.field == name) {
             continue;

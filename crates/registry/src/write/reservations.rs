@@ -26,9 +26,9 @@ pub(super) struct WriteReservations<'a> {
 }
 
 impl<'c> WriteContext<'c> {
-    /// Fills in a Service's new ClusterIP and ports, so that validating webhooks and policies see them.
-    /// They are not reserved yet, because a slow webhook would then block every other allocation.
-    /// Returns the spec as it was before, if anything was filled in.
+    /// Fills in a Service's new ClusterIP and ports, so that validating webhooks and policies see
+    /// them. They are not reserved yet, because a slow webhook would then block every other
+    /// allocation. Returns the spec as it was before, if anything was filled in.
     pub(super) async fn allocate_tentatively(
         &self,
         request: &Attributes<'_>,
@@ -110,8 +110,8 @@ impl<'c> WriteContext<'c> {
     ) -> Result<WriteReservations<'c>, Status> {
         let registry = self.registry;
         let mut held = Vec::new();
-        // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
-        // does not queue for the CPU meanwhile. A dry run needs it too.
+        // Reservations hold locks. With this guard the write finishes even if its client leaves,
+        // and it does not queue for the CPU meanwhile. A dry run needs it too.
         let committing = self.options.recorder.clone().map(UncancellableWrite::begin);
         // The create is registered before the last checks that its namespace and its CRD are not
         // being deleted.

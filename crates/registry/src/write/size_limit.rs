@@ -1,7 +1,8 @@
 //! Stores an object unless it is too large for Kubernetes.
 //!
-//! What counts is the size that kube-apiserver would send to etcd, not that of the JSON which is stored
-//! here. On etcd and under envtest the limit is enforced. Elsewhere the client only gets a warning.
+//! What counts is the size that kube-apiserver would send to etcd, not that of the JSON which is
+//! stored here. On etcd and under envtest the limit is enforced. Elsewhere the client only gets a
+//! warning.
 
 use api::status::Status;
 use bytes::Bytes;
@@ -70,7 +71,8 @@ impl WriteContext<'_> {
         matches!(self.options.raw_json, RawJson::Maps)
     }
 
-    /// Commits an object in its storage version. `fields` is the result of [`Self::set_initial_managed_fields`].
+    /// Commits an object in its storage version. `fields` is the result of
+    /// [`Self::set_initial_managed_fields`].
     pub(super) async fn put_within_limit(
         &self,
         object: Value,
@@ -79,7 +81,8 @@ impl WriteContext<'_> {
     ) -> Result<ObjectEntry, PutError> {
         let encoded = self.store.encode(put.key, object, put.raw, fields);
         let json = &encoded.value;
-        // Protobuf is hardly ever longer than JSON, so an object well below the limit is not measured.
+        // Protobuf is hardly ever longer than JSON, so an object well below the limit is not
+        // measured.
         if json.len() <= self.assumed_etcd_limit().min(CLIENT_BYTES_MAX) / 16 * 15 {
             let conditions = put.conditions.clone();
             match self.store.put_encoded(put.key, json, json, put.expected, conditions).await {

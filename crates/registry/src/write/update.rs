@@ -1,7 +1,8 @@
-//! Updates an object. PUT, PATCH, apply and the controllers all come through [`WriteContext::update`].
+//! Updates an object. PUT, PATCH, apply and the controllers all come through
+//! [`WriteContext::update`].
 //!
-//! In this file `existing` is the stored object as the cache holds it, `live` is the same object as a
-//! JSON value, and `object` is the new one.
+//! In this file `existing` is the stored object as the cache holds it, `live` is the same object as
+//! a JSON value, and `object` is the new one.
 //!
 //! The result of a patch or an apply is decoded in place, so only the structs that change are built
 //! again. Unchanged fields are still checked, because another version of this server or an import
@@ -36,7 +37,8 @@ struct UpdateDraft {
     object: Value,
     /// The exact text of its `RawExtension` fields.
     raw: RawTexts,
-    /// The `RawExtension` fields that differ from the stored ones. [`WriteContext::prepare`] sets this.
+    /// The `RawExtension` fields that differ from the stored ones. [`WriteContext::prepare`] sets
+    /// this.
     changed_raw: Vec<&'static RawMember>,
     /// A copy of the object that still has its empty lists and maps. It is set only if validation
     /// may reject them.
@@ -127,11 +129,11 @@ impl<'c> WriteContext<'c> {
         })
     }
 
-    /// Whether the update may skip the read from etcd, as kube-apiserver does. That is safe if the commit
-    /// would notice a stale object, because the update is then retried.
+    /// Whether the update may skip the read from etcd, as kube-apiserver does. That is safe if the
+    /// commit would notice a stale object, because the update is then retried.
     ///
-    /// A dry run has no commit. A hook also reads other objects, such as roles or the namespace, and the
-    /// commit does not check those.
+    /// A dry run has no commit. A hook also reads other objects, such as roles or the namespace,
+    /// and the commit does not check those.
     fn may_start_from_cache(&self) -> bool {
         let is_from_client = self.options.user.is_some();
         is_from_client
@@ -146,8 +148,9 @@ impl<'c> WriteContext<'c> {
         conversion::as_served(self.registry, self.resource, vec![cached]).await.ok()?.pop()
     }
 
-    /// The stored object as a JSON value. If the store was also used under another Kubernetes version, it
-    /// is decoded again, because its unknown fields and missing defaults must not count as the client's changes.
+    /// The stored object as a JSON value. If the store was also used under another Kubernetes
+    /// version, it is decoded again, because its unknown fields and missing defaults must not count
+    /// as the client's changes.
     #[doc(hidden)]
     pub fn in_this_release(&self, object: &Object) -> Value {
         let stored =
@@ -172,8 +175,8 @@ impl<'c> WriteContext<'c> {
         Box::pin(self.attempt(key, base, live, updated))
     }
 
-    /// One attempt at the update. The order of the checks in these steps is kube-apiserver's, because it
-    /// decides which error a client gets when several apply.
+    /// One attempt at the update. The order of the checks in these steps is kube-apiserver's,
+    /// because it decides which error a client gets when several apply.
     async fn attempt(
         &self,
         key: &str,
@@ -200,7 +203,8 @@ impl<'c> WriteContext<'c> {
         self.commit(decided?, key, existing.modified, live, is_apply).await
     }
 
-    /// Fails with a conflict if a consistent read shows that `existing` has been changed or deleted.
+    /// Fails with a conflict if a consistent read shows that `existing` has been changed or
+    /// deleted.
     async fn confirm_is_current(
         &self,
         key: &str,
@@ -238,7 +242,8 @@ impl<'c> WriteContext<'c> {
         };
         self.ensure_namespace(&mut object)?;
         if !is_tracked {
-            // A change in only the text of a `RawExtension` counts too, unless a subresource is written.
+            // A change in only the text of a `RawExtension` counts too, unless a subresource is
+            // written.
             let mut changed = Vec::new();
             if self.subresource.is_none() {
                 changed = self.changed_raw_fields((&object, &raw), (live, &existing.object.raw()));
@@ -284,8 +289,8 @@ impl<'c> WriteContext<'c> {
         }
         let is_mutated = admission.mutate(&request, object).await? == Mutated::Changed;
         if is_mutated {
-            // In kube-apiserver a patched object has been encoded and decoded again, which compacts its
-            // raw JSON and loses its empty lists.
+            // In kube-apiserver a patched object has been encoded and decoded again, which compacts
+            // its raw JSON and loses its empty lists.
             *raw = raw.compacted();
             *with_empty = None;
             self.drop_repeated_owners(object);
@@ -335,8 +340,8 @@ impl<'c> WriteContext<'c> {
             draft;
         let strategy = &self.resource.strategy;
         let context = self.registry.validation();
-        // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then sees a
-        // change even if only the text differs.
+        // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then
+        // sees a change even if only the text differs.
         let before = raw::mask_changed_raw_json(live, changed_raw);
         let (mut errors, warnings) =
             self.resource.check_update(self.subresource.name, object, &before, context);
@@ -372,8 +377,9 @@ impl<'c> WriteContext<'c> {
         self.registry.admission.validate(&request, &self.round_tripped(object)).await
     }
 
-    /// Decides whether the update deletes the object, stores it, or only responds because it changes
-    /// nothing or is a dry run. To store it, this takes the reservations of quota and allocation.
+    /// Decides whether the update deletes the object, stores it, or only responds because it
+    /// changes nothing or is a dry run. To store it, this takes the reservations of quota and
+    /// allocation.
     async fn decide(
         &self,
         draft: UpdateDraft,
@@ -420,8 +426,8 @@ impl<'c> WriteContext<'c> {
         Ok(UpdateDecision::Store(stored, raw, reserved))
     }
 
-    /// Whether the request's view of the object differs from the stored one, through a conversion between
-    /// versions or through defaults that a read adds.
+    /// Whether the request's view of the object differs from the stored one, through a conversion
+    /// between versions or through defaults that a read adds.
     fn is_converted_on_read(&self, existing: &Object) -> bool {
         let has_conversion_webhook = self.resource.reviewed.is_some();
         has_conversion_webhook
@@ -430,13 +436,15 @@ impl<'c> WriteContext<'c> {
             || existing.is_outdated()
     }
 
-    /// Whether a converted update may turn out to change nothing. For most built-in kinds kube-apiserver
-    /// compares it with the object as read, so any difference from `live` counts as a change.
+    /// Whether a converted update may turn out to change nothing. For most built-in kinds
+    /// kube-apiserver compares it with the object as read, so any difference from `live` counts as
+    /// a change.
     fn may_be_no_op_after_conversion(&self, object: &Value, live: &Value) -> bool {
         !self.resource.is_typed() || self.resource.is_lossy() || object == live
     }
 
-    /// Carries out the decision. It conflicts if the stored object is no longer at revision `expected`.
+    /// Carries out the decision. It conflicts if the stored object is no longer at revision
+    /// `expected`.
     async fn commit(
         &self,
         decision: UpdateDecision<'_>,

@@ -1,4 +1,5 @@
-//! All versions of a CRD, served or not. Stored objects and their managedFields may name any of them.
+//! All versions of a CRD, served or not. Stored objects and their managedFields may name any of
+//! them.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The finalizers that a delete adds and removes. The garbage collector learns the propagation policy
-//! from one of two finalizers.
+//! The finalizers that a delete adds and removes. The garbage collector learns the propagation
+//! policy from one of two finalizers.
 
 use super::Deletion;
 use crate::objects::{ObjectEntry, metadata};
@@ -9,8 +9,8 @@ const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
 
 impl Deletion<'_> {
-    /// The finalizers that the object has after this delete. `only_marks` says that this is the first
-    /// delete of a kind which needs a cleanup, such as a CRD or a Namespace.
+    /// The finalizers that the object has after this delete. `only_marks` says that this is the
+    /// first delete of a kind which needs a cleanup, such as a CRD or a Namespace.
     pub(super) fn finalizers_after_delete(
         &self,
         mut finalizers: Vec<String>,

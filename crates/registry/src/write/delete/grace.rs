@@ -9,8 +9,9 @@ use crate::objects::metadata;
 use crate::options::DeleteOptions;
 
 impl Deletion<'_> {
-    /// Whether the object is already waiting for its deletion, and this request does not shorten the wait.
-    /// Such a request changes nothing: it skips admission, and its propagation policy is ignored.
+    /// Whether the object is already waiting for its deletion, and this request does not shorten
+    /// the wait. Such a request changes nothing: it skips admission, and its propagation policy is
+    /// ignored.
     pub(super) fn is_redundant_delete(&self, object: &Value, options: &DeleteOptions) -> bool {
         let keeps_grace_period = current_grace_period(object)
             .is_some_and(|current| requested_grace_period(options).is_none_or(|asked| asked >= current));
@@ -47,7 +48,8 @@ impl Deletion<'_> {
         options
     }
 
-    /// Marks the object for deletion in `grace` seconds. If it is marked already, its period can only shrink.
+    /// Marks the object for deletion in `grace` seconds. If it is marked already, its period can
+    /// only shrink.
     pub(super) fn mark_deleted(&self, object: &mut Value, grace: i64, marks_first: bool) {
         let old_grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
         let was_marked = metadata::is_being_deleted(object);
@@ -57,7 +59,8 @@ impl Deletion<'_> {
         }
         let grace = self.set_deletion_timestamp(object, old_grace, grace);
 
-        // An object that waits for a controller's cleanup, as a Namespace does, has no grace period.
+        // An object that waits for a controller's cleanup, as a Namespace does, has no grace
+        // period.
         let strategy = &self.resource.strategy;
         let waits_for_cleanup = marks_first || strategy.holds(object);
         if !waits_for_cleanup {

@@ -1,5 +1,5 @@
-//! Deletes an object. After the preconditions and admission, the object is either removed at once, or
-//! gets a deletionTimestamp and waits for its finalizers and its grace period.
+//! Deletes an object. After the preconditions and admission, the object is either removed at once,
+//! or gets a deletionTimestamp and waits for its finalizers and its grace period.
 
 mod finalizers;
 mod grace;
@@ -141,8 +141,9 @@ impl Deletion<'_> {
             let Some(entry) = found.map_err(|error| errors::read(&error))? else {
                 return Err(Status::not_found(self.resource.group_resource(), name));
             };
-            // A client can delete a custom resource only if that converts to the request's version. A
-            // collection was converted when it was listed, and the server itself may delete anything.
+            // A client can delete a custom resource only if that converts to the request's version.
+            // A collection was converted when it was listed, and the server itself may delete
+            // anything.
             if is_single_delete(deleter) && !self.resource.is_typed() {
                 let read = vec![Arc::clone(&entry)];
                 let served =
@@ -161,8 +162,9 @@ impl Deletion<'_> {
             }
             self.check_preconditions(&entry, name, options)?;
 
-            // A quirk of kube-apiserver: if the delete itself removes the last finalizer, it continues with
-            // an empty object. A resourceVersion precondition then fails, and a dry run returns that object.
+            // A quirk of kube-apiserver: if the delete itself removes the last finalizer, it
+            // continues with an empty object. A resourceVersion precondition then fails, and a dry
+            // run returns that object.
             let continues_empty = deleter.is_some() && self.removes_last_finalizer(&entry, options);
             if continues_empty
                 && !options.dry_run
@@ -186,7 +188,8 @@ impl Deletion<'_> {
             }
 
             self.check_crd_unchanged()?;
-            // A pod is marked and removed in two writes. Both must happen even if the client leaves.
+            // A pod is marked and removed in two writes. Both must happen even if the client
+            // leaves.
             let _committing = deleter.map(|deleter| UncancellableWrite::begin(deleter.recorder));
             match self
                 .try_delete(DeleteAttempt { key, entry: &entry, options, deleter, admitted })
@@ -204,8 +207,9 @@ impl Deletion<'_> {
         crate::crd_changes::check_crd_unchanged(&self.registry.catalog, self.resource, self.store)
     }
 
-    /// Whether this delete only sets the deletionTimestamp at first, as for a CRD or a Namespace, so
-    /// that a controller can clean up. As in kube-apiserver, a `deletecollection` skips that step.
+    /// Whether this delete only sets the deletionTimestamp at first, as for a CRD or a Namespace,
+    /// so that a controller can clean up. As in kube-apiserver, a `deletecollection` skips that
+    /// step.
     fn needs_cleanup_before_removal(&self, deleter: Option<Deleter<'_>>) -> bool {
         self.resource.strategy.traits().marks_first && !is_collection_delete(deleter)
     }
@@ -302,8 +306,8 @@ impl Deletion<'_> {
         Ok(stored)
     }
 
-    /// Removes the object from the store. If its kind has a grace period, as a Pod does, watchers first
-    /// see an update with the deletionTimestamp, even though the period is 0.
+    /// Removes the object from the store. If its kind has a grace period, as a Pod does, watchers
+    /// first see an update with the deletionTimestamp, even though the period is 0.
     async fn remove(
         &self,
         DeleteAttempt { key, entry, options, deleter, admitted }: DeleteAttempt<'_>,

@@ -1,7 +1,8 @@
 //! How many objects the next call to a conversion webhook takes.
 //!
-//! kube-apiserver sends each stored object alone, so only that is known to work: a gateway, a body limit or
-//! a slow webhook may fail on several. Batches therefore start with one object and grow while they succeed.
+//! kube-apiserver sends each stored object alone, so only that is known to work: a gateway, a body
+//! limit or a slow webhook may fail on several. Batches therefore start with one object and grow
+//! while they succeed.
 
 use std::time::Duration;
 
