@@ -37,7 +37,8 @@ impl Sample {
     /// killed after a deletion.
     pub(super) fn written() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let launch = launch(folder.path(), Backend::Sled);
+        // With small thresholds, a rewrite of the log would remove the snapshot.
+        let launch = launch(folder.path(), Backend::Sled).variable("APISERVER_TEST_SEED", "");
         let path = "/api/v1/namespaces/shop/configmaps";
         let mut server = start(&launch);
         server.create(NAMESPACES, named("shop"));
