@@ -101,9 +101,11 @@ const ROWS: &[(&str, &str, &str)] = &[
     ),
     (
         "envtest's kube-apiserver",
-        "apiserver envtest-assets assets
-        serve assets/kube-apiserver --cert-dir=certificates --etcd-servers=http://127.0.0.1:1",
-        "apiserver.key",
+        r#"apiserver envtest-assets assets; mkdir etcd; mkfifo "$IN/stub"
+        assets/etcd --data-dir=etcd --listen-client-urls=http://127.0.0.1:0 >"$IN/stub" &
+        trap "kill -9 $!" EXIT; read -r ready at url <"$IN/stub"
+        (serve assets/kube-apiserver --cert-dir=certificates --etcd-servers="$url")"#,
+        "apiserver.key ^/etcd/.*/objects/db",
     ),
     (
         "exports to new, readable and linked files",
