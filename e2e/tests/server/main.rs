@@ -42,6 +42,7 @@ mod stale_check;
 #[path = "../support/mod.rs"]
 mod support;
 mod thresholds;
+mod watch_starts;
 mod web_sockets;
 
 /// Waits for the exit of a process that is not a child of the test.
