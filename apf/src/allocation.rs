@@ -76,17 +76,26 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
     }
     if lower_sum - required_sum > -EPSILON {
         let parts = items.iter().map(|item| item.lower).collect();
-        return Ok(Allocation { parts, fair_prop: min_over_items(items, Item::factor_at_lower_bound) });
+        return Ok(Allocation {
+            parts,
+            fair_prop: min_over_items(items, Item::factor_at_lower_bound),
+        });
     }
     if required_sum - upper_sum > -EPSILON {
         let parts = items.iter().map(|item| item.upper).collect();
-        return Ok(Allocation { parts, fair_prop: max_over_items(items, Item::factor_at_upper_bound) });
+        return Ok(Allocation {
+            parts,
+            fair_prop: max_over_items(items, Item::factor_at_upper_bound),
+        });
     }
     let unbounded = required_sum / sum_of(Item::effective_target);
     let no_bound_matters = max_over_items(items, Item::factor_at_lower_bound) <= unbounded
         && unbounded <= min_over_items(items, Item::factor_at_upper_bound);
-    let fair_prop =
-        if no_bound_matters { unbounded } else { find_scale_factor(required_sum, lower_sum, items) };
+    let fair_prop = if no_bound_matters {
+        unbounded
+    } else {
+        find_scale_factor(required_sum, lower_sum, items)
+    };
     let parts = items.iter().map(|item| item.part_at_factor(fair_prop)).collect();
     Ok(Allocation { parts, fair_prop })
 }
@@ -195,13 +204,19 @@ mod tests {
                     let expected = numbers(&case["allocs"]);
                     assert_eq!(allocation.parts.len(), expected.len());
                     for (part, expected) in allocation.parts.iter().zip(&expected) {
-                        assert!(approximately_equal(*part, *expected), "{name}: {part} for {expected}");
+                        assert!(
+                            approximately_equal(*part, *expected),
+                            "{name}: {part} for {expected}"
+                        );
                     }
                     let rounded: Vec<f64> =
                         allocation.parts.iter().map(|part| part.round()).collect();
                     assert_eq!(rounded, numbers(&case["rounded"]), "{name}");
                     let fair_prop = number(case, "fairProp");
-                    assert!(approximately_equal(allocation.fair_prop, fair_prop), "{name}: {allocation:?}");
+                    assert!(
+                        approximately_equal(allocation.fair_prop, fair_prop),
+                        "{name}: {allocation:?}"
+                    );
                 }
             }
         }

@@ -76,7 +76,9 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
     let (currents, seat_fair_frac) = if remaining <= min_current_sum {
         (
             limited()
-                .map(|level| limit_when_seats_are_scarce(level, remaining, min_sum, min_current_sum))
+                .map(|level| {
+                    limit_when_seats_are_scarce(level, remaining, min_sum, min_current_sum)
+                })
                 .collect(),
             0.0,
         )
@@ -96,7 +98,12 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
 
 /// Computes a level's limit when there are too few seats for every level's minimum demand. The
 /// level gets its lower limit, plus a proportional share of the remaining seats.
-fn limit_when_seats_are_scarce(level: &Borrower, remaining: f64, min_sum: f64, min_current_sum: f64) -> u64 {
+fn limit_when_seats_are_scarce(
+    level: &Borrower,
+    remaining: f64,
+    min_sum: f64,
+    min_current_sum: f64,
+) -> u64 {
     let min = level.limits.min;
     if remaining <= min_sum {
         return min;

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
     use crate::durations::ValueDurations;
     use crate::moment::Moment;
-    use crate::test_support::{Json, seconds, load_test_vectors};
+    use crate::test_support::{Json, load_test_vectors, seconds};
 
     fn assert_statistics(actual: &Statistics, expected: &Json, case: &Json) {
         let pairs = [

@@ -108,7 +108,11 @@ impl<T> Level<T> {
     }
 
     /// Changes the queue set, and then records its new totals as the level's demand and utilization.
-    fn update_queue_set<R>(&mut self, now: Moment, change: impl FnOnce(&mut QueueSet<T>) -> R) -> R {
+    fn update_queue_set<R>(
+        &mut self,
+        now: Moment,
+        change: impl FnOnce(&mut QueueSet<T>) -> R,
+    ) -> R {
         let result = change(&mut self.queue_set);
         self.ratios.set(now, self.queue_set.totals());
         result

@@ -49,7 +49,7 @@ impl QueueWaitLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{epoch, seconds, load_test_vectors};
+    use crate::test_support::{epoch, load_test_vectors, seconds};
 
     #[test]
     fn waits_are_limited_as_recorded() {

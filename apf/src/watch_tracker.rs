@@ -87,7 +87,7 @@ impl Drop for WatchRegistration {
 mod tests {
     use super::*;
     use crate::digest::Target;
-    use crate::test_support::{RequestInfo, strings, load_test_vectors};
+    use crate::test_support::{RequestInfo, load_test_vectors, strings};
 
     fn target(info: &RequestInfo) -> ResourceTarget<'_> {
         match info.target() {

@@ -59,7 +59,10 @@ async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revisio
 }
 
 /// Records the compacted revision in the store, which creates a new revision.
-pub(crate) async fn write_compaction_mark(backend: &dyn Backend, up_to: Revision) -> Result<(), Error> {
+pub(crate) async fn write_compaction_mark(
+    backend: &dyn Backend,
+    up_to: Revision,
+) -> Result<(), Error> {
     let key = Key::new(MARK_KEY);
     let value = up_to.to_string().into();
     let change = match backend.get(&key, At::Latest).await?.value {

@@ -196,7 +196,12 @@ impl StoreEngine {
     }
 
     /// Applies a change that etcd has committed, and notifies the watchers.
-    pub(crate) fn apply_at_revision(&self, revision: Revision, key: Key, value: Option<bytes::Bytes>) {
+    pub(crate) fn apply_at_revision(
+        &self,
+        revision: Revision,
+        key: Key,
+        value: Option<bytes::Bytes>,
+    ) {
         let mut index = self.index.write();
         self.notify(&Arc::new(index.apply_at_revision(revision, key, value)));
         self.enforce_history_limit(index);

@@ -161,7 +161,12 @@ impl Index {
     }
 
     /// Applies a change that etcd has committed at a later revision. A deletion has no value.
-    pub(crate) fn apply_at_revision(&mut self, revision: Revision, key: Key, value: Option<Bytes>) -> Event {
+    pub(crate) fn apply_at_revision(
+        &mut self,
+        revision: Revision,
+        key: Key,
+        value: Option<Bytes>,
+    ) -> Event {
         let previous = self.latest(&key);
         self.record(revision, key, value, previous).1
     }

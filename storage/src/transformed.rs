@@ -112,7 +112,10 @@ impl Transformed {
         Ok(change)
     }
 
-    fn decode_commit_result(&self, committed: Result<Committed, Error>) -> Result<Committed, Error> {
+    fn decode_commit_result(
+        &self,
+        committed: Result<Committed, Error>,
+    ) -> Result<Committed, Error> {
         match committed {
             Ok(Committed { revision, previous }) => {
                 Ok(Committed { revision, previous: self.reader.read_previous(previous.as_ref()) })
@@ -199,7 +202,8 @@ impl Backend for Transformed {
         change: Change,
         fence: Fence,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing = self.to_stored_form(change).map(|change| self.inner.commit_fenced(change, fence));
+        let committing =
+            self.to_stored_form(change).map(|change| self.inner.commit_fenced(change, fence));
         Box::pin(async move { self.decode_commit_result(committing?.await) })
     }
 
@@ -209,8 +213,9 @@ impl Backend for Transformed {
         fence: Option<Fence>,
         guard: Guard,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let committing =
-            self.to_stored_form(change).map(|change| self.inner.commit_guarded(change, fence, guard));
+        let committing = self
+            .to_stored_form(change)
+            .map(|change| self.inner.commit_guarded(change, fence, guard));
         Box::pin(async move { self.decode_commit_result(committing?.await) })
     }
 
@@ -258,8 +263,10 @@ impl Backend for Transformed {
     }
 
     fn failing(&self) -> BoxFuture<'static, ()> {
-        let either =
-            futures_util::future::select(self.inner.failing(), self.reader.stalled.wait_until_set());
+        let either = futures_util::future::select(
+            self.inner.failing(),
+            self.reader.stalled.wait_until_set(),
+        );
         Box::pin(async move { drop(either.await) })
     }
 

@@ -56,7 +56,8 @@ pub fn dns_subdomain(text: &str, unit: Unit) -> Vec<String> {
     if fits && text.len() <= SUBDOMAIN_BYTES_MAX {
         return Vec::new();
     }
-    let mut messages: Vec<String> = unit.length_error(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
+    let mut messages: Vec<String> =
+        unit.length_error(text, SUBDOMAIN_BYTES_MAX).into_iter().collect();
     if !fits {
         messages.push(SUBDOMAIN.to_owned());
     }
@@ -178,7 +179,8 @@ pub fn c_identifier(text: &str) -> Vec<String> {
 /// Checks a label value (Kubernetes' `IsValidLabelValue`).
 #[must_use]
 pub fn label_value(text: &str) -> Vec<String> {
-    let mut messages: Vec<String> = Unit::Bytes.length_error(text, LABEL_BYTES_MAX).into_iter().collect();
+    let mut messages: Vec<String> =
+        Unit::Bytes.length_error(text, LABEL_BYTES_MAX).into_iter().collect();
     if !(text.is_empty() || is_qualified_name_part(text)) {
         messages.push(LABEL_VALUE.to_owned());
     }
@@ -228,7 +230,9 @@ fn matches_character_classes(text: &[u8], end: u8, middle: u8) -> bool {
         [] => false,
         [only] => is_in_classes(*only, end),
         [first, rest @ .., last] => {
-            is_in_classes(*first, end) && is_in_classes(*last, end) && rest.iter().all(|byte| is_in_classes(*byte, middle))
+            is_in_classes(*first, end)
+                && is_in_classes(*last, end)
+                && rest.iter().all(|byte| is_in_classes(*byte, middle))
         }
     }
 }

@@ -116,7 +116,9 @@ impl Classifier {
                 });
             if found.is_none() && rules.list.get(FEW_RULES.get()).filter(is_earlier).is_some() {
                 of_all_resources = false;
-                found = self.find_rule_in_index(rules, &digest.target, &mut evaluated).filter(is_earlier);
+                found = self
+                    .find_rule_in_index(rules, &digest.target, &mut evaluated)
+                    .filter(is_earlier);
             }
             first = found.map(|rule| rule.schema).or(first);
         }
@@ -255,7 +257,9 @@ mod tests {
         })
     }
 
-    fn wildcard_or_subset_of(values: &'static [&'static str]) -> impl Strategy<Value = Vec<&'static str>> {
+    fn wildcard_or_subset_of(
+        values: &'static [&'static str],
+    ) -> impl Strategy<Value = Vec<&'static str>> {
         prop_oneof![1 => Just(vec!["*"]), 6 => prop::sample::subsequence(values, 0..3)]
     }
 
@@ -265,7 +269,9 @@ mod tests {
             wildcard_or_subset_of(&["", "apps", "batch"]),
             wildcard_or_subset_of(&["pods", "pods/status", "jobs"]),
             wildcard_or_subset_of(&["a", "b", "c"]),
-            wildcard_or_subset_of(&["/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e"]),
+            wildcard_or_subset_of(&[
+                "/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e",
+            ]),
         );
         // Many copies make the rule too large to index (see `is_too_large_to_index`).
         let copies = prop_oneof![9 => Just(1_usize), 1 => Just(20)];

@@ -164,7 +164,8 @@ impl ResourceField {
             Self::Verbs => list_matches(values, target.verb),
             Self::ApiGroups => list_matches(values, target.api_group),
             Self::Resources => {
-                is_all(values) || values.iter().any(|resource| resource_name_matches(resource, target))
+                is_all(values)
+                    || values.iter().any(|resource| resource_name_matches(resource, target))
             }
         }
     }
@@ -214,7 +215,7 @@ fn resource_name_matches(resource: &str, target: &ResourceTarget<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{RequestInfo, strings, load_test_vectors};
+    use crate::test_support::{RequestInfo, load_test_vectors, strings};
 
     #[test]
     fn subjects_match_as_recorded() {

@@ -44,7 +44,10 @@ pub(super) struct TargetIndex {
 impl TargetIndex {
     pub(super) fn new(rules: &[&PolicyRulesWithSubjects]) -> Self {
         let mut uses: BTreeMap<(ResourceField, &str), usize> = BTreeMap::new();
-        for rule in rules.iter().filter(|rule| !is_too_large_to_index(rule)).flat_map(|rule| &rule.resource_rules)
+        for rule in rules
+            .iter()
+            .filter(|rule| !is_too_large_to_index(rule))
+            .flat_map(|rule| &rule.resource_rules)
         {
             for field in ResourceField::ALL {
                 for key in index_keys(rule, field).unwrap_or_default() {
@@ -90,8 +93,12 @@ impl TargetIndex {
     pub(super) fn candidates(&self, target: &Target<'_>) -> Vec<&Vec<usize>> {
         match target {
             Target::Resource(target) => {
-                let values =
-                    [target.namespace, target.verb, target.api_group, without_subresource(target.resource)];
+                let values = [
+                    target.namespace,
+                    target.verb,
+                    target.api_group,
+                    without_subresource(target.resource),
+                ];
                 let lists = self.by_field.iter().zip(values);
                 let lists = lists.filter_map(|(lists, value)| lists.get(value));
                 lists.chain([&self.of_any_resource, &self.wide]).collect()

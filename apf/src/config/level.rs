@@ -86,7 +86,9 @@ impl LevelSpec {
                 kind: LevelKind::Exempt,
             },
             ("Limited", None, Some(limited)) => Self {
-                nominal_concurrency_shares: non_negative_or_zero(limited.nominal_concurrency_shares),
+                nominal_concurrency_shares: non_negative_or_zero(
+                    limited.nominal_concurrency_shares,
+                ),
                 lendable_percent: non_negative_or_zero(limited.lendable_percent),
                 kind: parse_limited(limited)?,
             },

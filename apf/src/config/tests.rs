@@ -1,5 +1,5 @@
 use super::*;
-use crate::test_support::{Json, strings, load_test_vectors};
+use crate::test_support::{Json, load_test_vectors, strings};
 
 pub(crate) fn level(name: &str, spec: &Json) -> Arc<PriorityLevelConfiguration> {
     let mut object = PriorityLevelConfiguration::default();

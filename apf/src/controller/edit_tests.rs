@@ -105,7 +105,11 @@ async fn editing_queue_length_limit_takes_effect() {
     busy.set_field(QUEUING, "queueLengthLimit", 9);
     assert_eq!(busy.send_until_rejected("a"), (5, 9, QueueFull));
     busy.set_field(QUEUING, "queueLengthLimit", 2);
-    assert_eq!(busy.finish_and_refill(), (5, 4, QueueFull), "those that waited before keep their places");
+    assert_eq!(
+        busy.finish_and_refill(),
+        (5, 4, QueueFull),
+        "those that waited before keep their places"
+    );
     assert_eq!(busy.finish_and_refill(), (5, 2, QueueFull));
 }
 
@@ -139,7 +143,8 @@ async fn editing_hand_size_takes_effect() {
 #[tokio::test(start_paused = true)]
 async fn editing_limit_response_takes_effect() {
     let mut busy = SaturatedServer::new();
-    let queue = busy.set_field("/levels/0/spec/limited", "limitResponse", json!({ "type": "Reject" }));
+    let queue =
+        busy.set_field("/levels/0/spec/limited", "limitResponse", json!({ "type": "Reject" }));
     assert_eq!(busy.send_until_rejected("a"), (5, 2, ConcurrencyLimit));
     busy.executing.pop();
     assert_eq!(busy.send_until_rejected("a"), (5, 1, ConcurrencyLimit));
@@ -205,7 +210,11 @@ async fn editing_a_flow_schema_sends_requests_to_another_level() {
         let former = busy.set_field(&object, field, value);
         assert_eq!(busy.send_until_rejected("a"), (5 + 10, 2 + 2, QueueFull), "{field}");
         busy.set_field(&object, field, former);
-        assert_eq!(busy.finish_and_refill(), (5 + 2, 2, QueueFull), "{field}: `idle` only drains its queue");
+        assert_eq!(
+            busy.finish_and_refill(),
+            (5 + 2, 2, QueueFull),
+            "{field}: `idle` only drains its queue"
+        );
     }
 }
 

@@ -17,8 +17,8 @@ use crate::dump::Detail;
 use crate::queueset::RejectReason;
 use crate::ratios::Phase;
 use crate::test_support::{
-    ControllerHarness, RequestInfo, TestRequest, queue_level, reject_level, schema_for_user,
-    strings, load_test_vectors,
+    ControllerHarness, RequestInfo, TestRequest, load_test_vectors, queue_level, reject_level,
+    schema_for_user, strings,
 };
 
 fn controller_with_bootstrap_objects(options: Options) -> FlowController {

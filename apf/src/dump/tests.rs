@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::test_support::{strings, load_test_vectors};
+use crate::test_support::{load_test_vectors, strings};
 
 #[test]
 fn rows_are_laid_out_as_recorded() {

@@ -87,7 +87,9 @@ impl ListCost {
     fn seats_by_size(&self) -> u64 {
         let objects = match self {
             Self { single: true, .. } => 1,
-            Self { from_cache: false, selects: true, .. } => self.count_within_limit().max(self.count / 2),
+            Self { from_cache: false, selects: true, .. } => {
+                self.count_within_limit().max(self.count / 2)
+            }
             _ => self.count_within_limit(),
         };
         let bytes = objects.saturating_mul(self.average_bytes);

@@ -150,7 +150,9 @@ impl Estimator<'_> {
             Target::NonResource { .. } => (WorkEstimate::ONE_SEAT, None),
             Target::Resource(resource) => match resource.verb {
                 "list" => (self.estimate_list(release, resource, query), None),
-                "watch" if self.config.watch_list => (self.estimate_list(release, resource, query), None),
+                "watch" if self.config.watch_list => {
+                    (self.estimate_list(release, resource, query), None)
+                }
                 "create" | "update" | "patch" | "delete" => self.estimate_mutating(resource),
                 _ => (WorkEstimate::ONE_SEAT, None),
             },

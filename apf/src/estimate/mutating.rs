@@ -15,7 +15,10 @@ const EVENT_DURATION: Duration = Duration::from_millis(5);
 impl Estimator<'_> {
     /// Estimates the work of a write, and returns it with the number of watches to notify. That
     /// number is `None` for a service account token request, which stores nothing.
-    pub(super) fn estimate_mutating(&self, target: &ResourceTarget<'_>) -> (WorkEstimate, Option<u64>) {
+    pub(super) fn estimate_mutating(
+        &self,
+        target: &ResourceTarget<'_>,
+    ) -> (WorkEstimate, Option<u64>) {
         if target.resource == "serviceaccounts" && target.subresource == "token" {
             return (WorkEstimate::ONE_SEAT, None);
         }

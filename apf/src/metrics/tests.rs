@@ -1,7 +1,7 @@
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use super::*;
-use crate::test_support::{Json, strings, load_test_vectors};
+use crate::test_support::{Json, load_test_vectors, strings};
 
 fn bucket_bounds(kind: Kind) -> Json {
     match kind {

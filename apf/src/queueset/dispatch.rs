@@ -52,7 +52,8 @@ impl<T> QueueSet<T> {
             let id = *queue.waiting.front()?;
             let start = queue.next_dispatch;
             starts = Some(Bounds::extend_to_include(starts, start));
-            discounted_starts = Some(Bounds::extend_to_include(discounted_starts, queue.discounted_start()));
+            discounted_starts =
+                Some(Bounds::extend_to_include(discounted_starts, queue.discounted_start()));
             let finish = start.plus(self.requests.get(id)?.total_work);
             if best.as_ref().is_none_or(|best| finish < best.finish) {
                 best = Some(DispatchChoice { index, id, finish });

@@ -8,7 +8,7 @@ use crate::config;
 use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::ratios::LevelRatios;
-use crate::test_support::{Json, seconds, load_test_vectors};
+use crate::test_support::{Json, load_test_vectors, seconds};
 
 struct SeatingFixture {
     now: Moment,

@@ -25,8 +25,9 @@ impl ConnectionLimiter {
 
     /// A permit for a connection from `address`; `None` if a limit is reached.
     pub(super) fn take(&self, address: IpAddr) -> Option<CountedPermit<IpAddr>> {
-        self.taken
-            .take(address_limit_key(address), |all, own| all < self.total_max && own < self.per_address_max)
+        self.taken.take(address_limit_key(address), |all, own| {
+            all < self.total_max && own < self.per_address_max
+        })
     }
 
     /// The number of permits held.

@@ -36,7 +36,8 @@ pub(super) async fn serve_http_1<IO>(
 {
     let mut stream = DetachableStream::new(stream, responder.handover.clone());
     loop {
-        let Some((detached, events)) = Box::pin(serve_until_idle_watch(stream, responder, stop)).await
+        let Some((detached, events)) =
+            Box::pin(serve_until_idle_watch(stream, responder, stop)).await
         else {
             return;
         };

@@ -87,7 +87,8 @@ pub(super) async fn serve<IO>(
             return;
         }
         if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
-            Box::pin(protocols::serve_http_2(stream, &responder, &shutdown.graceful, streams_max)).await;
+            Box::pin(protocols::serve_http_2(stream, &responder, &shutdown.graceful, streams_max))
+                .await;
         } else {
             protocols::serve_http_1(stream, &responder, &shutdown.graceful).await;
         }

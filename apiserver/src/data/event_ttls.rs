@@ -58,7 +58,9 @@ pub(crate) async fn record_ttl_and_load_history(
 /// Returns the longest Event TTL that any replica has used, or `None` if the store fails.
 pub(crate) async fn longest_recorded_ttl(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
-    update_installation_record(backend, |note| ttl = longest_ttl_of(&recorded_ttl_periods(note))).await.ok()?;
+    update_installation_record(backend, |note| ttl = longest_ttl_of(&recorded_ttl_periods(note)))
+        .await
+        .ok()?;
     Some(Duration::from_secs(ttl))
 }
 
@@ -95,7 +97,12 @@ fn record_ttl_period(
     periods
 }
 
-fn record_event_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
+fn record_event_age(
+    note: &mut Map<String, Value>,
+    oldest: u64,
+    newest: u64,
+    now: i64,
+) -> (u64, i64) {
     let noted: Option<(u64, i64)> =
         note.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
     // Keep the recorded revision and time until the Events up to that revision are gone. Otherwise

@@ -45,7 +45,9 @@ impl HeldRequests {
             (resource == plural || (resource == "*" && !is_lease))
                 && ["*", subresource].contains(&part)
         });
-        is_listed && rule_field_matches(rule, "apiGroups", group) && (held.is_empty() || held == namespace)
+        is_listed
+            && rule_field_matches(rule, "apiGroups", group)
+            && (held.is_empty() || held == namespace)
     }
 
     fn matches_request(&self, user: &User, request: &RequestInfo) -> bool {

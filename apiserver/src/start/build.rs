@@ -144,7 +144,8 @@ pub(super) async fn build(
     let controller = flow_control.controller();
     let rehearsal = faults.map(|faults| Arc::new(faults.with(controller.cloned())));
     let in_flight = Arc::clone(flow_control.in_flight());
-    let metrics = counting.into_metrics(server_info_for_metrics(config, now), in_flight, controller.cloned());
+    let metrics =
+        counting.into_metrics(server_info_for_metrics(config, now), in_flight, controller.cloned());
     let metrics = Arc::new(metrics.started_at(clock.now()));
 
     let has_kubeconfig = settings.cluster_mode.is_none();
@@ -244,7 +245,8 @@ async fn open_catalog(
     let features = config.features();
     let simulates = config.controllers.simulates();
     let is_new = installation::record_installation(&**backend, now, features.release()).await?;
-    let has_other_releases = installation::record_kubernetes_version(&**backend, features.release()).await;
+    let has_other_releases =
+        installation::record_kubernetes_version(&**backend, features.release()).await;
     let was_simulated = installation::record_simulation(&**backend, simulates).await?;
     // Objects that were stored under another version or other gates may have other fields.
     let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
@@ -304,8 +306,12 @@ pub(super) async fn populate(
         Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?
     };
     controllers.enforce_stored_configuration().await?;
-    let mut reloader =
-        PendingManifestLoader::new(controllers.into_last_controllers(), loader.connection, plan, left);
+    let mut reloader = PendingManifestLoader::new(
+        controllers.into_last_controllers(),
+        loader.connection,
+        plan,
+        left,
+    );
     if !settings.config.load.is_empty() {
         Box::pin(reloader.try_pending_once()).await?;
     }

@@ -198,8 +198,13 @@ impl<'a> ControllerManager<'a> {
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
     pub(crate) async fn expire_events(&self, ttl: Duration) {
         let Self { server, client, .. } = self;
-        let history =
-            event_ttls::record_ttl_and_load_history(&*server.backend, &server.catalog, &*server.clock, ttl).await;
+        let history = event_ttls::record_ttl_and_load_history(
+            &*server.backend,
+            &server.catalog,
+            &*server.clock,
+            ttl,
+        )
+        .await;
         if ttl.as_secs() > 0 {
             let backend = Arc::clone(&server.backend);
             let longest: internal::LongestTtl = Box::new(move || {
@@ -296,7 +301,9 @@ impl LastControllers {
 }
 
 /// Waits for a step of the start that runs in a task of its own.
-async fn join_startup_task(step: JoinHandle<Result<(), internal::Error>>) -> Result<(), StartError> {
+async fn join_startup_task(
+    step: JoinHandle<Result<(), internal::Error>>,
+) -> Result<(), StartError> {
     step.await.map_err(|_panic| StartError::Panicked)?.map_err(StartError::controller)
 }
 

@@ -133,7 +133,9 @@ impl Metrics {
         let count = (value >= 0.0).then_some(value as u64);
         match name {
             "resource_objects" => self.resource_stats_mut(group, resource).count = count,
-            "resource_size_estimate_bytes" => self.resource_stats_mut(group, resource).bytes = value as u64,
+            "resource_size_estimate_bytes" => {
+                self.resource_stats_mut(group, resource).bytes = value as u64
+            }
             "storage_objects" => {
                 let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
                 self.resource_stats_mut(group, resource).count = count;

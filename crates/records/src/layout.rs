@@ -1,10 +1,10 @@
 //! Keys, prefixes and fields of the store.
 
-/// The key of the installation note.
+/// The key of the installation record.
 pub const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
-/// The field of the installation note that says since when Events expire.
+/// The field of the installation record that says since when Events expire.
 pub const EVENTS_EXPIRE_SINCE: &str = "eventsExpireSince";
-/// The field of the installation note that lists the Kubernetes releases that used the store.
+/// The field of the installation record that lists the Kubernetes releases that used the store.
 pub const RELEASES: &str = "releases";
 /// The prefix of the keys of CRDs.
 pub const CRDS: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";

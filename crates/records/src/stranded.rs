@@ -9,7 +9,7 @@ use storage::{KeyValue, Revision};
 
 use crate::layout::{CRDS, ENCRYPTED, EVENTS_EXPIRE_SINCE, INSTALLATION_KEY, RELEASES};
 
-/// The field of the installation note that lists the CRDs whose objects are still to be migrated.
+/// The field of the installation record that lists the CRDs whose objects are still to be migrated.
 pub const UNMIGRATED: &str = "unmigrated";
 
 /// The part of a store that is still to be migrated.
@@ -22,7 +22,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// Reads the installation note; `None` if nothing is to be migrated.
+    /// Reads the installation record; `None` if nothing is to be migrated.
     pub fn of(stored: Option<&KeyValue>) -> Option<Self> {
         let note = stored.and_then(|stored| api::json::parse(&stored.value)).unwrap_or_default();
         // A store is recent if it had both fields from its creation. Early releases write neither.

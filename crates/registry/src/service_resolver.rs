@@ -73,7 +73,12 @@ impl Services for Catalog {
 }
 
 impl Catalog {
-    fn resolve_service(&self, namespace: &str, name: &str, port: u16) -> Result<ServiceBackend, String> {
+    fn resolve_service(
+        &self,
+        namespace: &str,
+        name: &str,
+        port: u16,
+    ) -> Result<ServiceBackend, String> {
         let served = self.now();
         let service = served.object("", "services", namespace, name);
         let service = service.ok_or_else(|| format!("service {name:?} not found"))?;

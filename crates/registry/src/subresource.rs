@@ -159,7 +159,9 @@ impl Subresource {
         let checked = self.metadata_to_validate(resource, &traits, &object["metadata"], live);
         match self.takes {
             WrittenPart::Object => {}
-            WrittenPart::Field(path) => *object = copy_live_with_sent_field(path, object, live, self.metadata(&traits)),
+            WrittenPart::Field(path) => {
+                *object = copy_live_with_sent_field(path, object, live, self.metadata(&traits))
+            }
             WrittenPart::Resources => {
                 let mut resized = kinds::defaults::resized(object, live);
                 let volumes = object.member("spec").member("volumes");
@@ -251,13 +253,19 @@ impl Subresource {
 
 /// Returns a copy of `live` with three things moved in from `from`: the field at `path`,
 /// managedFields, and the metadata fields named in `with`.
-fn copy_live_with_sent_field(path: &[&str], from: &mut Value, live: &Value, with: &[&str]) -> Value {
+fn copy_live_with_sent_field(
+    path: &[&str],
+    from: &mut Value,
+    live: &Value,
+    with: &[&str],
+) -> Value {
     let mut object = patch::managed::copy_without_managed_fields(live);
     for name in ["managedFields"].iter().chain(with) {
         metadata::set(&mut object, name, from["metadata"][name].take());
     }
     if let Some((last, outer)) = path.split_last() {
-        let parent = outer.iter().fold(&mut object, |parent, name| &mut ensure_object(parent)[*name]);
+        let parent =
+            outer.iter().fold(&mut object, |parent, name| &mut ensure_object(parent)[*name]);
         match path.iter().try_fold(from, |value, name| value.get_mut(*name)) {
             Some(taken) => ensure_object(parent)[*last] = taken.take(),
             None => remove_field(parent, last),
@@ -312,10 +320,16 @@ mod tests {
     fn a_status_update_writes_only_the_allowed_metadata() {
         let live = json!({ "metadata": { "labels": { "a": "1" }, "annotations": { "b": "1" } } });
         let sent = json!({ "metadata": { "labels": { "a": "2" } }, "status": { "x": 1 } });
-        let object = copy_live_with_sent_field(Subresource::STATUS.path(), &mut sent.clone(), &live, &["annotations"]);
+        let object = copy_live_with_sent_field(
+            Subresource::STATUS.path(),
+            &mut sent.clone(),
+            &live,
+            &["annotations"],
+        );
         assert_eq!(object["metadata"], json!({ "labels": { "a": "1" } }));
         assert_eq!(object["status"], sent["status"]);
-        let object = copy_live_with_sent_field(Subresource::STATUS.path(), &mut sent.clone(), &live, &[]);
+        let object =
+            copy_live_with_sent_field(Subresource::STATUS.path(), &mut sent.clone(), &live, &[]);
         assert_eq!(object["metadata"], live["metadata"]);
     }
 

@@ -260,7 +260,10 @@ mod tests {
     #[test]
     fn short_work_stays_on_the_connections_thread() {
         assert_eq!(where_each_poll_runs(announce(CpuCost(SHORT_MAX.get()))), [RunsOn::Connection]);
-        assert_eq!(where_each_poll_runs(announce(CpuCost::LONG)), [RunsOn::Connection, RunsOn::Turn]);
+        assert_eq!(
+            where_each_poll_runs(announce(CpuCost::LONG)),
+            [RunsOn::Connection, RunsOn::Turn]
+        );
     }
 
     #[test]
@@ -270,7 +273,10 @@ mod tests {
                 announce(CpuCost::parsing(100 * 1024)).await;
             }
         };
-        assert_eq!(where_each_poll_runs(objects), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn, RunsOn::Turn]);
+        assert_eq!(
+            where_each_poll_runs(objects),
+            [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn, RunsOn::Turn]
+        );
     }
 
     #[test]
@@ -315,7 +321,10 @@ mod tests {
             without_turns(end_step()).await;
             announce(CpuCost::parsing(1)).await;
         };
-        assert_eq!(where_each_poll_runs(request), [RunsOn::Connection, RunsOn::Connection, RunsOn::Turn]);
+        assert_eq!(
+            where_each_poll_runs(request),
+            [RunsOn::Connection, RunsOn::Connection, RunsOn::Turn]
+        );
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

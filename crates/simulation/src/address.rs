@@ -61,8 +61,11 @@ pub(crate) fn assign(pass: &mut ReconcilePass<'_>) -> Option<String> {
         return Some(address.to_owned());
     }
     let is_crowded = pass.cluster.pod_count() > PODS_IN_FIRST_RANGE;
-    let range =
-        if is_crowded { SECOND_RANGE } else { FIRST_RANGE.start + RESERVED_FOR_NODES..FIRST_RANGE.end - 1 };
+    let range = if is_crowded {
+        SECOND_RANGE
+    } else {
+        FIRST_RANGE.start + RESERVED_FOR_NODES..FIRST_RANGE.end - 1
+    };
     let start = range.start + hash(pass.object.uid()) % (range.end - range.start);
     let candidates = (start..range.end).chain(range.start..start);
     let mut candidates = candidates.map(|bits| Ipv4Addr::from_bits(bits).to_string());

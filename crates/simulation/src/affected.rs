@@ -84,7 +84,9 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
         {
             found.extend(cluster.list(Resource::Pod, name));
         }
-        Resource::Job if has_changed(&|_, new| new.is_deleted || job::finished_condition(new).is_some()) => {
+        Resource::Job
+            if has_changed(&|_, new| new.is_deleted || job::finished_condition(new).is_some()) =>
+        {
             found.extend(cluster.owned(Resource::Pod, old.unwrap_or(object)));
         }
         Resource::ServiceAccount if has_changed(&|_, _| false) => {
@@ -129,7 +131,11 @@ pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
 
 /// Adds the objects whose controllers read `object`, whatever has changed in it. Returns whether
 /// all unscheduled pods depend on it too.
-fn add_dependents<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Object>) -> bool {
+fn add_dependents<'a>(
+    cluster: &'a Cluster,
+    object: &'a Object,
+    found: &mut Vec<&'a Object>,
+) -> bool {
     let Id { resource, namespace, name } = &object.id;
     let owner = cluster.controller_of(object);
     found.extend(owner);

@@ -82,7 +82,11 @@ fn scale(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> V
 
 /// Scales a target that is outside `minReplicas..=maxReplicas`, and returns the `AbleToScale`
 /// condition. Returns `None` if the target is within the limits, or it is too early to scale again.
-fn clamp_replicas(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> Option<Value> {
+fn clamp_replicas(
+    pass: &mut ReconcilePass<'_>,
+    target: &Object,
+    status: &mut Value,
+) -> Option<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     let desired = current.max(number(spec, "minReplicas")).min(number(spec, "maxReplicas"));
     let repeats_at = time::after(&status["lastScaleTime"], Some(REPEAT_SECONDS))

@@ -59,9 +59,10 @@ fn estimated_bytes(value: &Value) -> usize {
     let content = match value {
         Value::String(text) => TEXT_COPIES * text.len(),
         Value::Array(items) => items.iter().map(estimated_bytes).sum(),
-        Value::Object(fields) => {
-            fields.iter().map(|(name, field)| TEXT_COPIES * name.len() + estimated_bytes(field)).sum()
-        }
+        Value::Object(fields) => fields
+            .iter()
+            .map(|(name, field)| TEXT_COPIES * name.len() + estimated_bytes(field))
+            .sum(),
         _ => 0,
     };
     VALUE_BYTES + content

@@ -78,7 +78,12 @@ impl ReconcilePass<'_> {
 
     /// Charges a write to the budget. Returns false if the write exceeds a limit and must be
     /// dropped.
-    pub(crate) fn try_charge_write(&mut self, verb: Verb, resource: Resource, object: &Value) -> bool {
+    pub(crate) fn try_charge_write(
+        &mut self,
+        verb: Verb,
+        resource: Resource,
+        object: &Value,
+    ) -> bool {
         if verb == Verb::UpdateStatus {
             return true;
         }
@@ -103,7 +108,8 @@ impl ReconcilePass<'_> {
     /// `pods`.
     pub(crate) fn has_room_for(&self, total: i64, pods: &[&Object]) -> bool {
         let each = pods.iter().map(|pod| pod.units()).max().unwrap_or(1) + self.budget.surcharge;
-        usize::try_from(total).is_ok_and(|total| total <= bounds::max_units_per_owner(self.cluster) / each)
+        usize::try_from(total)
+            .is_ok_and(|total| total <= bounds::max_units_per_owner(self.cluster) / each)
     }
 
     /// Deletes the oldest ended pods beyond the limit. A pod that its Job has not counted yet is

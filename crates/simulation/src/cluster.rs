@@ -114,7 +114,8 @@ impl Cluster {
 
     /// Adds, replaces or removes an object. Returns the objects whose controllers must run.
     pub fn set(&mut self, id: &Id, value: Option<Value>) -> Vec<Id> {
-        let Affected { mut ids, may_fit, .. } = self.replace(id, value.map(LazyJson::always_parsed));
+        let Affected { mut ids, may_fit, .. } =
+            self.replace(id, value.map(LazyJson::always_parsed));
         if may_fit {
             ids.extend(self.unscheduled().map(|pod| pod.id.clone()));
         }
@@ -181,7 +182,9 @@ impl Cluster {
     }
 
     pub(crate) fn reserve_key(&mut self, id: &Id, key: &Index) {
-        self.change_and_reindex(id, |this| this.reserved.entry(id.clone()).or_default().insert(key.clone()));
+        self.change_and_reindex(id, |this| {
+            this.reserved.entry(id.clone()).or_default().insert(key.clone())
+        });
     }
 
     /// Frees what [`Self::reserve`] reserved. If the plan's binding has failed, returns the waiting
@@ -262,13 +265,17 @@ impl Cluster {
 
     /// The topology keys in the anti-affinity of placed pods.
     pub(crate) fn topology_keys(&self) -> impl Iterator<Item = &str> {
-        let first_from = |key: String| self.anti_affinity_terms_from(key).next().map(|(key, _)| key);
+        let first_from =
+            |key: String| self.anti_affinity_terms_from(key).next().map(|(key, _)| key);
         std::iter::successors(first_from(String::new()), move |key| first_from(format!("{key}\0")))
     }
 
     /// Lists the anti-affinity terms of scheduled pods as (topology key, term hash). The list is
     /// sorted by topology key, and starts at `key`.
-    pub(crate) fn anti_affinity_terms_from(&self, key: String) -> impl Iterator<Item = (&str, u64)> {
+    pub(crate) fn anti_affinity_terms_from(
+        &self,
+        key: String,
+    ) -> impl Iterator<Item = (&str, u64)> {
         self.index.range(Index::Repelling(key, 0)..).map_while(|(key, _)| match key {
             Index::Repelling(key, hash) => Some((key.as_str(), *hash)),
             _ => None,
@@ -276,7 +283,9 @@ impl Cluster {
     }
 
     /// The distinct affinity and topology spread rules of the pods that are unschedulable.
-    pub(crate) fn rules_of_unschedulable_pods(&self) -> impl Iterator<Item = &AffinityAndSpreadRules> {
+    pub(crate) fn rules_of_unschedulable_pods(
+        &self,
+    ) -> impl Iterator<Item = &AffinityAndSpreadRules> {
         let keys = self.index.range(Index::AwaitingPeers(0)..=Index::AwaitingPeers(u64::MAX));
         keys.filter_map(|(key, _)| self.find(key).next()?.pod.peer_rules.as_deref())
     }

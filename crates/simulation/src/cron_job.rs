@@ -21,7 +21,8 @@ pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let cron_job = pass.object;
     let jobs = pass.cluster.owned(Resource::Job, cron_job).filter(|job| !job.is_deleted);
-    let (ended, mut active): (Vec<_>, Vec<_>) = jobs.partition(|job| job::finished_condition(job).is_some());
+    let (ended, mut active): (Vec<_>, Vec<_>) =
+        jobs.partition(|job| job::finished_condition(job).is_some());
     active.retain(|job| job.annotation(SCHEDULED).is_some());
     let mut status = json!({
         "active": Value::from_iter(active.iter().map(|job| job.reference())),
@@ -49,7 +50,9 @@ fn due_schedule_time(pass: &mut ReconcilePass<'_>) -> Option<Millis> {
     }
     let scheduled = time::parse(&cron_job.status()["lastScheduleTime"]);
     let since = scheduled.or(time::parse(&cron_job.metadata()["creationTimestamp"]))?;
-    let Some((last, next)) = CronSchedule::of(spec).and_then(|it| it.previous_and_next(since, pass.now)) else {
+    let Some((last, next)) =
+        CronSchedule::of(spec).and_then(|it| it.previous_and_next(since, pass.now))
+    else {
         pass.warn("InvalidSchedule", "spec.schedule names no time that exists");
         return None;
     };
@@ -99,7 +102,8 @@ fn start_job(pass: &mut ReconcilePass<'_>, time: Millis, active: &[&Object]) -> 
 /// finalizers can keep them and their pods alive.
 fn may_start_job(pass: &mut ReconcilePass<'_>) -> bool {
     let jobs = pass.cluster.owned(Resource::Job, pass.object);
-    let jobs: Vec<_> = jobs.filter(|job| job.is_deleted || job::finished_condition(job).is_none()).collect();
+    let jobs: Vec<_> =
+        jobs.filter(|job| job.is_deleted || job::finished_condition(job).is_none()).collect();
     let most = bounds::max_units_per_owner(pass.cluster);
     let has_room = jobs.iter().map(|job| job.units()).sum::<usize>() < ACTIVE_MAX
         && jobs.iter().map(|job| job_pod_units(pass, job)).sum::<usize>() < most;
@@ -123,7 +127,10 @@ fn job_pod_units(pass: &ReconcilePass<'_>, job: &Object) -> usize {
 fn planned_pod_units(pass: &ReconcilePass<'_>, spec: &Value) -> usize {
     let count = spec.int("completions").or(spec.int("parallelism")).unwrap_or(1);
     let each = bounds::units(spec.member("template"));
-    usize::try_from(count).unwrap_or(0).saturating_mul(each).min(bounds::max_units_per_owner(pass.cluster))
+    usize::try_from(count)
+        .unwrap_or(0)
+        .saturating_mul(each)
+        .min(bounds::max_units_per_owner(pass.cluster))
 }
 
 fn trim_history(pass: &mut ReconcilePass<'_>, mut ended: Vec<&Object>) {
@@ -134,7 +141,10 @@ fn trim_history(pass: &mut ReconcilePass<'_>, mut ended: Vec<&Object>) {
         let (limit, mut units, mut pods) = (number(pass.object.spec(), limit), 0, 0);
         let jobs = ended.iter().filter(|job| conditions::is_true(job.status(), kind));
         for (newer, job) in (0..).zip(jobs) {
-            if newer >= limit || units >= ENDED_MAX || pods >= bounds::max_units_per_owner(pass.cluster) {
+            if newer >= limit
+                || units >= ENDED_MAX
+                || pods >= bounds::max_units_per_owner(pass.cluster)
+            {
                 delete(pass, job);
             }
             units += job.units();

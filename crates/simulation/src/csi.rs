@@ -34,14 +34,18 @@ impl<'a> CsiAttachments<'a> {
             return Vec::new();
         }
         let mut by_driver = BTreeMap::<&str, BTreeSet<&str>>::new();
-        for (driver, handle) in claims.iter().filter_map(|&claim| driver_and_handle(cluster, claim)) {
+        for (driver, handle) in claims.iter().filter_map(|&claim| driver_and_handle(cluster, claim))
+        {
             by_driver.entry(driver).or_default().insert(handle);
         }
         let all = by_driver.into_iter().map(|(driver, handles)| {
             let needs_driver = cluster.features.on(Gate::VolumeLimitScaling)
                 && driver_spec(cluster, driver).flag("preventPodSchedulingIfMissing");
             let needs_csi_node = needs_driver
-                && cluster.references.list(CsiNode).any(|it| find_driver_entry(it, driver).is_some());
+                && cluster
+                    .references
+                    .list(CsiNode)
+                    .any(|it| find_driver_entry(it, driver).is_some());
             Self { driver, handles, needs_driver, needs_csi_node }
         });
         all.collect()

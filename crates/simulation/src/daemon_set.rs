@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::node::needs_garbage_collection;
 use crate::object::{Object, Resource, Round, count, resolve_int_or_percent};
 use crate::placement::{BLOCKING, NodeConstraints, REQUIRED};
-use crate::revisions::{self, RevisionHistory, POD_LABEL, next_to_replace};
+use crate::revisions::{self, POD_LABEL, RevisionHistory, next_to_replace};
 use crate::{Millis, ReconcilePass};
 
 /// The taints `node.kubernetes.io/…` that every daemon tolerates.
@@ -33,7 +33,8 @@ struct PodsOnNode<'a> {
 /// Upstream: `DaemonSetsController.syncDaemonSet`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let (set, cluster) = (pass.object, pass.cluster);
-    let Some(mut pods) = pass.claim_children(Resource::Pod, |_| true).filter(|_| !set.is_deleted) else {
+    let Some(mut pods) = pass.claim_children(Resource::Pod, |_| true).filter(|_| !set.is_deleted)
+    else {
         return;
     };
     let Some(history) = RevisionHistory::of(pass, POD_LABEL) else { return };
@@ -56,9 +57,11 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         if node.is_none() && needs_garbage_collection(cluster, pod) {
             continue;
         }
-        let residents =
-            by_node.entry(&*pod.pod.target_node).or_insert(PodsOnNode { oldest: pod, second: None });
-        let may_run = !pod.has_ended && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]));
+        let residents = by_node
+            .entry(&*pod.pod.target_node)
+            .or_insert(PodsOnNode { oldest: pod, second: None });
+        let may_run =
+            !pod.has_ended && node.is_some_and(|node| demands.allows_node(node, &["NoExecute"]));
         let is_second =
             surges && residents.second.is_none() && is_updated(pod) != is_updated(residents.oldest);
         if may_run && is_second {
@@ -67,9 +70,11 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             pass.delete_pod(pod);
         }
     }
-    let surging = count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
+    let surging =
+        count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
     let (mut desired, mut placed, mut outdated) = (0, Vec::new(), Vec::new());
-    for node in cluster.list(Resource::Node, "").filter(|node| demands.allows_node(node, &BLOCKING)) {
+    for node in cluster.list(Resource::Node, "").filter(|node| demands.allows_node(node, &BLOCKING))
+    {
         desired += 1;
         match by_node.remove(node.name()) {
             Some(PodsOnNode { oldest, second }) if oldest.is_active() => {
@@ -86,13 +91,18 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     }
     let available = count(&placed, |pod| pass.is_available(pod, set));
     if surges {
-        for pod in next_to_replace(pass, outdated, rolling_update_limit(set, "maxSurge", desired) - surging) {
+        for pod in next_to_replace(
+            pass,
+            outdated,
+            rolling_update_limit(set, "maxSurge", desired) - surging,
+        ) {
             if pass.may_create(Resource::Pod) {
                 pass.create_pod(pin_to_node(daemon.clone(), &pod.pod.target_node));
             }
         }
     } else if rolls {
-        let spare = rolling_update_limit(set, "maxUnavailable", desired).max(1) - (desired - available);
+        let spare =
+            rolling_update_limit(set, "maxUnavailable", desired).max(1) - (desired - available);
         for pod in next_to_replace(pass, outdated, spare) {
             pass.delete_pod(pod);
         }
@@ -122,7 +132,11 @@ fn rolling_update_limit(set: &Object, field: &str, nodes: i64) -> i64 {
 /// On a node with both an updated and an outdated pod, deletes the outdated pod if it is not ready
 /// or the updated pod is available. Returns whether the node keeps both pods.
 /// Upstream: `podsShouldBeOnNode`.
-fn delete_outdated_if_replaced(pass: &mut ReconcilePass<'_>, residents: PodsOnNode<'_>, hash: &str) -> bool {
+fn delete_outdated_if_replaced(
+    pass: &mut ReconcilePass<'_>,
+    residents: PodsOnNode<'_>,
+    hash: &str,
+) -> bool {
     let PodsOnNode { oldest, second: Some(second) } = residents else { return false };
     // After a rollback, the updated pod is the older one.
     let (updated, outdated) =

@@ -24,7 +24,8 @@ pub(crate) fn is_on_tainted_node(cluster: &Cluster, pod: &Object) -> bool {
 fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
     let node = cluster.get(Resource::Node, "", pod.node())?;
     let taints: Vec<_> = placement::evicting_taints(node).collect();
-    (!taints.is_empty()).then(|| NodeConstraints::of(pod.spec(), cluster.features).tolerated_time(taints))?
+    (!taints.is_empty())
+        .then(|| NodeConstraints::of(pod.spec(), cluster.features).tolerated_time(taints))?
 }
 
 /// Evicts a pod when its `tolerationSeconds` are over. They count from when the controller first
@@ -54,7 +55,11 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 }
 
 /// The pod's status with the condition `DisruptionTarget`.
-pub(crate) fn disruption_target_status(pass: &ReconcilePass<'_>, reason: &str, message: &str) -> Value {
+pub(crate) fn disruption_target_status(
+    pass: &ReconcilePass<'_>,
+    reason: &str,
+    message: &str,
+) -> Value {
     status_with(pass, conditions::new(TARGET, true, reason, message))
 }
 

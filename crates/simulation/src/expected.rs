@@ -35,7 +35,11 @@ impl CreatingOwner {
             || self.selector.as_ref().is_some_and(|selector| selector.matches(labels))
     }
 
-    pub(crate) fn identifying_fields(&self, resource: Resource, object: &Value) -> IdentifyingFields {
+    pub(crate) fn identifying_fields(
+        &self,
+        resource: Resource,
+        object: &Value,
+    ) -> IdentifyingFields {
         let (metadata, spec) = (object.member("metadata"), object.member("spec"));
         let label = |key| metadata.member("labels").member(key).clone();
         let mut marks = vec![("name", metadata.member("name").clone())];

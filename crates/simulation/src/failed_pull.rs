@@ -36,12 +36,19 @@ pub(crate) fn state(image: &str, old: &Value) -> Value {
 }
 
 /// Moves containers from `ErrImagePull` to `ImagePullBackOff` once enough time has passed.
-pub(crate) fn back_off(pass: &mut ReconcilePass<'_>, status: &mut Value, outcome: Option<PodOutcome>) {
+pub(crate) fn back_off(
+    pass: &mut ReconcilePass<'_>,
+    status: &mut Value,
+    outcome: Option<PodOutcome>,
+) {
     let stored = pass.object.status();
     for (_, list) in CONTAINER_LISTS {
         let containers = status.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for (container, old) in containers.zip(stored.items(list)) {
-            if has_simulated_pull_error(old) && has_simulated_pull_error(container) && is_back_off_due(pass, outcome) {
+            if has_simulated_pull_error(old)
+                && has_simulated_pull_error(container)
+                && is_back_off_due(pass, outcome)
+            {
                 let image = container.text("image");
                 let message =
                     format!("Back-off pulling image {image:?}: {FAILED}: {}", error(image));

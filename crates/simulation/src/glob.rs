@@ -12,7 +12,8 @@ pub(crate) fn captures<'a>(glob: &str, all: &'a str) -> Option<Vec<&'a str>> {
         let last_start = if index == 0 { 0 } else { all.len() };
         text = (all.len() - text.len()..=last_start).find_map(|start| {
             numbers.truncate(kept);
-            match_part_at(&literals, all, start, &mut numbers).filter(|rest| !is_last || rest.is_empty())
+            match_part_at(&literals, all, start, &mut numbers)
+                .filter(|rest| !is_last || rest.is_empty())
         })?;
     }
     Some(numbers)

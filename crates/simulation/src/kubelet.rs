@@ -11,7 +11,8 @@ use crate::plan::is_same;
 use crate::rules::{self, Rules};
 use crate::state::{ANNOTATION, PodOutcome, State};
 use crate::{
-    Millis, ReconcilePass, Verb, address, conditions, container_events, failed_pull, outage, resize, time,
+    Millis, ReconcilePass, Verb, address, conditions, container_events, failed_pull, outage,
+    resize, time,
 };
 
 /// The exit code after SIGKILL.
@@ -54,7 +55,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         time::after(pod.status().member("startTime"), pod.spec().int("activeDeadlineSeconds"));
     let mut status = pod.status().clone();
     if pod.is_deleted {
-        let Some(code) = exit_code_once_stopped(pass) else { return container_events::add_for_status(pass, &status) };
+        let Some(code) = exit_code_once_stopped(pass) else {
+            return container_events::add_for_status(pass, &status);
+        };
         apply_stage(pass, node, &mut status, ContainerStage::Ended(code), None);
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
         apply_stage(pass, node, &mut status, ContainerStage::Ended(KILLED), None);
@@ -129,7 +132,11 @@ fn set_ephemeral_statuses(pass: &ReconcilePass<'_>, status: &mut Value) {
     const STATUSES: &str = "ephemeralContainerStatuses";
     let pod = pass.object;
     let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
-    let stage = if has_ended { ContainerStage::Ended(KILLED) } else { ContainerStage::Running { ready: false } };
+    let stage = if has_ended {
+        ContainerStage::Ended(KILLED)
+    } else {
+        ContainerStage::Running { ready: false }
+    };
     let old: BTreeMap<_, _> =
         pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
     let each = pod.spec().items("ephemeralContainers").iter().map(|container| {
@@ -202,7 +209,8 @@ fn current_state(pass: &mut ReconcilePass<'_>, outcome: PodOutcome) -> State {
 
 /// When the back-off ends, if the containers have crashed.
 fn restart_time(pod: &Object) -> Option<Millis> {
-    let container = Some(first_container_status(pod)).filter(|container| container["state"].has("waiting"))?;
+    let container =
+        Some(first_container_status(pod)).filter(|container| container["state"].has("waiting"))?;
     let crashed = time::parse(&container["lastState"]["terminated"]["finishedAt"])?;
     Some(crashed + time::backoff(number(container, "restartCount")))
 }
@@ -210,7 +218,9 @@ fn restart_time(pod: &Object) -> Option<Millis> {
 fn next_stage(pass: &mut ReconcilePass<'_>, state: State) -> ContainerStage {
     let pod = pass.object;
     let code = match state {
-        State::Ready | State::Unready => return ContainerStage::Running { ready: state == State::Ready },
+        State::Ready | State::Unready => {
+            return ContainerStage::Running { ready: state == State::Ready };
+        }
         State::ImageError => {
             let image = pod.spec()["containers"][0].text("image");
             let error = failed_pull::error(image);
@@ -279,7 +289,10 @@ fn apply_stage(
             );
             status.set("ready", runs_once || stage == ContainerStage::Running { ready: true });
             if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
-                resize::set_allocated_resources(&mut status, if old.has("resources") { old } else { container });
+                resize::set_allocated_resources(
+                    &mut status,
+                    if old.has("resources") { old } else { container },
+                );
             }
             if runs_once || stage != ContainerStage::Pulling || !suffix.is_empty() {
                 status.set("containerID", container_id(pod, container, &suffix));
@@ -328,7 +341,13 @@ fn container_status(container: &Value, old: &Value, stage: ContainerStage, now: 
     status
 }
 
-fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: ContainerStage, now: &Value) {
+fn set_conditions(
+    pod: &Object,
+    node: &Object,
+    status: &mut Value,
+    stage: ContainerStage,
+    now: &Value,
+) {
     let (reason, message) = match stage {
         ContainerStage::Running { ready: true } => ("", String::new()),
         ContainerStage::Ended(0) => ("PodCompleted", String::new()),
@@ -345,7 +364,12 @@ fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: Contai
     };
     let readiness = |kind| conditions::new(kind, reason.is_empty(), reason, &message);
     for condition in [
-        conditions::new("PodReadyToStartContainers", !matches!(stage, ContainerStage::Ended(_)), "", ""),
+        conditions::new(
+            "PodReadyToStartContainers",
+            !matches!(stage, ContainerStage::Ended(_)),
+            "",
+            "",
+        ),
         conditions::new(
             "Initialized",
             true,

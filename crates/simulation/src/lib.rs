@@ -189,8 +189,16 @@ impl Controller {
         let is_concerned = |object: &&Object| deadline.is_some() || self.concerns(cluster, object);
         let Some(object) = cluster.object(id).filter(is_concerned) else { return Plan::default() };
         let (plan, budget) = (Plan::default(), WriteBudget::new(object, allowance));
-        let mut pass =
-            ReconcilePass { cluster, object, now, failure, deadline, plan, budget, was_last_write_planned: false };
+        let mut pass = ReconcilePass {
+            cluster,
+            object,
+            now,
+            failure,
+            deadline,
+            plan,
+            budget,
+            was_last_write_planned: false,
+        };
         (self.sync)(&mut pass);
         let Plan { writes, warnings, reports, .. } = &pass.plan;
         if !writes.is_empty() || !warnings.is_empty() || !reports.is_empty() {

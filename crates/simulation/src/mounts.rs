@@ -35,7 +35,10 @@ impl<'a> VolumeFilter<'a> {
             .filter(|claim| {
                 !volume::is_bound(claim) && volume::own_volume(cluster, claim).is_none()
             })
-            .map(|&claim| UnboundClaim { claim, nodes_with_room: csi::nodes_with_room(cluster, claim) })
+            .map(|&claim| UnboundClaim {
+                claim,
+                nodes_with_room: csi::nodes_with_room(cluster, claim),
+            })
             .collect();
         let size = |it: &UnboundClaim<'_>| volume::requested_storage(it.claim);
         unbound

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::content::{LazyJson, ParseId};
 use crate::labels::{PodSelector, TextMap};
-use crate::summary::{ControllerRef, PodSummary, ObjectSummary};
+use crate::summary::{ControllerRef, ObjectSummary, PodSummary};
 use crate::{Millis, bounds, conditions, time};
 
 macro_rules! resources {

@@ -75,7 +75,8 @@ impl AffinityAndSpreadRules {
         let spec = Some(pod.member("spec")).filter(|spec| spec.is_blank("nodeName"))?;
         let labels = pod.member("metadata").member("labels");
         let terms = spec.member("affinity").member("podAffinity").items(REQUIRED);
-        let affinity: Vec<_> = terms.iter().map(|term| AffinityTerm::new(namespace, term)).collect();
+        let affinity: Vec<_> =
+            terms.iter().map(|term| AffinityTerm::new(namespace, term)).collect();
         let constraints = spec.items("topologySpreadConstraints").iter();
         let hard = constraints.filter(|it| it.text("whenUnsatisfiable") == "DoNotSchedule");
         let spreads: Vec<_> = hard.map(|it| SpreadConstraint::new(it, labels)).collect();
@@ -134,7 +135,8 @@ impl<'a> AffinityAndSpreadFilter<'a> {
                 let domains: BTreeSet<_> =
                     cluster.list(Resource::Node, "").filter_map(domain).collect();
                 let selector = spread.pods.iter().filter(|_| !domains.is_empty());
-                let pods = selector.flat_map(|it| cluster.scheduled_pods_matching(&rules.namespace, it));
+                let pods =
+                    selector.flat_map(|it| cluster.scheduled_pods_matching(&rules.namespace, it));
                 (domains.len(), pods.collect::<Vec<_>>())
             };
             let rule = hash((rules.hash, index, RequirementHashes::of(pod).of_node));
@@ -154,13 +156,15 @@ impl<'a> AffinityAndSpreadFilter<'a> {
                 let survey = || (0, term.scheduled_pods(cluster));
                 let count =
                     census.count(cluster, hash((rules.hash, key)), survey, |other, node| {
-                        node.labels().value_of(key).filter(|_| rules.matches_affinity(cluster, other))
+                        node.labels()
+                            .value_of(key)
+                            .filter(|_| rules.matches_affinity(cluster, other))
                     });
                 affinity.push((key, count));
             }
         }
-        let is_first =
-            affinity.iter().all(|(_, count)| count.pods.is_empty()) && rules.matches_affinity(cluster, pod);
+        let is_first = affinity.iter().all(|(_, count)| count.pods.is_empty())
+            && rules.matches_affinity(cluster, pod);
         Self { spreads, affinity, is_first }
     }
 

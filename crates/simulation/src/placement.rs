@@ -68,8 +68,9 @@ impl<'a> NodeConstraints<'a> {
     /// not count, or each evicted pod's replacement would return to the node.
     pub(crate) fn tolerates_node_taints(&self, node: &Object, effects: &[&str]) -> bool {
         let mut taints = node.spec().items("taints").iter();
-        taints
-            .all(|taint| !effects.contains(&taint.text("effect")) || self.tolerated_time([taint]) != Some(0))
+        taints.all(|taint| {
+            !effects.contains(&taint.text("effect")) || self.tolerated_time([taint]) != Some(0)
+        })
     }
 
     pub(crate) fn tolerates_taint(&self, key: &str, effect: &str, value: &str) -> bool {
@@ -78,7 +79,10 @@ impl<'a> NodeConstraints<'a> {
 
     /// How long the pod tolerates all these taints; `None` if without a limit.
     /// Upstream: `getMinTolerationTime`.
-    pub(crate) fn tolerated_time<'t>(&self, taints: impl IntoIterator<Item = &'t Value>) -> Option<Millis> {
+    pub(crate) fn tolerated_time<'t>(
+        &self,
+        taints: impl IntoIterator<Item = &'t Value>,
+    ) -> Option<Millis> {
         let seconds = taints.into_iter().filter_map(|taint| {
             let [key, effect, value] = ["key", "effect", "value"].map(|field| taint.text(field));
             self.tolerations

@@ -58,7 +58,10 @@ pub(crate) fn outcome_for(volume: &Object) -> ReclaimOutcome {
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let volume = pass.object;
     if volume.phase() == "Released" && volume.spec()["claimRef"].has("uid") && !volume.is_deleted {
-        pass.warn_not_simulated_if(volume.spec().text(POLICY) == "Recycle", "the reclaim policy Recycle");
+        pass.warn_not_simulated_if(
+            volume.spec().text(POLICY) == "Recycle",
+            "the reclaim policy Recycle",
+        );
         if matches!(outcome_for(volume), ReclaimOutcome::Deleted) {
             pass.delete(Verb::Delete, volume);
         }

@@ -19,7 +19,10 @@ const NODES_CHECKED_MAX: Tunable = Tunable::new(16).at_least(0);
 /// The terms of a pod's required anti-affinity.
 pub(crate) fn terms_of(namespace: &str, spec: &Value) -> Box<[AffinityTerm]> {
     let terms = spec.member("affinity").member("podAntiAffinity").items(REQUIRED).iter();
-    terms.filter(|term| term.has("labelSelector")).map(|term| AffinityTerm::new(namespace, term)).collect()
+    terms
+        .filter(|term| term.has("labelSelector"))
+        .map(|term| AffinityTerm::new(namespace, term))
+        .collect()
 }
 
 /// Whether a node is ruled out by the pod's own anti-affinity or by another pod's. If both apply,
@@ -62,7 +65,9 @@ impl<'a> AntiAffinityFilter<'a> {
                 let others = self.cluster.find(&Index::Running(node.name().to_owned()));
                 let each = others.filter_map(|other| {
                     let own = self.repels(self.pod, other, key).then_some(AntiAffinitySource::Own);
-                    own.or_else(|| self.repels(other, self.pod, key).then_some(AntiAffinitySource::Other))
+                    own.or_else(|| {
+                        self.repels(other, self.pod, key).then_some(AntiAffinitySource::Other)
+                    })
                 });
                 return each.min();
             }
@@ -83,7 +88,9 @@ impl<'a> AntiAffinityFilter<'a> {
         let domain = |other: &Object| cluster.node_of(other)?.labels().value_of(key);
         let mut values = BTreeMap::new();
         // Each term is matched once, however many pods have it.
-        for (_, hash) in cluster.anti_affinity_terms_from(key.to_owned()).take_while(|(other, _)| *other == key) {
+        for (_, hash) in
+            cluster.anti_affinity_terms_from(key.to_owned()).take_while(|(other, _)| *other == key)
+        {
             let mut others = cluster.find(&Index::Repelling(key.to_owned(), hash)).peekable();
             let term = others.peek().and_then(|other| terms(other, key).find(|it| it.hash == hash));
             if term.is_some_and(|term| term.matches(cluster, pod)) {

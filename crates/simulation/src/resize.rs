@@ -84,7 +84,10 @@ fn pending_reason(pass: &ReconcilePass<'_>, node: &Object) -> Option<(&'static s
     let lacking = |others: &[&Object]| {
         ["cpu", "memory"].into_iter().find(|resource| {
             let wanted = usage.get(*resource).copied().unwrap_or(Quantity::ZERO);
-            others.iter().map(|other| allocated_amount(other, resource)).fold(wanted, Quantity::plus)
+            others
+                .iter()
+                .map(|other| allocated_amount(other, resource))
+                .fold(wanted, Quantity::plus)
                 > Quantity::of(&node.status()["allocatable"][resource])
         })
     };

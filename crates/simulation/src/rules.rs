@@ -223,7 +223,11 @@ mod tests {
             (&long, Err(StateError::Limit(256, "bytes in a glob"))),
             (&"shell-commands;".repeat(1000), Err(StateError::Limit(128, "globs"))),
         ] {
-            assert_eq!(outcome(rules, "run"), expected.map(|it| it.map(PodOutcome::from)), "{rules}");
+            assert_eq!(
+                outcome(rules, "run"),
+                expected.map(|it| it.map(PodOutcome::from)),
+                "{rules}"
+            );
         }
         assert!(matches!(outcome("ready if a in b", ""), Err(StateError::Selector(_))));
     }

@@ -160,8 +160,14 @@ impl Run {
         let owed = usize::try_from((memory.paid_at - now) / MILLIS_PER_UNIT).unwrap_or(0);
         let allowance = bounds::max_units_per_owner(cluster).saturating_sub(owed);
         let failure = memory.failure.as_ref();
-        let mut plan =
-            controller.plan_with_create_limit(cluster, id, now, failure, memory.deadline, allowance);
+        let mut plan = controller.plan_with_create_limit(
+            cluster,
+            id,
+            now,
+            failure,
+            memory.deadline,
+            allowance,
+        );
         memory.deadline = plan.deadline;
         let taints = evicting_taints_for_new_pods(cluster, &plan.writes);
         let (earlier, mut steps) = (std::mem::take(&mut memory.repeats), VecDeque::new());
@@ -330,13 +336,15 @@ impl Run {
         if let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) {
             written.member("metadata").text("name").clone_into(&mut name);
             let kind = resource.kind();
-            missed = creator.field_changed_by_admission(&step.marks, resource, &written).map(|missed| {
-                format!("admission changes the {kind}'s {missed} so that it does not match")
-            });
+            missed =
+                creator.field_changed_by_admission(&step.marks, resource, &written).map(|missed| {
+                    format!("admission changes the {kind}'s {missed} so that it does not match")
+                });
             // Check the pod in the response, because admission may have added tolerations.
             if resource == Resource::Pod
                 && !self.taints.is_empty()
-                && NodeConstraints::of(&written["spec"], self.features).tolerated_time(&self.taints) == Some(0)
+                && NodeConstraints::of(&written["spec"], self.features).tolerated_time(&self.taints)
+                    == Some(0)
             {
                 missed =
                     Some("a NoExecute taint of spec.nodeName evicts the pod at once".to_owned());
@@ -360,7 +368,8 @@ impl Run {
             if resource == Resource::ReplicaSet && !is_dry_run {
                 let object = json!({ "metadata": written["metadata"] });
                 let write = Write { verb: Verb::Delete, resource, object, event: None };
-                self.steps.push_front(Step { is_sent_after_failure: true, ..Step::new(write, None) });
+                self.steps
+                    .push_front(Step { is_sent_after_failure: true, ..Step::new(write, None) });
             }
         }
     }
@@ -454,8 +463,10 @@ fn hash_of_changed_fields(wanted: &Value, live: &Value) -> Option<u64> {
         }
         (Value::Array(own), Value::Array(other)) if own.len() == other.len() => {
             let each = own.iter().zip(other).enumerate();
-            each.filter_map(|(index, (own, other))| Some(hash((index, hash_of_changed_fields(own, other)?))))
-                .reduce(u64::wrapping_add)
+            each.filter_map(|(index, (own, other))| {
+                Some(hash((index, hash_of_changed_fields(own, other)?)))
+            })
+            .reduce(u64::wrapping_add)
         }
         _ => (!is_same(wanted, live)).then(|| hash(wanted)),
     }

@@ -132,8 +132,12 @@ fn usable_claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Ob
             Some(claim) if claim.is_deleted => {
                 Err(format!("persistentvolumeclaim {name:?} is being deleted"))
             }
-            Some(claim) if is_exclusive_claim_in_use(cluster, pod, claim) => Err(CLAIM_TAKEN.to_owned()),
-            Some(claim) if volume::is_bound(claim) || volume::binds_after_scheduling(cluster, claim) => {
+            Some(claim) if is_exclusive_claim_in_use(cluster, pod, claim) => {
+                Err(CLAIM_TAKEN.to_owned())
+            }
+            Some(claim)
+                if volume::is_bound(claim) || volume::binds_after_scheduling(cluster, claim) =>
+            {
                 Ok(claim)
             }
             Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
@@ -201,7 +205,8 @@ fn choose_node<'a>(
         }
     }
     best.map(|(node, _)| node).or(evicting).ok_or_else(|| {
-        let why = summarize_reasons(cluster.list(Resource::Node, "").flat_map(unschedulable_reasons));
+        let why =
+            summarize_reasons(cluster.list(Resource::Node, "").flat_map(unschedulable_reasons));
         if claims.is_empty() {
             verdicts.cache_failure(needs, why.clone());
         }
@@ -211,7 +216,10 @@ fn choose_node<'a>(
 
 /// A shortcut for a pod that requires a node name or a rare label: returns just those nodes,
 /// emptiest first. `None` means that all nodes must be searched.
-fn shortlist_nodes<'a>(cluster: &'a Cluster, demands: &NodeConstraints<'_>) -> Option<Vec<&'a Object>> {
+fn shortlist_nodes<'a>(
+    cluster: &'a Cluster,
+    demands: &NodeConstraints<'_>,
+) -> Option<Vec<&'a Object>> {
     if let Some(name) = demands.required_name() {
         return Some(Vec::from_iter(cluster.get(Resource::Node, "", name)));
     }
@@ -234,7 +242,9 @@ fn suitable_nodes<'a>(
         let node = (!unsuitable.contains(slot)).then(|| cluster.in_slot(slot))?;
         let is_too_much =
             |(resource, requested): &(String, Quantity)| *requested > allocatable(node, resource);
-        if taint_or_label_mismatch(node, demands).is_some() || pod.requests().iter().any(is_too_much) {
+        if taint_or_label_mismatch(node, demands).is_some()
+            || pod.requests().iter().any(is_too_much)
+        {
             unsuitable.insert(slot);
             return None;
         }
@@ -343,7 +353,10 @@ fn insufficient_resources(cluster: &Cluster, pod: &Object, node: &Object) -> Vec
 
 fn warn_of_ignored(pass: &mut ReconcilePass<'_>) {
     let spec = pass.object.spec();
-    pass.warn_not_simulated_if(spec.has("resourceClaims"), "device allocation for spec.resourceClaims");
+    pass.warn_not_simulated_if(
+        spec.has("resourceClaims"),
+        "device allocation for spec.resourceClaims",
+    );
     let is_waiting = pass.object.pod.is_unschedulable;
     pass.warn_not_simulated_if(
         is_waiting && pass.object.pod.priority > 0 && spec["preemptionPolicy"] != "Never",

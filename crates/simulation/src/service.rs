@@ -28,7 +28,10 @@ pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
     let present: Vec<_> = present.collect();
     cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.count_as_owned(slice));
     let families = families(service);
-    pass.warn_not_simulated_if(!cluster.has_ipv6 && families.contains(&"IPv6"), "IPv6 in spec.ipFamilies");
+    pass.warn_not_simulated_if(
+        !cluster.has_ipv6 && families.contains(&"IPv6"),
+        "IPv6 in spec.ipFamilies",
+    );
     for &family in &families {
         let own = present.iter().copied().filter(|it| it.value().text("addressType") == family);
         sync_family(pass, family, own.collect());
@@ -218,7 +221,10 @@ pub(crate) fn sync_load_balancer(pass: &mut ReconcilePass<'_>) {
         (wanted, ingress) => {
             let is_missing = requested_address(pass, wanted)
                 .is_some_and(|address| ingress.iter().all(|it| it.text("ip") != address));
-            pass.warn_not_simulated_if(is_missing, "moving a load balancer to its spec.loadBalancerIP");
+            pass.warn_not_simulated_if(
+                is_missing,
+                "moving a load balancer to its spec.loadBalancerIP",
+            );
             None
         }
     };

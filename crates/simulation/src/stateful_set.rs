@@ -29,7 +29,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let ordinal = |pod: &Object| {
         pod.name().strip_prefix(set.name())?.strip_prefix('-')?.parse::<u32>().ok().map(i64::from)
     };
-    let Some(pods) = pass.claim_children(Resource::Pod, |pod| ordinal(pod).is_some()) else { return };
+    let Some(pods) = pass.claim_children(Resource::Pod, |pod| ordinal(pod).is_some()) else {
+        return;
+    };
     let Some(history) = RevisionHistory::of(pass, "controller.kubernetes.io/hash") else { return };
     let start = number(spec.member("ordinals"), "start");
     let current =
@@ -42,7 +44,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         update: history.latest,
         is_ordered: spec.text("podManagementPolicy") != "Parallel",
     };
-    pass.warn_not_simulated_if(spec["updateStrategy"]["type"] == "Recreate", "spec.updateStrategy.type Recreate");
+    pass.warn_not_simulated_if(
+        spec["updateStrategy"]["type"] == "Recreate",
+        "spec.updateStrategy.type Recreate",
+    );
     if !set.is_deleted {
         for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
             pass.update(pod, |edited| {
@@ -50,7 +55,10 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
             });
         }
         members.set_claim_owners(pass);
-        if members.create_missing_pods(pass) && members.delete_excess_pods(pass) && members.uses_rolling_update() {
+        if members.create_missing_pods(pass)
+            && members.delete_excess_pods(pass)
+            && members.uses_rolling_update()
+        {
             if pass.cluster.features.on(Gate::MaxUnavailableStatefulSet) {
                 members.replace_up_to_max_unavailable(pass);
             } else {
@@ -127,7 +135,8 @@ impl StatefulSetPods<'_> {
         let limit = &self.set.spec()["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
         let pods = || self.pods.iter().filter(|(ordinal, _)| self.ordinals.contains(ordinal));
         let available = count(pods(), |(_, pod)| pass.is_available(pod, self.set));
-        let spare = resolve_int_or_percent(limit, replicas, Round::Down).max(1) - (replicas - available);
+        let spare =
+            resolve_int_or_percent(limit, replicas, Round::Down).max(1) - (replicas - available);
         let first = self.ordinals.start + self.partition().unwrap_or(0);
         let outdated = pods()
             .rev()
@@ -162,7 +171,9 @@ impl StatefulSetPods<'_> {
 
     fn create(&self, pass: &mut ReconcilePass<'_>, ordinal: i64) {
         for (_, name) in self.claims(ordinal) {
-            pass.get_in_namespace(Resource::Claim, &name).into_iter().for_each(|claim| pass.count_as_owned(claim));
+            pass.get_in_namespace(Resource::Claim, &name)
+                .into_iter()
+                .for_each(|claim| pass.count_as_owned(claim));
         }
         if !self.create_claims(pass, ordinal) || !pass.may_create(Resource::Pod) {
             return;
@@ -280,8 +291,8 @@ impl StatefulSetPods<'_> {
             count(pods(), |pod| !pod.is_deleted && revisions::of_pod(pod) == revision.name())
         };
         let (replicas, ready) = (count(pods(), |_| true), count(pods(), |pod| pod.is_ready()));
-        let is_rolled =
-            self.uses_rolling_update() && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
+        let is_rolled = self.uses_rolling_update()
+            && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
         let current = if is_rolled { self.update } else { self.current };
         json!({
             "observedGeneration": self.set.generation(),

@@ -60,9 +60,15 @@ impl<'a> Tolerations<'a> {
         self.all.get(positions.flatten().min()?)
     }
 
-    fn first_bound(&self, scope: TaintKeyAndEffect<'_>, operator: &str, value: &str) -> Option<usize> {
+    fn first_bound(
+        &self,
+        scope: TaintKeyAndEffect<'_>,
+        operator: &str,
+        value: &str,
+    ) -> Option<usize> {
         let (bounds, value) = (self.by_bound.get(&(scope, operator))?, parse_canonical_int(value)?);
-        let too_narrow = bounds.partition_point(|(bound, _)| !satisfies_bound(value, operator, *bound));
+        let too_narrow =
+            bounds.partition_point(|(bound, _)| !satisfies_bound(value, operator, *bound));
         bounds.get(too_narrow).map(|(_, index)| *index)
     }
 }

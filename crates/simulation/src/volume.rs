@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
 use crate::placement::NodeSelector;
-use crate::reclaim::{self, ReclaimOutcome, PROVISIONED_BY};
+use crate::reclaim::{self, PROVISIONED_BY, ReclaimOutcome};
 use crate::references::ReferenceKind::AttributesClass;
 use crate::{ReconcilePass, local_path};
 
@@ -74,7 +74,8 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
         None => {
             let can_serve = |node: &Object| {
                 can_provision(cluster, claim, node)
-                    || smallest_matching_volume(cluster, claim, Some(node), &BTreeSet::new()).is_some()
+                    || smallest_matching_volume(cluster, claim, Some(node), &BTreeSet::new())
+                        .is_some()
             };
             let selected = claim.annotation(SELECTED_NODE);
             let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));

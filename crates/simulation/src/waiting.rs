@@ -79,8 +79,11 @@ impl Round {
         if !cluster.node_name(pod).is_empty() {
             return Offer::Taken;
         }
-        let needs =
-            pod.pod.claims.is_empty().then(|| RequirementHashes::of(pod).all(&AntiAffinityFilter::new(cluster, pod)));
+        let needs = pod
+            .pod
+            .claims
+            .is_empty()
+            .then(|| RequirementHashes::of(pod).all(&AntiAffinityFilter::new(cluster, pod)));
         let message = match needs.and_then(|needs| self.unmet.get(&needs)) {
             Some(message) => *message,
             None => match scheduler::find_node_and_claims(cluster, pod) {
@@ -121,6 +124,7 @@ pub(crate) fn report_unschedulable(pass: &mut ReconcilePass<'_>, message: String
 /// The next back-off. It is as long as the pod has already `waited`, within limits, so it doubles
 /// each time.
 fn backoff(cluster: &Cluster, waited: Millis) -> Millis {
-    let shared = Millis::try_from(cluster.pod_count_on("")).map_or(WAIT_MAX, |it| it * BACKOFF_PER_POD);
+    let shared =
+        Millis::try_from(cluster.pod_count_on("")).map_or(WAIT_MAX, |it| it * BACKOFF_PER_POD);
     waited.clamp(BACKOFF_MIN, BACKOFF_MAX).max(shared).min(WAIT_MAX)
 }

@@ -305,7 +305,9 @@ impl Feed {
                 Ok(first) => {
                     let (group, bytes) = take_buffered_changes(first, changes);
                     self.apply_to_caches(&group);
-                    self.enforce_history_memory_limit(bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES);
+                    self.enforce_history_memory_limit(
+                        bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES,
+                    );
                     // Yield, so that watchers on this thread can drain their buffers before they
                     // overflow.
                     if bytes >= GROUP_BYTES_MAX.get() {

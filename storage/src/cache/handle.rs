@@ -176,7 +176,8 @@ impl<D: Decoder> Cache<D> {
         prefix: &str,
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
-        let rollback = self.lock_with_events_decoded_since(revision).rollback_for_prefix(prefix, revision)?;
+        let rollback =
+            self.lock_with_events_decoded_since(revision).rollback_for_prefix(prefix, revision)?;
         Some(rollback.list().entries.to_vec())
     }
 
@@ -244,7 +245,11 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
-        self.lock_with_events_decoded_since(after).subscribe(EventFilter::Internal, after, self.progress())
+        self.lock_with_events_decoded_since(after).subscribe(
+            EventFilter::Internal,
+            after,
+            self.progress(),
+        )
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
@@ -283,7 +288,11 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         freshness: Freshness,
     ) -> Result<List<D::Object>, ReadError> {
         self.wait_until(freshness).await?;
-        Ok(if self.filter_matches_everything(filter) { self.peek_list() } else { self.select(filter, |_| ()).0 })
+        Ok(if self.filter_matches_everything(filter) {
+            self.peek_list()
+        } else {
+            self.select(filter, |_| ()).0
+        })
     }
 
     /// Returns the objects that match, and the result of calling `also` on the same locked state.
@@ -310,7 +319,11 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         filter: Filter,
         after: Revision,
     ) -> Result<Subscription<D::Object>, ReadError> {
-        self.lock_with_events_decoded_since(after).subscribe(self.event_filter_for(filter), after, self.progress())
+        self.lock_with_events_decoded_since(after).subscribe(
+            self.event_filter_for(filter),
+            after,
+            self.progress(),
+        )
     }
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.

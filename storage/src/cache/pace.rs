@@ -28,7 +28,12 @@ impl DeletionPacer {
     /// Returns the earliest time for the next deletion, or `None` if it need not wait. `fullness`
     /// is the fraction of the watcher's buffer in use, and `share` is the fraction that this
     /// deletion's event will add.
-    pub(super) fn next_deletion_time(&mut self, fullness: f64, share: f64, now: Instant) -> Option<Instant> {
+    pub(super) fn next_deletion_time(
+        &mut self,
+        fullness: f64,
+        share: f64,
+        now: Instant,
+    ) -> Option<Instant> {
         if fullness == 0.0 {
             *self = Self::default();
         }

@@ -39,7 +39,10 @@ impl<D: Decoder> Cache<D> {
 
     /// Locks the state, after decoding any events since `revision` that are kept only as diffs.
     /// Decodes nothing if `revision` is older than the history.
-    pub(super) fn lock_with_events_decoded_since(&self, revision: Revision) -> MutexGuard<'_, CacheState<D::Object>> {
+    pub(super) fn lock_with_events_decoded_since(
+        &self,
+        revision: Revision,
+    ) -> MutexGuard<'_, CacheState<D::Object>> {
         let state = self.state.lock();
         if !state.has_undecoded_events_after(revision) {
             return state;
@@ -57,7 +60,10 @@ impl<D: Decoder> Cache<D> {
         state
     }
 
-    fn decode_shared_changes(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, EventForm<D::Object>)> {
+    fn decode_shared_changes(
+        &self,
+        changes: &[Arc<SharedChange>],
+    ) -> Vec<(Revision, EventForm<D::Object>)> {
         // Decode each version once: the new value of one change is the old value of the key's next
         // change.
         let mut entries = BTreeMap::new();

@@ -29,15 +29,17 @@ impl<C: ?Sized> CachesByPrefix<C> {
 
     /// The caches whose prefix the key begins with.
     pub(super) fn of(&self, key: &str) -> impl Iterator<Item = Arc<C>> {
-        let prefixes = std::iter::successors(self.longest_matching_prefix(key.as_bytes()), |(prefix, _)| {
-            self.longest_matching_prefix(prefix.split_last()?.1)
-        });
+        let prefixes =
+            std::iter::successors(self.longest_matching_prefix(key.as_bytes()), |(prefix, _)| {
+                self.longest_matching_prefix(prefix.split_last()?.1)
+            });
         prefixes.flat_map(|(_, caches)| caches).filter_map(Weak::upgrade)
     }
 
     /// Whether both keys belong to the same caches.
     pub(super) fn have_same_caches(&self, one: &str, other: &str) -> bool {
-        let prefix = |key: &str| self.longest_matching_prefix(key.as_bytes()).map(|(prefix, _)| prefix);
+        let prefix =
+            |key: &str| self.longest_matching_prefix(key.as_bytes()).map(|(prefix, _)| prefix);
         prefix(one) == prefix(other)
     }
 

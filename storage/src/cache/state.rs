@@ -233,7 +233,11 @@ impl<T> CacheState<T> {
 
     /// The objects below `prefix` and the events to undo to reach `revision`; `None` if the history
     /// does not reach back that far.
-    pub(super) fn rollback_for_prefix(&self, prefix: &str, revision: Revision) -> Option<ListRollback<T>> {
+    pub(super) fn rollback_for_prefix(
+        &self,
+        prefix: &str,
+        revision: Revision,
+    ) -> Option<ListRollback<T>> {
         let since = self.events_after(revision)?;
         Some(ListRollback {
             now: self.below(prefix).cloned().collect(),

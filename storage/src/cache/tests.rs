@@ -251,7 +251,9 @@ async fn a_thousand_watchers_share_each_event() {
 }
 
 /// A cache whose feed starts only after the backend's watch buffer has overflowed.
-async fn cache_after_watch_overflow(compact: bool) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscription<String>) {
+async fn cache_after_watch_overflow(
+    compact: bool,
+) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscription<String>) {
     let store = Arc::new(Memory::new());
     let mut revision = store.commit(create("/x/a", "1")).await.unwrap().revision;
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
@@ -314,7 +316,10 @@ async fn a_cache_added_to_a_running_feed_gets_the_stored_state_and_later_changes
     for number in 0..50 {
         store.commit(create(&format!("/x/n{number:02}"), "n")).await.unwrap();
         let cache = caches.cache("/x/", TextDecoder).await.unwrap();
-        let last = store.commit(update("/x/a", "again", revision_of_first_key(&store).await)).await.unwrap();
+        let last = store
+            .commit(update("/x/a", "again", revision_of_first_key(&store).await))
+            .await
+            .unwrap();
         let list = cache.list(Freshness::Consistent).await.unwrap();
         assert_eq!(list.entries.len(), number + 2);
         assert_eq!(listed_values(&list)[0], "again");

@@ -74,7 +74,11 @@ impl<T> CacheWatcher<T> {
         if !is_clients_concern || self.events.is_closed() {
             return None;
         }
-        self.pace.next_deletion_time(self.events.fullness(), self.events.fraction_of_capacity(1, entry.bytes), now)
+        self.pace.next_deletion_time(
+            self.events.fullness(),
+            self.events.fraction_of_capacity(1, entry.bytes),
+            now,
+        )
     }
 }
 
@@ -110,7 +114,8 @@ impl<T> Default for WatcherIndex<T> {
 impl<T> WatcherIndex<T> {
     pub(super) fn add(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
         // Removing closed watchers visits all n watchers, so do it only once per n additions.
-        self.until_sweep = self.until_sweep.checked_sub(1).unwrap_or_else(|| self.remove_closed_watchers());
+        self.until_sweep =
+            self.until_sweep.checked_sub(1).unwrap_or_else(|| self.remove_closed_watchers());
         let peers = match &wanted {
             EventFilter::Matching(Filter { values, .. }, read) if !values.is_empty() => {
                 let (attribute, value) = values[0].clone();
@@ -183,7 +188,11 @@ impl<T> WatcherIndex<T> {
 /// Sends each watcher its matching events, and drops it if its buffer is full or closed. One
 /// watcher gets all its events before the next is woken, so that it can write them to its client
 /// together.
-fn send_or_drop_watchers<T>(watchers: &mut Vec<CacheWatcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
+fn send_or_drop_watchers<T>(
+    watchers: &mut Vec<CacheWatcher<T>>,
+    events: &[Arc<Event<T>>],
+    slow: &mut SlowClients,
+) {
     watchers.retain_mut(|watcher| {
         let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event)).peekable();
         let has_lagged =

@@ -24,7 +24,10 @@ impl TimeoutBudget {
 
     /// Awaits `work` and deducts the time from the budget. Returns `None` if the budget runs out
     /// first.
-    pub(super) async fn run_within_budget<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+    pub(super) async fn run_within_budget<T>(
+        &mut self,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
         let mut work = pin!(work);
         loop {
             let begin = Instant::now();

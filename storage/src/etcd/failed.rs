@@ -145,8 +145,12 @@ mod tests {
 
     #[test]
     fn a_future_revision_is_not_a_compacted_one() {
-        assert!(call_error("etcdserver: mvcc: required revision has been compacted").is_compacted());
-        assert!(!call_error("etcdserver: mvcc: required revision is a future revision").is_compacted());
+        assert!(
+            call_error("etcdserver: mvcc: required revision has been compacted").is_compacted()
+        );
+        assert!(
+            !call_error("etcdserver: mvcc: required revision is a future revision").is_compacted()
+        );
     }
 
     #[test]

@@ -177,7 +177,11 @@ impl<'a> EtcdFollower<'a> {
         let mut responses = etcd.watch(WatchRequest { create_request }).await?;
         let mut events = Vec::new();
         loop {
-            let response = match responses.message().await.map_err(|status| etcd.handle_call_failure(status))? {
+            let response = match responses
+                .message()
+                .await
+                .map_err(|status| etcd.handle_call_failure(status))?
+            {
                 Some(response) if response.compact_revision > 0 => {
                     return Ok(HistoryMatch::Unknown);
                 }
@@ -271,7 +275,8 @@ impl<'a> EtcdFollower<'a> {
             delay_in_tests().await;
             let call = self.mirror.calls.begin("list", None);
             let loaded = call.end(prefix.load(etcd).await)?;
-            let (position, contents) = loaded.ok_or_else(|| prefix.layout.unusable_prefix_error(EMPTIED))?;
+            let (position, contents) =
+                loaded.ok_or_else(|| prefix.layout.unusable_prefix_error(EMPTIED))?;
             if position.numbering != numbering {
                 continue;
             }

@@ -84,14 +84,18 @@ impl KeyLayout {
     }
 
     /// Parses the value of `format`.
-    pub(super) fn read_revision_mapping(&self, format: &wire::KeyValue) -> Result<RevisionMapping, Error> {
+    pub(super) fn read_revision_mapping(
+        &self,
+        format: &wire::KeyValue,
+    ) -> Result<RevisionMapping, Error> {
         let text = String::from_utf8_lossy(&format.value);
         if text.ends_with(IMPORTING) {
             return Err(self.unusable_prefix_error("holds an import that is not complete: wait for it, or delete the prefix and import again"));
         }
         let base = text.strip_prefix(FORMAT).and_then(|base| base.parse().ok());
-        let base =
-            base.ok_or_else(|| self.unusable_prefix_error("holds a format that this version does not know"))?;
+        let base = base.ok_or_else(|| {
+            self.unusable_prefix_error("holds a format that this version does not know")
+        })?;
         Ok(RevisionMapping { origin: format.create_revision, base, formatted: format.mod_revision })
     }
 }

@@ -155,7 +155,8 @@ impl EtcdMirror {
         self.check_available()?;
         let asked = Instant::now();
         let numbering = self.position.borrow().numbering;
-        let target = TimeoutBudget(2 * LAG_MAX).run_within_budget(self.request_catch_up_target()).await;
+        let target =
+            TimeoutBudget(2 * LAG_MAX).run_within_budget(self.request_catch_up_target()).await;
         let target = target.ok_or_else(|| self.timeout_cause())??;
         if target.numbering != numbering {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
@@ -165,8 +166,15 @@ impl EtcdMirror {
 
     /// Waits up to `LAG_MAX` for the in-memory copy to reach `target`, then records that the copy
     /// was current at `asked`. `asked` must precede the etcd call that produced `target`.
-    pub(super) async fn catch_up_to(&self, target: CatchUpTarget, asked: Instant) -> Result<(), Error> {
-        TimeoutBudget(LAG_MAX).run_within_budget(self.wait_until_reached(target)).await.ok_or_else(lag_timeout_error)??;
+    pub(super) async fn catch_up_to(
+        &self,
+        target: CatchUpTarget,
+        asked: Instant,
+    ) -> Result<(), Error> {
+        TimeoutBudget(LAG_MAX)
+            .run_within_budget(self.wait_until_reached(target))
+            .await
+            .ok_or_else(lag_timeout_error)??;
         let mut current_at = self.current_at.lock();
         *current_at = asked.max(*current_at);
         Ok(())
@@ -201,7 +209,9 @@ impl EtcdMirror {
                 loop {
                     let link = self.verified_connection_within(&mut retries).await?;
                     let call = self.calls.begin("getCurrentResourceVersion", None);
-                    match call.end(retries.run_and_deduct_time(Box::pin(self.read_target(&link))).await) {
+                    match call
+                        .end(retries.run_and_deduct_time(Box::pin(self.read_target(&link))).await)
+                    {
                         Err(failed) if failed.is_member_specific() && !retries.is_used_up() => {}
                         read => return Ok(read?),
                     }
@@ -222,7 +232,8 @@ impl EtcdMirror {
         let read = self.prefix.head(etcd, 0).await?;
         // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
         // connection.
-        if !read.head.equals_or_may_follow(known.head) || read.header.cluster_id != known.cluster_id {
+        if !read.head.equals_or_may_follow(known.head) || read.header.cluster_id != known.cluster_id
+        {
             return Err(abandon_as_diverged(etcd));
         }
         let mut target = CatchUpTarget::change(*numbering, read.head.revision);

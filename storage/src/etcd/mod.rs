@@ -183,7 +183,9 @@ impl Backend for Etcd {
         key: &'a Key,
         at: At,
     ) -> BoxFuture<'a, Result<Snapshot<Option<KeyValue>>, Error>> {
-        Box::pin(async move { self.wait_until_readable(at).await.and_then(|()| self.mirror.engine.get(key, at)) })
+        Box::pin(async move {
+            self.wait_until_readable(at).await.and_then(|()| self.mirror.engine.get(key, at))
+        })
     }
 
     fn count_keys<'a>(
@@ -205,7 +207,9 @@ impl Backend for Etcd {
         page: Page,
     ) -> BoxFuture<'a, Result<Snapshot<Vec<KeyValue>>, Error>> {
         Box::pin(async move {
-            self.wait_until_readable(at).await.and_then(|()| self.mirror.engine.range(prefix, at, &page))
+            self.wait_until_readable(at)
+                .await
+                .and_then(|()| self.mirror.engine.range(prefix, at, &page))
         })
     }
 
@@ -243,7 +247,8 @@ impl Backend for Etcd {
         Box::pin(async move {
             self.mirror.engine.compact(up_to).await?;
             let compacted = async {
-                let VerifiedConnection { etcd, numbering } = self.mirror.verified_connection().await?;
+                let VerifiedConnection { etcd, numbering } =
+                    self.mirror.verified_connection().await?;
                 match etcd.compact(numbering.to_etcd(up_to)).await {
                     Err(failed) if !failed.is_compacted() => Err(Error::from(failed)),
                     _ => Ok(()),

@@ -99,7 +99,11 @@ impl EtcdPrefix {
 
     /// Initializes an empty prefix, and returns whether it did. If several servers try at once,
     /// only one succeeds.
-    async fn initialize_if_empty(&self, etcd: &EtcdConnection, format: Bytes) -> Result<bool, Error> {
+    async fn initialize_if_empty(
+        &self,
+        etcd: &EtcdConnection,
+        format: Bytes,
+    ) -> Result<bool, Error> {
         Ok(self.is_empty(etcd).await? && self.format(etcd, 0, format).await?)
     }
 
@@ -187,8 +191,8 @@ pub async fn export(settings: &Settings) -> Result<Contents, Error> {
     let prefix = EtcdPrefix::new(settings)?;
     let etcd = prefix.connect().await?;
     let loaded = prefix.load(&etcd).await?;
-    let (_, mut contents) =
-        loaded.ok_or_else(|| prefix.layout.unusable_prefix_error("holds no store of this server"))?;
+    let (_, mut contents) = loaded
+        .ok_or_else(|| prefix.layout.unusable_prefix_error("holds no store of this server"))?;
     decompress_all(&mut contents);
     Ok(contents)
 }
@@ -211,14 +215,17 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     // One key per transaction, because a store has one change per revision.
     let put = |KeyValue { key, value, .. }: KeyValue| async move {
         import_value(etcd, prefix.layout.data(&key), value).await.map_err(|why| {
-            prefix.layout.unusable_prefix_error(&format!("is left incomplete at {}: {why}", key.as_str()))
+            prefix
+                .layout
+                .unusable_prefix_error(&format!("is left incomplete at {}: {why}", key.as_str()))
         })
     };
     let puts = stream::iter(contents.entries.iter().cloned()).map(put);
     puts.buffer_unordered(IMPORTED_TOGETHER.get()).try_collect::<()>().await?;
     let success = prefix.initialization_ops(format_value(contents.revision, false));
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
-    let (numbering, _) = prefix.read_revision_mapping(etcd, "was deleted during the import").await?;
+    let (numbering, _) =
+        prefix.read_revision_mapping(etcd, "was deleted during the import").await?;
     Ok(numbering.to_store(completed.header.revision))
 }
 

@@ -69,13 +69,14 @@ impl RangeScan<'_> {
             let end = request.range_end.clone();
             let is_single = request.limit == 1;
             let bytes_max = if is_single { usize::MAX } else { BYTES_MAX };
-            let response = match self.connection.page(self.at_scan_revision(request), bytes_max).await {
-                Err(failed) if failed.is_too_large() && !is_single => {
-                    pager.reduce_page_size();
-                    continue;
-                }
-                response => response?,
-            };
+            let response =
+                match self.connection.page(self.at_scan_revision(request), bytes_max).await {
+                    Err(failed) if failed.is_too_large() && !is_single => {
+                        pager.reduce_page_size();
+                        continue;
+                    }
+                    response => response?,
+                };
             let end = pager.advance(end, &response);
             let entries = response.kvs;
             match self.done.last_mut() {
@@ -93,7 +94,8 @@ impl RangeScan<'_> {
     /// Updates a page to the scan's revision, or returns a pager to read it again.
     async fn refresh(&mut self, page: &mut ScannedPage) -> Result<Option<RangePager>, CallError> {
         let all = RangeRequest::between(page.bounds.clone());
-        let changed = self.at_scan_revision(RangeRequest { min_mod_revision: page.revision + 1, ..all });
+        let changed =
+            self.at_scan_revision(RangeRequest { min_mod_revision: page.revision + 1, ..all });
         let changed = match self.connection.page(changed, BYTES_MAX).await {
             Err(failed) if failed.is_too_large() => {
                 return Ok(Some(RangePager::new(page.bounds.clone())));

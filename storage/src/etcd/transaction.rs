@@ -75,7 +75,11 @@ impl ConditionalChange {
     }
 
     /// Why the transaction failed; `None` if etcd's history has diverged.
-    pub(super) fn rejection_cause(&self, known: &MirrorPosition, response: TxnResponse) -> Option<Error> {
+    pub(super) fn rejection_cause(
+        &self,
+        known: &MirrorPosition,
+        response: TxnResponse,
+    ) -> Option<Error> {
         let mut reads = response.responses.into_iter().map(|read| read.range?.kvs.pop());
         let stored = reads.next()?;
         let format = reads.next()??;

@@ -112,7 +112,10 @@ impl EtcdMirror {
         }
         // Ignore a timeout: the change is committed even if the in-memory copy has not received it
         // yet.
-        drop(self.catch_up_to(CatchUpTarget::change(numbering, response.header.revision), asked).await);
+        drop(
+            self.catch_up_to(CatchUpTarget::change(numbering, response.header.revision), asked)
+                .await,
+        );
         Ok(numbering.to_store(response.header.revision))
     }
 

@@ -89,7 +89,10 @@ impl VersionValue {
             ValueForm::Whole { value, .. } => value.clone(),
             ValueForm::Packed { difference, len, next } => {
                 let value = decompress_with_dict(difference, *len, &next.value());
-                #[expect(clippy::expect_used, reason = "`pack` has used the same dictionary")]
+                #[expect(
+                    clippy::expect_used,
+                    reason = "`replace_with_diff` has used the same dictionary"
+                )]
                 value.expect("a packed version can be unpacked").into()
             }
         }

@@ -46,7 +46,10 @@ fn a_page_honours_its_start_and_limit() {
         index.apply(&create(key, "1")).unwrap();
     }
     let page = Page { from: Some("x/b".to_owned()), limit: Some(1) };
-    assert_eq!(keys_and_values(&index.range("x/", At::Latest, &page).unwrap()), [("x/b", b"1".as_ref())]);
+    assert_eq!(
+        keys_and_values(&index.range("x/", At::Latest, &page).unwrap()),
+        [("x/b", b"1".as_ref())]
+    );
     let all = index.range("x/", At::Latest, &Page::default()).unwrap();
     assert_eq!(all.value.len(), 3);
 }
@@ -173,7 +176,11 @@ fn similar_value(seed: u8) -> Bytes {
 }
 
 fn put_similar(index: &mut Index, key: u8, seed: u8) {
-    index.apply_at_revision(index.revision().next(), Key::new(&key.to_string()), Some(similar_value(seed)));
+    index.apply_at_revision(
+        index.revision().next(),
+        Key::new(&key.to_string()),
+        Some(similar_value(seed)),
+    );
 }
 
 #[test]

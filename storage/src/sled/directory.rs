@@ -73,7 +73,9 @@ impl StoreDirectory {
 
     /// Takes sled's lock on the log file. Versions of this server up to 0.1.6 use only that lock.
     pub(super) fn lock_log(&self) -> io::Result<Option<File>> {
-        let Some(log) = ignore_not_found(File::open(&self.log)).map_err(with_path_context(&self.log))? else {
+        let Some(log) =
+            ignore_not_found(File::open(&self.log)).map_err(with_path_context(&self.log))?
+        else {
             return Ok(None);
         };
         lock(&log)?;
@@ -101,7 +103,8 @@ impl StoreDirectory {
             created.map_err(with_path_context(&self.log))?;
         }
         if *source == RecoverySource::Rewritten {
-            fs::rename(self.legacy_rewritten_log_path(), &self.log).map_err(with_path_context(&self.log))?;
+            fs::rename(self.legacy_rewritten_log_path(), &self.log)
+                .map_err(with_path_context(&self.log))?;
         }
         for snapshot in self.snapshots()? {
             let is_needed =
@@ -117,7 +120,9 @@ impl StoreDirectory {
     /// Undoes the renaming of snapshots by `prepare_opening`, after the store failed to open.
     /// Errors are ignored, because the chosen recovery source needs none of these snapshots.
     pub(super) fn restore_snapshots(&self) {
-        for snapshot in self.check_directory_not_moved().and_then(|()| self.snapshots()).unwrap_or_default() {
+        for snapshot in
+            self.check_directory_not_moved().and_then(|()| self.snapshots()).unwrap_or_default()
+        {
             let original = snapshot.with_extension("");
             if is_hidden(&snapshot) && !original.exists() {
                 drop(fs::rename(snapshot, original));
@@ -230,19 +235,27 @@ impl StoreDirectory {
     /// Lists the files that belong to the store, ignoring anything else in its directory.
     pub(super) fn files(&self) -> io::Result<Vec<PathBuf>> {
         let named = [LOG, SETTINGS, super::tip::NAME].map(|name| self.path.join(name));
-        let named = named.into_iter().chain([self.legacy_rewritten_log_path()]).filter(|file| file.exists());
+        let named = named
+            .into_iter()
+            .chain([self.legacy_rewritten_log_path()])
+            .filter(|file| file.exists());
         Ok(named.chain(self.snapshots()?).chain(blob_files(&self.path)?).collect())
     }
 
     /// The size of the store's own files.
     pub(super) fn bytes(&self) -> io::Result<u64> {
-        self.files()?.iter().map(|file| Ok(file.metadata().map_err(with_path_context(file))?.len())).sum()
+        self.files()?
+            .iter()
+            .map(|file| Ok(file.metadata().map_err(with_path_context(file))?.len()))
+            .sum()
     }
 
     /// Copies the files needed to recover from `source` into the directory `target`.
     pub(super) fn copy_to(&self, source: &RecoverySource, target: &Path) -> io::Result<()> {
         let copy = |from: &Path, to: &Path| -> io::Result<()> {
-            if let Some(mut file) = ignore_not_found(File::open(from)).map_err(with_path_context(from))? {
+            if let Some(mut file) =
+                ignore_not_found(File::open(from)).map_err(with_path_context(from))?
+            {
                 let mut copy = File::create_new(to).map_err(with_path_context(to))?;
                 io::copy(&mut file, &mut copy).map_err(with_path_context(from))?;
             }

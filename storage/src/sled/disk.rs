@@ -8,7 +8,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::directory::{StoreDirectory, Workspace};
-use super::errors::{with_path_context, catch_panic_as_corruption, catch_panic, unusable_store_error};
+use super::errors::{
+    catch_panic, catch_panic_as_corruption, unusable_store_error, with_path_context,
+};
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::live::LiveRecords;
@@ -64,8 +66,8 @@ impl DiskJournal {
     }
 
     fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
-        let directory =
-            StoreDirectory::lock_with(path, durability).map_err(|error| unusable_store_error(path, &error))?;
+        let directory = StoreDirectory::lock_with(path, durability)
+            .map_err(|error| unusable_store_error(path, &error))?;
         let (log, live) = opening::open(&directory)?;
         let log = Some(log);
         let contents = live.contents();
@@ -232,7 +234,8 @@ impl Journal for DiskJournal {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
             let (mut log, live) = opening::open(&self.directory)?;
-            log.check_writable().map_err(|error| unusable_store_error(&self.directory.name, &error))?;
+            log.check_writable()
+                .map_err(|error| unusable_store_error(&self.directory.name, &error))?;
             Ok((log, live))
         })?;
         self.log = Some(log);

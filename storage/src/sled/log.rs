@@ -10,7 +10,7 @@ use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
 
 use super::directory::{BLOBS, LOG, ignore_not_found};
-use super::errors::{with_path_context, unusable_store_error};
+use super::errors::{unusable_store_error, with_path_context};
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
 use super::live::LiveRecords;
@@ -112,7 +112,8 @@ impl SledLog {
         let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
         for record in log.records() {
-            let record = record.map_err(|error| unusable_store_error(name, &io::Error::other(error)))?;
+            let record =
+                record.map_err(|error| unusable_store_error(name, &io::Error::other(error)))?;
             record_bytes += record.bytes();
             live.apply(record);
         }
@@ -131,7 +132,8 @@ impl SledLog {
         let mut log = Self::open_files(directory, name, durability)
             .map_err(|error| unusable_store_error(name, &error))?;
         log.check_format(name)?;
-        log.floor = log.read_revision_floor().map_err(|error| unusable_store_error(name, &error))?;
+        log.floor =
+            log.read_revision_floor().map_err(|error| unusable_store_error(name, &error))?;
         Ok(log)
     }
 
@@ -165,7 +167,11 @@ impl SledLog {
     }
 
     fn check_format(&self, name: &Path) -> Result<(), Error> {
-        match self.meta.get(FORMAT_KEY).map_err(|error| unusable_store_error(name, &error.into()))? {
+        match self
+            .meta
+            .get(FORMAT_KEY)
+            .map_err(|error| unusable_store_error(name, &error.into()))?
+        {
             Some(format) if format == FORMAT => Ok(()),
             Some(format) => Err(Error::Corrupt(format!(
                 "the store in {} has format {}, this version reads format {}",

@@ -149,7 +149,8 @@ impl Sled {
         room: SpaceClass,
         change: Change,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let is_of_start = self.starting.upgrade().is_some_and(|starting| starting.try_charge(&change));
+        let is_of_start =
+            self.starting.upgrade().is_some_and(|starting| starting.try_charge(&change));
         let room = if is_of_start { SpaceClass::Reserve } else { room };
         Box::pin(self.submit(move |reply| WriterRequest::Commit { change, room, reply }))
     }

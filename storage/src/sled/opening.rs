@@ -36,7 +36,8 @@ pub(super) fn with_copy<T>(
     is_whole: fn(&T) -> bool,
 ) -> Result<T, Error> {
     require_store(path)?;
-    let directory = StoreDirectory::lock(path).map_err(|error| unusable_store_error(path, &error))?;
+    let directory =
+        StoreDirectory::lock(path).map_err(|error| unusable_store_error(path, &error))?;
     let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
     match try_sources(&directory, &elsewhere, &read, is_whole)? {
         (_, Some(result)) => Ok(result),
@@ -57,7 +58,8 @@ fn read_in_place<T>(
 ) -> Result<T, Error> {
     let failed = |error| unusable_store_error(&directory.name, &error);
     let prepared = directory.prepare_opening(source).map_err(failed);
-    let result = prepared.and_then(|()| catch_panic_as_corruption(&directory.name, || read(&directory.path)));
+    let result = prepared
+        .and_then(|()| catch_panic_as_corruption(&directory.name, || read(&directory.path)));
     let result = result.inspect_err(|_| directory.restore_snapshots())?;
     directory.finish_opening().map_err(failed)?;
     Ok(result)

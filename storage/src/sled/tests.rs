@@ -83,7 +83,8 @@ async fn assert_disk_bounded_under_overwrites(value_bytes: usize, rounds: u8, di
     let directory = tempfile::tempdir().unwrap();
     {
         let store = open(directory.path());
-        let mut modified = store.commit(create_with_size("/a", value_bytes, 0)).await.unwrap().revision;
+        let mut modified =
+            store.commit(create_with_size("/a", value_bytes, 0)).await.unwrap().revision;
         for round in 0..rounds {
             let value = Bytes::from(vec![round; value_bytes]);
             let change = Change::Update { key: Key::new("/a"), value, expected: modified };
@@ -121,7 +122,8 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
         let mut last: Option<Change> = None;
         for round in 0..ROUNDS {
             let key = format!("/{writer}/{round}");
-            let created = store.commit(create_with_size(&key, VALUE_BYTES, round)).await.unwrap().revision;
+            let created =
+                store.commit(create_with_size(&key, VALUE_BYTES, round)).await.unwrap().revision;
             if let Some(deletion) = last.replace(delete(&key, created)) {
                 store.commit(deletion).await.unwrap();
             }

@@ -65,8 +65,11 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         return Err(taken(&directory.join(LOG)));
     }
     let records = records_of(contents)?;
-    let locked = StoreDirectory::lock(directory).map_err(|error| unusable_store_error(directory, &error))?;
-    if let Some(file) = locked.files().map_err(|error| unusable_store_error(directory, &error))?.first() {
+    let locked =
+        StoreDirectory::lock(directory).map_err(|error| unusable_store_error(directory, &error))?;
+    if let Some(file) =
+        locked.files().map_err(|error| unusable_store_error(directory, &error))?.first()
+    {
         return Err(taken(file));
     }
     let built = catch_panic(|| {
@@ -91,7 +94,8 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
     let (mut disk, _) = DiskJournal::open(directory)?;
-    let before_bytes = disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
+    let before_bytes =
+        disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
     while !disk.rewrite_step().map_err(|error| Error::Corrupt(error.to_string()))? {}
     let after_bytes = disk.directory.bytes().map_err(|error| error_with_path(directory, &error))?;
     Ok(Compacted { before_bytes, after_bytes })

@@ -276,7 +276,10 @@ impl CommitGroup {
 
 /// Waits briefly for more requests, so that they share one flush. A flush wakes sled's threads and
 /// syncs the file, so even a small flush costs more than the rest of a write.
-fn wait_for_more_requests(requests: &mut mpsc::Receiver<WriterRequest>, waiting: &mut Vec<WriterRequest>) {
+fn wait_for_more_requests(
+    requests: &mut mpsc::Receiver<WriterRequest>,
+    waiting: &mut Vec<WriterRequest>,
+) {
     for _ in 0..GATHER_ROUNDS_MAX {
         let before = waiting.len();
         std::thread::sleep(GATHER_PAUSE);

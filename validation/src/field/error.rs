@@ -265,7 +265,8 @@ impl Error {
     /// A `Too long` error for a string of more than `characters_max` characters.
     #[must_use]
     pub fn too_many_characters(path: &impl fmt::Display, characters_max: usize) -> Self {
-        let detail = format!("may not be more than {}", count_with_unit(characters_max, "character"));
+        let detail =
+            format!("may not be more than {}", count_with_unit(characters_max, "character"));
         Self::new(ErrorType::TooLong, path, Shown::null(), detail)
     }
 

@@ -54,7 +54,8 @@ pub(super) fn tokens(selector: &str) -> Vec<SelectorToken<'_>> {
     let mut rest = selector.trim_start_matches(is_space);
     // As in kube-apiserver, NUL ends the input, unless it terminates an identifier.
     while let Some(first) = rest.chars().next().filter(|first| *first != '\0') {
-        let (token, length) = if is_symbol(first) { lex_symbol(rest) } else { lex_identifier(rest) };
+        let (token, length) =
+            if is_symbol(first) { lex_symbol(rest) } else { lex_identifier(rest) };
         tokens.push(token);
         rest = &rest[length..];
         if !is_symbol(first) {

@@ -85,13 +85,19 @@ impl<'a> SelectorParser<'a> {
                         SelectorToken::End => return Ok(requirements),
                         SelectorToken::Comma => self.expect_requirement_after_comma()?,
                         other => {
-                            return Err(unexpected_token_error(other, "expected: ',' or 'end of string'"));
+                            return Err(unexpected_token_error(
+                                other,
+                                "expected: ',' or 'end of string'",
+                            ));
                         }
                     }
                 }
                 SelectorToken::End => return Ok(requirements),
                 other => {
-                    return Err(unexpected_token_error(other, "expected: !, identifier, or 'end of string'"));
+                    return Err(unexpected_token_error(
+                        other,
+                        "expected: !, identifier, or 'end of string'",
+                    ));
                 }
             }
         }
@@ -134,7 +140,9 @@ impl<'a> SelectorParser<'a> {
             SelectorToken::NotIn | SelectorToken::NotEquals => SelectorOperator::NotIn,
             SelectorToken::GreaterThan => SelectorOperator::GreaterThan,
             SelectorToken::LessThan => SelectorOperator::LessThan,
-            other => return Err(unexpected_token_error(other, "expected: in, notin, =, ==, !=, gt, lt")),
+            other => {
+                return Err(unexpected_token_error(other, "expected: in, notin, =, ==, !=, gt, lt"));
+            }
         };
         let values = match token {
             SelectorToken::In | SelectorToken::NotIn => self.value_list()?,

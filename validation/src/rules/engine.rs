@@ -371,7 +371,12 @@ impl<'a> RuleEngine<'a> {
     }
 
     /// Applies a rule and sets the stability level of its errors.
-    pub(super) fn apply_with_stability_level(&self, level: Level, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
+    pub(super) fn apply_with_stability_level(
+        &self,
+        level: Level,
+        rule: &Rule,
+        node: &ValueNode<'_>,
+    ) -> RuleOutcome {
         let mut outcome = self.apply(rule, node);
         outcome.errors.for_each_mut(|error| error.level = level);
         outcome

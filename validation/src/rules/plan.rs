@@ -86,7 +86,10 @@ impl ValidationPlan {
 
     /// Whether `value_type` is or contains a named type that has checks.
     pub(super) fn is_validated(&self, value_type: &Type) -> bool {
-        contains_validated_type(&|id| self.types.get(id.0).is_some_and(|plan| plan.is_validated), value_type)
+        contains_validated_type(
+            &|id| self.types.get(id.0).is_some_and(|plan| plan.is_validated),
+            value_type,
+        )
     }
 }
 
@@ -131,7 +134,8 @@ fn validated_types(model: &Model<Rule>) -> Vec<bool> {
                 Definition::Struct(fields) => fields.as_slice(),
                 Definition::Alias(_) | Definition::Unknown => &[],
             };
-            named.rules.iter().any(checks_single_value) || fields.iter().any(|field| !field.rules.is_empty())
+            named.rules.iter().any(checks_single_value)
+                || fields.iter().any(|field| !field.rules.is_empty())
         })
         .collect();
     loop {
@@ -158,7 +162,9 @@ fn contains_validated_type(known: &impl Fn(TypeId) -> bool, value_type: &Type) -
         Type::Pointer(inner) | Type::List(inner) | Type::Array(_, inner) => {
             contains_validated_type(known, inner)
         }
-        Type::Map(key, value) => contains_validated_type(known, key) || contains_validated_type(known, value),
+        Type::Map(key, value) => {
+            contains_validated_type(known, key) || contains_validated_type(known, value)
+        }
         Type::String | Type::Bool | Type::Int(_) | Type::Float | Type::Opaque(_) => false,
     }
 }
@@ -269,7 +275,11 @@ impl ValueChecks {
 }
 
 /// The short-circuiting rules declared on the subfield itself, wrapped in `subfield`.
-fn inherited_short_circuit_rules(model: &Model<Rule>, value_type: &Type, selector: &Rule) -> Vec<Rule> {
+fn inherited_short_circuit_rules(
+    model: &Model<Rule>,
+    value_type: &Type,
+    selector: &Rule,
+) -> Vec<Rule> {
     let Rule::Subfield(name, _) = selector else { return Vec::new() };
     let mut fields = model.fields(value_type).into_iter().flatten();
     let Some(field) = fields.find(|field| field.name == *name) else { return Vec::new() };
@@ -289,9 +299,9 @@ fn item_identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> Item
     let own = item_identity_from_rules(rules);
     match (own, value_type) {
         // The field has no tags that identify its items, so use the tags on its named list type.
-        (ItemIdentity::None, Type::Named(id)) => {
-            model.get(*id).map_or(ItemIdentity::None, |named| item_identity_from_rules(&named.rules))
-        }
+        (ItemIdentity::None, Type::Named(id)) => model
+            .get(*id)
+            .map_or(ItemIdentity::None, |named| item_identity_from_rules(&named.rules)),
         (own, _) => own,
     }
 }

@@ -211,7 +211,8 @@ fn mode_member(field: &Field<Rule>, wanted: &str) -> Option<(String, ModeMember)
     if rules.is_empty() {
         return None;
     }
-    let member = ModeMember { field: FieldRef::of(field), rules, level: common_stability_level(levels) };
+    let member =
+        ModeMember { field: FieldRef::of(field), rules, level: common_stability_level(levels) };
     Some((field.go_name(), member))
 }
 

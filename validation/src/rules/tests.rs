@@ -208,7 +208,8 @@ fn every_tag_makes_the_recorded_errors() {
             subresource: "",
             options: &options,
         };
-        let found: Vec<ErrorSummary> = validator.validate(request).iter().map(summarize_error).collect();
+        let found: Vec<ErrorSummary> =
+            validator.validate(request).iter().map(summarize_error).collect();
         let expected: Vec<ErrorSummary> =
             case["expected"].as_array().unwrap().iter().map(summarize_recorded_error).collect();
         assert_eq!(found, expected, "{} {}: {}", case["id"], case["type"], case["description"]);

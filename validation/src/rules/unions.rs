@@ -100,12 +100,13 @@ impl RuleEngine<'_> {
         if unchanged {
             return ErrorList::default();
         }
-        let mode =
-            self.field_value(discriminator, node.new).map_or("", |non_nil| match non_nil.as_bool() {
+        let mode = self.field_value(discriminator, node.new).map_or("", |non_nil| {
+            match non_nil.as_bool() {
                 _ if !is_bool => non_nil.text(),
                 true => "true",
                 false => "false",
-            });
+            }
+        });
         let member_node = ValueNode {
             path: &node.path.child(&member.field.name),
             value_type: &member.field.value_type,

@@ -23,14 +23,21 @@ impl RuleEngine<'_> {
             (Constraint::NoUnset, true, false) => "field cannot be cleared once set",
             (Constraint::NoModify, true, true) => "field cannot be modified once set",
             (Constraint::NoAddItem | Constraint::NoRemoveItem, ..) => {
-                return RuleOutcome { errors: self.check_added_or_removed_items(constraint, node), stop: false };
+                return RuleOutcome {
+                    errors: self.check_added_or_removed_items(constraint, node),
+                    stop: false,
+                };
             }
             _ => return RuleOutcome::default(),
         };
         Error::invalid(node.path, Shown::null(), detail).with_origin("update").into()
     }
 
-    fn check_added_or_removed_items(&self, constraint: Constraint, node: &ValueNode<'_>) -> ErrorList {
+    fn check_added_or_removed_items(
+        &self,
+        constraint: Constraint,
+        node: &ValueNode<'_>,
+    ) -> ErrorList {
         let nothing = NonNil::ZERO;
         let new = node.new.unwrap_or(nothing);
         let old = node.old.unwrap_or(nothing);
@@ -45,9 +52,10 @@ impl RuleEngine<'_> {
                 let missing = self.missing_item_indexes(node, item, new, old);
                 missing.map(|index| item_error(&node.path.index(index), true)).collect()
             }
-            Kind::List(item) => {
-                self.missing_item_indexes(node, item, old, new).map(|_| item_error(node.path, false)).collect()
-            }
+            Kind::List(item) => self
+                .missing_item_indexes(node, item, old, new)
+                .map(|_| item_error(node.path, false))
+                .collect(),
             _ => ErrorList::default(),
         }
     }

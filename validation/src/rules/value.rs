@@ -195,7 +195,12 @@ impl<'a> TypedValues<'a> {
     }
 
     /// Whether a value equals a tag's literal.
-    pub(super) fn equals_literal(self, value_type: &Type, slot: MaybeNil<'_>, literal: &Literal) -> bool {
+    pub(super) fn equals_literal(
+        self,
+        value_type: &Type,
+        slot: MaybeNil<'_>,
+        literal: &Literal,
+    ) -> bool {
         let Some(non_nil) = slot else { return false };
         match literal {
             Literal::Text(text) => non_nil.text() == text,

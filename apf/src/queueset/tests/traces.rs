@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::super::*;
 use crate::estimate::WorkEstimate;
-use crate::test_support::{Json, strings, load_test_vectors};
+use crate::test_support::{Json, load_test_vectors, strings};
 
 struct TraceReplay {
     start: Moment,
@@ -157,8 +157,16 @@ fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
     for (field, actual) in actual {
         assert_eq!(actual, number(queue, field), "{when}: {field} of {queue}");
     }
-    assert_eq!(view.next_dispatch.units(), parse_u64_string(queue, "nextDispatchR"), "{when}: {queue}");
-    assert_eq!(view.sums.total_work.units(), parse_u64_string(queue, "totalWorkSum"), "{when}: {queue}");
+    assert_eq!(
+        view.next_dispatch.units(),
+        parse_u64_string(queue, "nextDispatchR"),
+        "{when}: {queue}"
+    );
+    assert_eq!(
+        view.sums.total_work.units(),
+        parse_u64_string(queue, "totalWorkSum"),
+        "{when}: {queue}"
+    );
 }
 
 #[test]

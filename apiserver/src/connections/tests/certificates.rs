@@ -286,7 +286,11 @@ async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
     let thief = Pair { key: pki.client.key.clone(), ..holder.clone() };
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         assert_eq!(
-            certificate_status(&server, &pki.connector_with_versions(&[version], "", Some(&holder))).await,
+            certificate_status(
+                &server,
+                &pki.connector_with_versions(&[version], "", Some(&holder))
+            )
+            .await,
             "verified"
         );
         let connector = pki.connector_with_versions(&[version], "", Some(&thief));

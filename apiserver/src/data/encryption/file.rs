@@ -150,7 +150,10 @@ fn parse_resource(
     })
 }
 
-fn parse_providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<EncryptionProvider>, String> {
+fn parse_providers(
+    path: &str,
+    given: &ProviderConfiguration,
+) -> Result<Vec<EncryptionProvider>, String> {
     if given.kms.is_some() {
         return Err(format!("{path}.kms: KMS providers are not supported"));
     }

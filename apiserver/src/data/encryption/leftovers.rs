@@ -41,7 +41,11 @@ fn is_leftover(stored: &[KeyValue]) -> impl Fn(&Key) -> bool {
 
 /// Commits a change to an object of a deleted CRD. On etcd, this fails with a conflict if the CRD
 /// was recreated after revision `seen`.
-async fn commit_unless_crd_recreated(raw: &dyn Backend, change: Change, seen: Revision) -> Result<(), Error> {
+async fn commit_unless_crd_recreated(
+    raw: &dyn Backend,
+    change: Change,
+    seen: Revision,
+) -> Result<(), Error> {
     let crd = Key::new(&crd_key_of(change.key().as_str()).unwrap_or_default());
     raw.commit_guarded(change, None, Guard::new(crd, seen)).await.map(drop)
 }
@@ -151,5 +155,6 @@ pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Res
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_leftover = is_leftover(&stored);
     let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_leftover(&entry.key)).cloned());
-    write_concurrently(leftovers, |stored| async move { super::rewrite(raw, keys, &stored).await }).await
+    write_concurrently(leftovers, |stored| async move { super::rewrite(raw, keys, &stored).await })
+        .await
 }

@@ -145,8 +145,14 @@ fn an_invalid_file_is_rejected_with_its_cause() {
         (secrets(json!({"aesgcm": {}})), "keys: Required value"),
         (secrets(json!({"aes": {}})), "unknown field"),
         (secrets(provider_with_key("aesgcm", "", SECRET)), "name: Required value"),
-        (secrets(provider_with_key("secretbox", "a", &SECRET[..16])), "got 16, expected one of [32]"),
-        (secrets(provider_with_key("aescbc", "a", &SECRET[..17])), "got 17, expected one of [16 24 32]"),
+        (
+            secrets(provider_with_key("secretbox", "a", &SECRET[..16])),
+            "got 16, expected one of [32]",
+        ),
+        (
+            secrets(provider_with_key("aescbc", "a", &SECRET[..17])),
+            "got 17, expected one of [16 24 32]",
+        ),
     ] {
         let error = file::parse(&text).unwrap_err();
         assert!(error.contains(cause), "{cause}: {error}");
@@ -180,7 +186,8 @@ async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
 #[tokio::test]
 async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
     const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com";
-    let [old, new] = ["old", "new"].map(|name| config_file(&[(&["*.*"], &[provider_with_key("aesgcm", name, SECRET)])]));
+    let [old, new] = ["old", "new"]
+        .map(|name| config_file(&[(&["*.*"], &[provider_with_key("aesgcm", name, SECRET)])]));
     for (place, is_leftover) in [
         ("/registry/example.com/bs/a", true),
         ("/registry/gateway.networking.k8s.io/gateways/default/a", true),
@@ -208,8 +215,11 @@ async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
 
 #[test]
 fn the_legacy_kind_encryption_config_is_accepted_only_with_api_version_v1() {
-    let mut file: Value =
-        serde_json::from_slice(&config_file(&[(&["secrets"], &[provider_with_key("aescbc", "a", SECRET)])])).unwrap();
+    let mut file: Value = serde_json::from_slice(&config_file(&[(
+        &["secrets"],
+        &[provider_with_key("aescbc", "a", SECRET)],
+    )]))
+    .unwrap();
     // `is_read` is whether kube-apiserver 1.34.3 accepts this `apiVersion` and `kind`.
     for (api_version, kind, is_read) in [
         ("v1", "EncryptionConfig", true),

@@ -131,7 +131,10 @@ async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
 
 #[tokio::test]
 async fn objects_written_by_a_later_release_are_not_migrated() {
-    let store = store_with_installation_record(r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#).await;
+    let store = store_with_installation_record(
+        r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#,
+    )
+    .await;
     let before = entries(&store).await;
     run(&store).await;
     assert_eq!(entries(&store).await, before);
@@ -145,7 +148,8 @@ async fn objects_written_by_a_later_release_are_not_migrated() {
 
 #[tokio::test]
 async fn an_imported_store_or_a_store_without_an_installation_record_is_migrated() {
-    let imported = store_with_installation_record(r#"{"unixSeconds":10,"eventsExpireSince":20}"#).await;
+    let imported =
+        store_with_installation_record(r#"{"unixSeconds":10,"eventsExpireSince":20}"#).await;
     let shared = Memory::new();
     store_v2_crd(&shared, "things.a.b", "None").await;
     store_v1_object(&shared, "a.b/things/early").await;

@@ -35,7 +35,8 @@ impl AccessFiles {
     pub(crate) fn read(config: &Config) -> Result<Self, AccessError> {
         let authorizers = Authorizers::new(config).map_err(AccessError::File)?;
         let (external, reload) = super::read_jwt_config(config)?;
-        let anonymous = super::anonymous_auth_setting(config, &external).map_err(AccessError::File)?;
+        let anonymous =
+            super::anonymous_auth_setting(config, &external).map_err(AccessError::File)?;
         let tokens = config.token_auth_file.as_ref().map(|path| read_tokens(path, config));
         let tokens = tokens.transpose().map_err(AccessError::File)?;
         let token_webhook = super::token_webhook(config).map_err(AccessError::File)?;

@@ -162,7 +162,9 @@ impl Access {
         // An unknown token yields one error. More errors mean that an authenticator recognized the
         // token and rejected it, perhaps because of a stale cache.
         let is_recognized = error.errors.len() > 1;
-        if self.issuers.fetch_for(token, now).await || (is_recognized && self.wait_for_service_account_cache().await) {
+        if self.issuers.fetch_for(token, now).await
+            || (is_recognized && self.wait_for_service_account_cache().await)
+        {
             error = match review() {
                 Ok(known) => return Ok(known),
                 Err(error) => error,
@@ -275,7 +277,10 @@ fn read_jwt_config(
 }
 
 /// The anonymous authentication setting, from the file or the flag. Setting both is an error.
-fn anonymous_auth_setting(config: &Config, external: &AuthenticationConfig) -> Result<Anonymous, String> {
+fn anonymous_auth_setting(
+    config: &Config,
+    external: &AuthenticationConfig,
+) -> Result<Anonymous, String> {
     match &external.anonymous {
         Some(_) if !config.features().on(Gate::AnonymousAuthConfigurableEndpoints) => {
             Err("anonymous: Forbidden: anonymous is not supported when \

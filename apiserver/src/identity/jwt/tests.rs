@@ -142,12 +142,20 @@ async fn keys_of_untrusted_issuers_are_not_used() {
     let provider = MockIssuer::start().await;
     let other = MockIssuer::start().await;
     let strange = config(&provider.mock.url(""), &other.mock.certificate);
-    assert!(key_fetch_error(&strange).await.ends_with("x509: certificate signed by unknown authority"));
+    assert!(
+        key_fetch_error(&strange).await.ends_with("x509: certificate signed by unknown authority")
+    );
     let at =
         |path: &str| IssuerConfig { discovery_url: provider.mock.url(path), ..provider.config() };
     assert!(key_fetch_error(&at("/elsewhere")).await.ends_with("401 Unauthorized"));
-    assert!(key_fetch_error(&at("/large")).await.ends_with("larger than the limit of 1048576 bytes"));
-    assert!(key_fetch_error(&at("/keys")).await.starts_with("oidc: failed to decode provider discovery"));
+    assert!(
+        key_fetch_error(&at("/large")).await.ends_with("larger than the limit of 1048576 bytes")
+    );
+    assert!(
+        key_fetch_error(&at("/keys"))
+            .await
+            .starts_with("oidc: failed to decode provider discovery")
+    );
     assert_eq!(
         key_fetch_error(&at("/other/.well-known/openid-configuration")).await,
         format!(
@@ -187,8 +195,11 @@ async fn forged_tokens_share_one_fetch_of_the_keys_and_call_no_endpoint() {
     let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     assert!(issuers.catch_up(&provider.mock.url("")).await);
-    let forged = IssuerKey::new().sign(&provider.mock.url(""), distributed_groups_claim(&provider, "/groups"));
-    let results = futures_util::future::join_all((0..20).map(|_| authenticated_groups(&issuers, &forged))).await;
+    let forged = IssuerKey::new()
+        .sign(&provider.mock.url(""), distributed_groups_claim(&provider, "/groups"));
+    let results =
+        futures_util::future::join_all((0..20).map(|_| authenticated_groups(&issuers, &forged)))
+            .await;
     assert!(results.iter().all(Result::is_err));
     assert_eq!((provider.request_count("/keys"), provider.request_count("/groups")), (2, 0));
     assert!(!issuers.catch_up("https://unknown").await);
@@ -203,7 +214,10 @@ fn distributed_groups_claim(provider: &MockIssuer, path: &str) -> Value {
 async fn distributed_groups_come_from_a_verified_jwt_or_the_token_fails() {
     let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
-    let from = async |path| authenticated_groups(&issuers, &provider.token(distributed_groups_claim(&provider, path))).await;
+    let from = async |path| {
+        authenticated_groups(&issuers, &provider.token(distributed_groups_claim(&provider, path)))
+            .await
+    };
     for path in ["/groups", "/other/groups"] {
         assert_eq!(from(path).await.unwrap(), ["far"]);
     }
@@ -245,7 +259,12 @@ async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
         assert!(authenticated_groups(&issuers, &token).await.is_ok());
         *set.lock() = changed;
         assert!(issuers.catch_up(&url).await);
-        assert_eq!(authenticated_groups(&issuers, &token).await.is_ok(), is_kept, "{:.20}", set.lock());
+        assert_eq!(
+            authenticated_groups(&issuers, &token).await.is_ok(),
+            is_kept,
+            "{:.20}",
+            set.lock()
+        );
         assert_eq!(issuers.replace(configs).await, Ok(()), "discovery is enough for a reload");
     };
     futures_util::future::join_all([

@@ -85,7 +85,8 @@ impl Authority {
             let why = format!("is not the certificate of the key in {}", files.key.display());
             return Err(Error::Content { path: files.certificate, why });
         }
-        let params = inspect::with_first_certificate(&pair.certificate, issuer_parameters).flatten();
+        let params =
+            inspect::with_first_certificate(&pair.certificate, issuer_parameters).flatten();
         let params = params.ok_or(rcgen::Error::CouldNotParseCertificate);
         let issuer =
             Issuer::new(params.map_err(broken(&files.certificate))?, CertificateSigner::new(key));

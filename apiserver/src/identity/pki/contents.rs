@@ -17,9 +17,8 @@ impl PemFile {
     fn missing_content_error(&self, what: &str) -> Error {
         match pem::blocks(&self.text).into_iter().find_map(Result::err) {
             Some(broken) => self.content_error(format!("holds no {what}: {broken}")),
-            None if self.text.starts_with("0\u{fffd}") => {
-                self.content_error(format!("holds no {what}: it seems to be DER, and PEM is required"))
-            }
+            None if self.text.starts_with("0\u{fffd}") => self
+                .content_error(format!("holds no {what}: it seems to be DER, and PEM is required")),
             None => self.content_error(format!("holds no {what}")),
         }
     }
@@ -86,8 +85,9 @@ impl PemFile {
         let block = pem::blocks(&self.text).into_iter().flatten().find(Block::is_private_key);
         let block = block.ok_or_else(|| self.missing_content_error("private key"))?;
         let label = block.label;
-        PrivateKeyDer::try_from(block.der)
-            .map_err(|_| self.content_error(format!("its {label} is not in PKCS#1, PKCS#8 or SEC 1 form")))
+        PrivateKeyDer::try_from(block.der).map_err(|_| {
+            self.content_error(format!("its {label} is not in PKCS#1, PKCS#8 or SEC 1 form"))
+        })
     }
 
     /// Rejects encrypted keys and unsupported RSA keys with a specific message. The crypto
@@ -96,12 +96,15 @@ impl PemFile {
         for block in pem::blocks(&self.text).into_iter().flatten() {
             if block.is_private_key() && (block.has_headers || block.label.starts_with("ENCRYPTED"))
             {
-                return Err(self.content_error("its private key is encrypted: remove the passphrase"));
+                return Err(
+                    self.content_error("its private key is encrypted: remove the passphrase")
+                );
             }
             if block.label.ends_with("KEY")
                 && let Some(modulus) = rsa_modulus(&block.der)
             {
-                signature::check_modulus(modulus).map_err(|why| self.content_error(why.to_string()))?;
+                signature::check_modulus(modulus)
+                    .map_err(|why| self.content_error(why.to_string()))?;
             }
         }
         Ok(())

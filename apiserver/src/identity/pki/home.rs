@@ -161,7 +161,8 @@ fn find_operator_provided_file(directory: &Path) -> Option<PathBuf> {
     let names = [AUTHORITY].into_iter().chain(clients.iter().map(String::as_str));
     let pairs: Vec<_> = names.map(|name| PairFiles::new(directory, name)).collect();
     // If the CA is missing or damaged, the client certificates show whether we generated it.
-    let texts = pairs.iter().filter_map(|files| store::read_if_non_empty(&files.certificate).ok()?);
+    let texts =
+        pairs.iter().filter_map(|files| store::read_if_non_empty(&files.certificate).ok()?);
     let first = texts.into_iter().find(|text| inspect::is_certificate(text));
     if first.is_some_and(|text| inspect::is_generated(&text)) {
         return None;

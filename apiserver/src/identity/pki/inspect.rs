@@ -10,13 +10,18 @@ use super::{CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
 
 /// Calls `read` on the first PEM certificate; `None` if there is none or it is malformed.
-pub(super) fn with_first_certificate<T>(text: &str, read: impl FnOnce(&Certificate<'_>) -> T) -> Option<T> {
+pub(super) fn with_first_certificate<T>(
+    text: &str,
+    read: impl FnOnce(&Certificate<'_>) -> T,
+) -> Option<T> {
     Certificate::parse(certificates(text).first()?).ok().as_ref().map(read)
 }
 
 /// Whether the certificate's public key matches `key`.
 pub(super) fn matches_key(certificate: &str, key: &KeyPair) -> bool {
-    with_first_certificate(certificate, |parsed| parsed.key_info.der == key.subject_public_key_info()) == Some(true)
+    with_first_certificate(certificate, |parsed| {
+        parsed.key_info.der == key.subject_public_key_info()
+    }) == Some(true)
 }
 
 /// Whether a certificate is from `authority`, is not near expiry, and fits `subject` and its key.

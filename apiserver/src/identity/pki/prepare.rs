@@ -319,7 +319,8 @@ fn issue_client_certificates(
 ) -> Result<Vec<(&'static str, Pair)>, Error> {
     let issue = |identity: CertificateIdentity| {
         let subject = Subject::Client { user: identity.user, groups: &[identity.group] };
-        let issued = home.certificate(authority, &client_file_stem(identity.context), &subject, now)?;
+        let issued =
+            home.certificate(authority, &client_file_stem(identity.context), &subject, now)?;
         Ok((identity.context, Pair { certificate: issued.certificate.text, key: issued.key.text }))
     };
     CERTIFICATE_IDENTITIES.into_iter().map(issue).collect()

@@ -120,7 +120,8 @@ impl CpuScheduler {
                     return Poll::Ready(None);
                 }
                 let timed_turn = turn.take().map(|turn| (turn, thread_cpu_time()));
-                let (polled, step) = self.poll_and_measure(job, place, needs_turns, future.as_mut(), context);
+                let (polled, step) =
+                    self.poll_and_measure(job, place, needs_turns, future.as_mut(), context);
                 needs_turns = step.needs_turns;
                 if let Some((turn, before)) = timed_turn {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
@@ -151,7 +152,8 @@ impl CpuScheduler {
     /// Whether the user's supposedly cheap requests have recently used so much CPU time that they
     /// must queue for time slices too.
     fn is_user_busy(&self, job: &impl CpuJob) -> bool {
-        self.busy_users.may_have_busy_users() && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
+        self.busy_users.may_have_busy_users()
+            && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
     }
 
     /// Polls the future once. If the poll was expected to be cheap but was slow, this charges the

@@ -194,7 +194,12 @@ impl<Waiter> LevelQueue<Waiter> {
 
 /// The concurrency limit that applies to one user: the user gets a CPU time slice only while fewer
 /// than this many slices are running in total.
-fn concurrency_limit(cores: usize, running: usize, level: &CpuShare, turns_of_user: usize) -> usize {
+fn concurrency_limit(
+    cores: usize,
+    running: usize,
+    level: &CpuShare,
+    turns_of_user: usize,
+) -> usize {
     if level.running == 0 {
         cores + SPARE_TURNS_OF_USERS + SPARE_TURNS_OF_LEVELS
     } else if turns_of_user == 0 && level.running == running {

@@ -48,7 +48,8 @@ pub(super) async fn authenticate(
     for warning in found.warnings {
         request.received.record.warn(warning.to_owned());
     }
-    let annotations = token_annotations_with_warning(server, &request.received, &found.outcome, now);
+    let annotations =
+        token_annotations_with_warning(server, &request.received, &found.outcome, now);
     server.access.authenticator.strip_credentials(&mut request.received.parts.headers);
     let received = &request.received;
     record_metrics(server, received, &found.outcome, took, now);

@@ -102,7 +102,11 @@ fn is_write_verb(verb: &str) -> bool {
 }
 
 /// Tells the audit log and the metrics that a watch or another long-running request has begun.
-fn record_long_running_start(server: &Server, request: &AuthorizedRequest, endpoint: &Arc<Endpoint>) {
+fn record_long_running_start(
+    server: &Server,
+    request: &AuthorizedRequest,
+    endpoint: &Arc<Endpoint>,
+) {
     let record = &request.record;
     if endpoint.is_watch() {
         record.audit.waits_for(AwaitedStep::Watch, Instant::now());

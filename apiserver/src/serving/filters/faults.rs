@@ -53,7 +53,9 @@ pub(super) async fn around_handler<
     };
     request.record.annotate(FAULT_ANNOTATION, verdict.fault);
     // A Fault that only delays has no response of its own.
-    let Some(injected) = response_for_effect(verdict.effect).transpose() else { return serve(request).await };
+    let Some(injected) = response_for_effect(verdict.effect).transpose() else {
+        return serve(request).await;
+    };
     if verdict.after_commit {
         // The write takes effect, but the client gets the Fault's response instead.
         drop(serve(request).await);

@@ -8,7 +8,7 @@ use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
 use super::options::{WriteQuery, WriteVerb};
-use super::update::{with_managed_fields_as_sent, update_or_create};
+use super::update::{update_or_create, with_managed_fields_as_sent};
 use super::{ResourceRequest, unknown_format};
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::HandlerReply;

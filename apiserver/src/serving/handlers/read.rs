@@ -47,7 +47,8 @@ pub(super) async fn get(call: &ResourceRequest<'_>) -> Result<HandlerReply, Stat
         "" => Freshness::Consistent,
         "0" => Freshness::Any,
         text => {
-            let revision = parse_uint(text).map_err(|why| malformed_version_error(call, text, &why))?;
+            let revision =
+                parse_uint(text).map_err(|why| malformed_version_error(call, text, &why))?;
             Freshness::NotOlderThan(Revision(revision))
         }
     };
@@ -118,7 +119,10 @@ impl ResourceRequest<'_> {
         found.ok_or_else(|| Status::not_found(self.resource.group_resource(), &self.name))
     }
 
-    async fn convert_to_served_version(&self, entries: Vec<ObjectEntry>) -> Result<Vec<ObjectEntry>, Status> {
+    async fn convert_to_served_version(
+        &self,
+        entries: Vec<ObjectEntry>,
+    ) -> Result<Vec<ObjectEntry>, Status> {
         registry::internal::as_read(&self.server.registry, &self.resource, entries).await
     }
 
@@ -196,7 +200,8 @@ impl ResourceRequest<'_> {
             let part = storage::Page { from: Some(from), limit: Some(step + 1) };
             let read = list.read(&prefix, part).await.map_err(failure)?;
             let candidates = &read[..step.min(read.len())];
-            let (picked, examined) = self.select_matching(candidates, options, limit - entries.len()).await?;
+            let (picked, examined) =
+                self.select_matching(candidates, options, limit - entries.len()).await?;
             entries.extend_from_slice(&picked);
             let Some((last, next)) = read[..examined].last().zip(read.get(examined)) else { break };
             from = next.key.as_str().to_owned();

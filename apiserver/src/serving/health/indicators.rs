@@ -22,7 +22,12 @@ pub(crate) struct HealthIndicators(Mutex<BTreeMap<(&'static str, &'static str), 
 impl HealthIndicators {
     /// Records the result of one check. This is called for requests such as `/readyz`, but not for
     /// single checks such as `/readyz/etcd`.
-    pub(crate) fn record_result(&self, check: &'static str, endpoint: HealthEndpoint, passed: bool) {
+    pub(crate) fn record_result(
+        &self,
+        check: &'static str,
+        endpoint: HealthEndpoint,
+        passed: bool,
+    ) {
         let mut all = self.0.lock();
         let results = all.entry((check, endpoint.name())).or_default();
         results.passed += u64::from(passed);

@@ -84,7 +84,9 @@ fn remove_aggregated_versions(
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
         if let Some(versions) = group["versions"].as_array_mut() {
-            versions.retain(|entry| !is_aggregated_version(server, listing, &name, entry.text("version")));
+            versions.retain(|entry| {
+                !is_aggregated_version(server, listing, &name, entry.text("version"))
+            });
         }
     }
 }
@@ -95,12 +97,16 @@ fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
         let Some(versions) = group["versions"].as_array_mut() else { continue };
-        if !versions.iter().any(|entry| is_aggregated_version(server, listing, &name, entry.text("version"))) {
+        if !versions
+            .iter()
+            .any(|entry| is_aggregated_version(server, listing, &name, entry.text("version")))
+        {
             continue;
         }
         versions.sort_by_cached_key(|entry| {
             let version = entry.text("version");
-            let stored = stored_api_service(server, &format!("{version}.{name}")).unwrap_or_default();
+            let stored =
+                stored_api_service(server, &format!("{version}.{name}")).unwrap_or_default();
             (Reverse(stored["spec"].int("versionPriority")), version_order(version))
         });
         if group.has("preferredVersion") {
@@ -160,7 +166,10 @@ fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
 /// Returns the aggregated server of an APIService. If the stored APIService is `Available`, this
 /// first waits for an availability check that is newer than this server's start and than the
 /// APIService's last change.
-async fn remote_after_availability_check(server: &Server, api_service: &str) -> Option<Arc<Remote>> {
+async fn remote_after_availability_check(
+    server: &Server,
+    api_service: &str,
+) -> Option<Arc<Remote>> {
     let was_available = || {
         let stored = stored_api_service(server, api_service).unwrap_or_default();
         let mut conditions = stored["status"].items("conditions").iter();

@@ -81,7 +81,8 @@ impl StaticDocument {
     }
 
     fn range_not_satisfiable(&self, why: &str) -> Response<Body> {
-        let mut response = raw_response(416, "text/plain; charset=utf-8", format!("{why}\n").into());
+        let mut response =
+            raw_response(416, "text/plain; charset=utf-8", format!("{why}\n").into());
         let headers = response.headers_mut();
         insert(headers, X_CONTENT_TYPE_OPTIONS, "nosniff");
         insert(headers, CONTENT_RANGE, &format!("bytes */{}", self.bytes.len()));

@@ -89,7 +89,10 @@ fn json_web_keys(
     request: &AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     check_accept(request, &["application/jwk-set+json"])?;
-    Ok(documents::cacheable_reply("application/jwk-set+json", server.served().documents.json_web_keys()))
+    Ok(documents::cacheable_reply(
+        "application/jwk-set+json",
+        server.served().documents.json_web_keys(),
+    ))
 }
 
 fn openid_configuration(
@@ -97,7 +100,10 @@ fn openid_configuration(
     request: &AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     check_accept(request, &["application/json"])?;
-    Ok(documents::cacheable_reply("application/json", server.served().documents.openid_configuration()))
+    Ok(documents::cacheable_reply(
+        "application/json",
+        server.served().documents.openid_configuration(),
+    ))
 }
 
 fn server_metrics(
@@ -117,7 +123,10 @@ fn health_metrics(
 
 /// Serves a path that matches no route: responds with the discovery document if the path names an
 /// aggregated group, and otherwise with 404.
-fn serve_unrouted_path(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
+fn serve_unrouted_path(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
     match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
         Some(group) => document_reply(request, Some(group)),

@@ -175,7 +175,13 @@ async fn openapi_v3(call: RoutedRequest) {
     let served = call.server.served();
     let now = call.server.clock.timestamp();
     call.finish(
-        openapi::v3(&served.documents.openapi, &call.request, path_after_segments(&call.request, 2), now).await,
+        openapi::v3(
+            &served.documents.openapi,
+            &call.request,
+            path_after_segments(&call.request, 2),
+            now,
+        )
+        .await,
     );
 }
 

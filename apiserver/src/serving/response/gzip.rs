@@ -159,7 +159,9 @@ mod tests {
     #[test]
     fn a_whole_body_of_any_length_decodes() {
         for bytes in [0, 1, PIECE - 1, PIECE, PIECE + 1, 30 * PIECE] {
-            for body in [text(bytes), [text(bytes), incompressible_bytes(bytes), text(bytes)].concat()] {
+            for body in
+                [text(bytes), [text(bytes), incompressible_bytes(bytes), text(bytes)].concat()]
+            {
                 assert!(decoded(&compress(&body).unwrap()) == body, "{bytes} bytes");
             }
         }
@@ -189,13 +191,26 @@ mod tests {
 
     #[test]
     fn text_is_compressed_again_soon_after_a_little_binary_data() {
-        let part = [vec![incompressible_bytes(PIECE), incompressible_bytes(PIECE), incompressible_bytes(PIECE)], vec![text(PIECE); 5]].concat();
+        let part = [
+            vec![
+                incompressible_bytes(PIECE),
+                incompressible_bytes(PIECE),
+                incompressible_bytes(PIECE),
+            ],
+            vec![text(PIECE); 5],
+        ]
+        .concat();
         assert_eq!(deflated_chunks(&[part.clone(), part].concat()), [0, 1, 2, 7, 8, 9, 10, 15]);
     }
 
     #[test]
     fn a_few_bytes_that_do_not_shrink_leave_compression_on() {
-        let chunks = [incompressible_bytes(8), incompressible_bytes(8), incompressible_bytes(8), text(PIECE)];
+        let chunks = [
+            incompressible_bytes(8),
+            incompressible_bytes(8),
+            incompressible_bytes(8),
+            text(PIECE),
+        ];
         assert_eq!(deflated_chunks(&chunks), [0, 1, 2, 3]);
     }
 }

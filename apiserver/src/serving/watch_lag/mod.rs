@@ -57,8 +57,10 @@ impl ResourceLag {
     pub(crate) fn schedule_delivery(&self, change: &Event<Object>) -> Instant {
         // The watch may see the first owned object before the tracker's task does, so it checks
         // too.
-        let owned =
-            self.owned.as_ref().filter(|(_, ownership)| ownership.observe_and_check_owned(&change.current.object));
+        let owned = self
+            .owned
+            .as_ref()
+            .filter(|(_, ownership)| ownership.observe_and_check_owned(&change.current.object));
         let length = owned.map_or(self.length, |(length, _)| *length);
         let now = Instant::now();
         let committed = self.commits.lock().time_of(change.revision(), now);

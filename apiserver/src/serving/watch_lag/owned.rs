@@ -31,7 +31,11 @@ impl OwnershipTracker {
     /// changes.
     fn scan_and_subscribe(&self) -> Option<Receiver<Arc<Event<Object>>>> {
         let subscription = self.store.upgrade()?.cache.subscribe_with_state();
-        let is_owned = subscription.initial?.entries.iter().any(|entry| self.observe_and_check_owned(&entry.object));
+        let is_owned = subscription
+            .initial?
+            .entries
+            .iter()
+            .any(|entry| self.observe_and_check_owned(&entry.object));
         if is_owned { None } else { Some(subscription.events) }
     }
 

@@ -99,9 +99,13 @@ impl<'a> ManifestLoader<'a> {
             None => None,
         };
         let Some(mut stored) = stored else {
-            return Some(ObjectChange { stored: Value::Null, planned: self.object_with_namespace(manifest) });
+            return Some(ObjectChange {
+                stored: Value::Null,
+                planned: self.object_with_namespace(manifest),
+            });
         };
-        let planned = Exemption::All.covers(self.response_object(manifest, ManifestAction::DryRun)).await;
+        let planned =
+            Exemption::All.covers(self.response_object(manifest, ManifestAction::DryRun)).await;
         let mut planned = planned.unwrap_or_else(|| self.object_with_namespace(manifest));
         // Do not compare the rules of an aggregated ClusterRole, because the aggregation controller
         // would overwrite the manifest's rules anyway.
@@ -220,7 +224,8 @@ impl<'a> ManifestLoader<'a> {
             controllers::internal::take_over_version(&mut object, &served);
         }
         if resource.described.namespaced {
-            path += &format!("/namespaces/{}", encode_path_segment("namespace", manifest.namespace())?);
+            path +=
+                &format!("/namespaces/{}", encode_path_segment("namespace", manifest.namespace())?);
         } else {
             metadata::set(&mut object, "namespace", Value::Null);
         }
@@ -229,11 +234,14 @@ impl<'a> ManifestLoader<'a> {
         let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
-            name if action == ManifestAction::Read => {
-                (Method::GET, format!("{path}/{}", encode_path_segment("name", name)?), "application/json")
-            }
+            name if action == ManifestAction::Read => (
+                Method::GET,
+                format!("{path}/{}", encode_path_segment("name", name)?),
+                "application/json",
+            ),
             name => {
-                let uri = format!("{path}/{}?{query}&force=true", encode_path_segment("name", name)?);
+                let uri =
+                    format!("{path}/{}?{query}&force=true", encode_path_segment("name", name)?);
                 (Method::PATCH, uri, "application/apply-patch+yaml")
             }
         };
@@ -302,7 +310,8 @@ impl<'a> ManifestLoader<'a> {
     /// Fails if the CRD could not be established. Call it after the CRD controller has seen the
     /// CRD.
     fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
-        let crd = self.stored_object(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
+        let crd =
+            self.stored_object(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
         let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
         if conditions()
             .any(|condition| condition["type"] == "Established" && condition["status"] == "True")
@@ -351,7 +360,8 @@ impl<'a> ManifestLoader<'a> {
         task: &str,
         is_done: impl Fn() -> bool,
     ) -> Result<(), ManifestFault> {
-        if poll_until(CONTROLLER_WAIT_MAX, || !self.controllers.has(controller) || is_done()).await {
+        if poll_until(CONTROLLER_WAIT_MAX, || !self.controllers.has(controller) || is_done()).await
+        {
             return Ok(());
         }
         let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
@@ -392,7 +402,13 @@ impl<'a> ManifestLoader<'a> {
         self.stored_object(&resource.kind.group, &resource.described.plural, namespace, name)
     }
 
-    fn stored_object(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
+    fn stored_object(
+        &self,
+        group: &str,
+        plural: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Value> {
         let served = self.catalog.peek();
         let entry = served.stores.peek(group, plural, namespace, name)?;
         Some(entry.object.value(&served.stores.find(group, plural)?.resource))

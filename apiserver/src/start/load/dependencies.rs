@@ -69,8 +69,8 @@ impl<'a> WaitingManifests<'a> {
             is_missing(self.key(api_version, kind, manifest.namespace(), name))
                 || self.objects.contains_key(&api_service)
         });
-        let is_repeated =
-            !manifest.name().is_empty() && self.objects.contains_key(&self.key_of_manifest(manifest));
+        let is_repeated = !manifest.name().is_empty()
+            && self.objects.contains_key(&self.key_of_manifest(manifest));
         lacks_target || lacks_owner || is_repeated
     }
 

@@ -69,7 +69,9 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
             return None;
         }
         ("", "Secret") => update_service_account_uid(loader, &mut manifest),
-        ("", "Service") => drop_unusable_ips_and_ports(loader, &mut manifest, stored.is_none()).await,
+        ("", "Service") => {
+            drop_unusable_ips_and_ports(loader, &mut manifest, stored.is_none()).await
+        }
         // The server generates a Job's selector and its labels again.
         ("batch", "Job") if stored.is_none() && !manifest.object["spec"].flag("manualSelector") => {
             for labels in ["/spec/selector/matchLabels", "/spec/template/metadata/labels"] {
@@ -165,7 +167,11 @@ fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Optio
 
 /// Removes a Service's cluster IPs or node ports if they are taken or out of range in this cluster,
 /// so that the server allocates new ones.
-async fn drop_unusable_ips_and_ports(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new: bool) {
+async fn drop_unusable_ips_and_ports(
+    loader: &ManifestLoader<'_>,
+    service: &mut Manifest,
+    is_new: bool,
+) {
     // A dry run reports neither a taken address nor a port that is out of range.
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()

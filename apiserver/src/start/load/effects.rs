@@ -98,7 +98,8 @@ impl StoredRules {
             let parts = [constraints, &binding["matchResources"]];
             let reads_namespace = policy.to_string().contains("namespaceObject");
             if is_affected(&parts, policy.has("mutations"), reads_namespace) {
-                affected.extend(held_writes_matching(constraints.items("resourceRules"), namespace));
+                affected
+                    .extend(held_writes_matching(constraints.items("resourceRules"), namespace));
             }
         }
         affected

@@ -161,7 +161,11 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
 
 /// Resolves a reference to an owner that is not among the manifests. Returns `None` if the owner is
 /// missing here too, because the reference would get the dependent garbage-collected.
-fn resolve_owner_from_store(loader: &ManifestLoader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
+fn resolve_owner_from_store(
+    loader: &ManifestLoader<'_>,
+    dependent: &Manifest,
+    owner: &Value,
+) -> Option<Value> {
     let [api_version, kind, name] = ["apiVersion", "kind", "name"].map(|field| owner.text(field));
     let mut owner = owner.clone();
     if let Some(uid) = live_uid(loader.find(api_version, kind, dependent.namespace(), name)) {

@@ -136,7 +136,9 @@ impl PendingManifestLoader {
         self.wait_until_all_usable(&loader, &unsettled).await?;
         let mut applied: Vec<Manifest> = Vec::new();
         for mut next in std::mem::take(&mut self.pending) {
-            if applied.last().is_some_and(is_namespace_or_crd) && !is_namespace_or_crd(&next.manifest) {
+            if applied.last().is_some_and(is_namespace_or_crd)
+                && !is_namespace_or_crd(&next.manifest)
+            {
                 self.wait_until_all_usable(&loader, &std::mem::take(&mut applied)).await?;
             }
             if next.check_for_deletion(&loader) {
@@ -197,7 +199,8 @@ impl PendingManifestLoader {
         pending.webhooks.clear();
         let is_incomplete = waiting.is_incomplete(&pending.manifest);
         let is_rule = pending.manifest.is_admission_rule();
-        let must_wait = is_incomplete || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
+        let must_wait =
+            is_incomplete || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
         let held_up = || {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
@@ -235,7 +238,10 @@ impl PendingManifestLoader {
         waits: &mut ControllerWaits,
     ) -> Result<(), ApplyFailure> {
         let lacks_account = manifest.group_kind() == POD
-            && !self.wait_until_usable(loader, manifest, waits).await.map_err(ApplyFailure::Rejected)?;
+            && !self
+                .wait_until_usable(loader, manifest, waits)
+                .await
+                .map_err(ApplyFailure::Rejected)?;
         let exemption =
             Exemption::Loaded { rules: self.rules.clone(), calls_webhooks: self.calls_webhooks };
         let (written, webhooks) =

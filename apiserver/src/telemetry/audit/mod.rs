@@ -162,7 +162,12 @@ impl Audit {
         UnidentifiedRequestGuard { audit: self, request: Some(request) }
     }
 
-    fn apply_policy(&self, request: &AuditedRequest<'_>, user: Option<&Arc<User>>, course: AuditStages) {
+    fn apply_policy(
+        &self,
+        request: &AuditedRequest<'_>,
+        user: Option<&Arc<User>>,
+        course: AuditStages,
+    ) {
         let plan = self.policy.plan(user.map(Arc::as_ref), request.info);
         self.metrics.level(plan.level);
         let subject = || (self.request_facts(request, user), ObjectRef::of_request(request.info));
@@ -179,7 +184,10 @@ impl Audit {
             verb: info.verb.clone(),
             user: user.cloned(),
             source_ips: source_addresses(text(&FORWARDED_FOR), text(&REAL_IP), peer),
-            user_agent: Facts::told_user_agent(&header_text_lossy(&head.headers, &header::USER_AGENT)),
+            user_agent: Facts::told_user_agent(&header_text_lossy(
+                &head.headers,
+                &header::USER_AGENT,
+            )),
             received: MicroTime::from_system_time(self.clock.now() - passed),
         }
     }

@@ -73,7 +73,9 @@ impl RotatingFile {
         self.file = file(path)?;
         self.bytes = 0;
         if self.cleaner.is_none() {
-            self.cleaner = BackupCleaner::start(Arc::clone(&self.backups)).inspect_err(warn_of_failed_cleanup).ok();
+            self.cleaner = BackupCleaner::start(Arc::clone(&self.backups))
+                .inspect_err(warn_of_failed_cleanup)
+                .ok();
         }
         if let Some(cleaner) = &self.cleaner {
             // Ignore a full channel: a cleanup is already scheduled, and it will see this backup.
@@ -101,7 +103,10 @@ impl BackupCleaner {
     fn start(backups: Arc<LogBackups>) -> io::Result<Self> {
         let (wake, woken) = mpsc::sync_channel(1);
         let thread = thread::Builder::new().name("audit-backups".to_owned()).spawn(move || {
-            woken.iter().filter_map(|()| backups.delete_and_compress().err()).for_each(|error| warn_of_failed_cleanup(&error));
+            woken
+                .iter()
+                .filter_map(|()| backups.delete_and_compress().err())
+                .for_each(|error| warn_of_failed_cleanup(&error));
         })?;
         Ok(Self { wake, thread })
     }

@@ -198,11 +198,15 @@ impl AuditSink {
     }
 
     /// Reserves a slot, waiting for one in the blocking modes; `None` if the event is dropped.
-    async fn reserve_slot(&self, AuditLine { text, audit_id }: &AuditLine) -> Option<AuditQueueSlot> {
+    async fn reserve_slot(
+        &self,
+        AuditLine { text, audit_id }: &AuditLine,
+    ) -> Option<AuditQueueSlot> {
         if let AuditMode::Batch(_) = self.mode {
             return self.try_reserve_slot(text.len(), audit_id);
         }
-        let room = self.queue_space_for(text.len()).acquire_many_owned(kilobytes(text.len())).await.ok();
+        let room =
+            self.queue_space_for(text.len()).acquire_many_owned(kilobytes(text.len())).await.ok();
         let permit = self.queue.clone().reserve_owned().await.ok();
         let (Some(room), Some(permit)) = (room, permit) else {
             self.report_lost_event(audit_id);

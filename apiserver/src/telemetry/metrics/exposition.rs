@@ -161,7 +161,10 @@ mod tests {
 
     #[test]
     fn whole_numbers_have_no_fraction() {
-        assert_eq!(match_kube_apiserver_format("a{x=\"1.0\"} 3.0\nb 0.5\n"), "a{x=\"1.0\"} 3\nb 0.5\n");
+        assert_eq!(
+            match_kube_apiserver_format("a{x=\"1.0\"} 3.0\nb 0.5\n"),
+            "a{x=\"1.0\"} 3\nb 0.5\n"
+        );
     }
 
     #[test]

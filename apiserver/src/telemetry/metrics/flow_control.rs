@@ -29,7 +29,8 @@ pub struct FlowControlObserver {
 
 impl FlowControlObserver {
     pub(super) fn new(families: Arc<MetricFamilies>, flows: Arc<AllFlowSeries>) -> Self {
-        let seat_fair_frac = families.gauge(&full_metric_name("seat_fair_frac"), MetricLabels::new());
+        let seat_fair_frac =
+            families.gauge(&full_metric_name("seat_fair_frac"), MetricLabels::new());
         Self { families, flows, seat_fair_frac }
     }
 }
@@ -77,10 +78,15 @@ impl PriorityLevelSeries {
         };
         let gauge = |name: &str| families.gauge(&full_metric_name(name), labels(None));
         let bounds = |name: &str| {
-            ["min", "max"].map(|bound| families.gauge(&full_metric_name(name), labels(Some(("bound", bound)))))
+            ["min", "max"].map(|bound| {
+                families.gauge(&full_metric_name(name), labels(Some(("bound", bound))))
+            })
         };
         let epochs = |success| {
-            families.counter(&full_metric_name("epoch_advance_total"), labels(Some(("success", success))))
+            families.counter(
+                &full_metric_name("epoch_advance_total"),
+                labels(Some(("success", success))),
+            )
         };
         Self {
             nominal: gauge("nominal_limit_seats"),

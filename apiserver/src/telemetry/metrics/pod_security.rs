@@ -73,7 +73,12 @@ impl PodSecurityMetrics {
         metrics
     }
 
-    fn with_series(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>, act: fn(&Counter)) {
+    fn with_series(
+        &self,
+        event: PodSecurityEvent,
+        request: PodSecurityRequest<'_>,
+        act: fn(&Counter),
+    ) {
         let (name, mut all) = match event {
             PodSecurityEvent::Evaluated { mode, standard, is_allowed } => {
                 (EVALUATIONS, self.evaluation_labels(mode, standard, is_allowed))

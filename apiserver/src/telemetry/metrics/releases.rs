@@ -161,7 +161,9 @@ pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
     let shown = table::all().filter(move |metric| !hidden(release).any(|name| name == metric.name));
     shown.filter_map(move |metric| {
         let later = CHANGES.iter().filter(|(since, ..)| !release.includes(since));
-        later.filter(|(_, name, _)| *name == metric.name).try_fold(with_beta_promotion(*metric, release), revert_change)
+        later
+            .filter(|(_, name, _)| *name == metric.name)
+            .try_fold(with_beta_promotion(*metric, release), revert_change)
     })
 }
 
@@ -174,7 +176,10 @@ fn with_beta_promotion(metric: Metric, release: Release) -> Metric {
     }
 }
 
-fn revert_change(metric: Metric, (_, _, before): &(&str, &str, FormerMetricForm)) -> Option<Metric> {
+fn revert_change(
+    metric: Metric,
+    (_, _, before): &(&str, &str, FormerMetricForm),
+) -> Option<Metric> {
     match *before {
         Absent => None,
         Alpha => Some(Metric { stability: Stability::Alpha, ..metric }),

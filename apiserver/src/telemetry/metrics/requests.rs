@@ -256,7 +256,11 @@ impl RequestMetrics {
     /// Records a response that was cut off after its headers. As in kube-apiserver, the request
     /// also counts in `apiserver_request_total`, with the status code that was sent.
     pub(crate) fn cut_off(&self, endpoint: &Endpoint) {
-        self.endpoint(endpoint).series_for_code(&self.families, endpoint, TIMED_OUT).terminations.get().inc();
+        self.endpoint(endpoint)
+            .series_for_code(&self.families, endpoint, TIMED_OUT)
+            .terminations
+            .get()
+            .inc();
         self.families.counter("apiserver_request_aborts_total", endpoint.info_labels()).get().inc();
     }
 
@@ -281,7 +285,11 @@ impl RequestMetrics {
         let is_named = shards.any(|known| known.lock().contains_key(endpoint))
             || self.unauthorized_endpoints.fetch_add(1, Ordering::Relaxed)
                 < UNAUTHORIZED_ENDPOINTS_MAX;
-        if is_named { Cow::Borrowed(endpoint) } else { Cow::Owned(endpoint.with_placeholder_resource()) }
+        if is_named {
+            Cow::Borrowed(endpoint)
+        } else {
+            Cow::Owned(endpoint.with_placeholder_resource())
+        }
     }
 
     /// Records a request that flow control rejected.

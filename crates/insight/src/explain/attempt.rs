@@ -85,7 +85,10 @@ pub(super) fn match_schema(
 
 /// Finds the resource or non-resource rule that comes closest to matching `target`. Returns its
 /// field path and its mismatching fields.
-fn closest_rule(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> (String, Vec<FieldMismatch>) {
+fn closest_rule(
+    rule: &PolicyRulesWithSubjects,
+    target: &Target<'_>,
+) -> (String, Vec<FieldMismatch>) {
     let (list, lacks): (_, Vec<Vec<FieldMismatch>>) = match target {
         Target::Resource(target) => {
             let lacks = rule.resource_rules.iter().map(|rule| {

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::Configuration;
-use crate::text::{count_with_noun, write_line, row, write_table};
+use crate::text::{count_with_noun, row, write_line, write_table};
 use crate::trace::{Outcome, Reading, Trace};
 
 /// How many rows a table has, unless it is formatted with `{:#}`.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::attempt::{Attempt, Verdict, match_schema};
 use crate::configuration::level_name;
 use crate::request::{describe, timeout_parameter};
-use crate::text::{write_line, row, format_seconds, write_table};
+use crate::text::{format_seconds, row, write_line, write_table};
 use crate::{Configuration, Metrics, Request};
 
 /// What flow control does with a request.
@@ -60,8 +60,10 @@ pub struct Placement {
 #[must_use]
 pub fn request(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Explanation {
     let is_classified = request.info.is_subject_to_flow_control();
-    let placement = is_classified.then(|| classify_and_estimate_seats(configuration, metrics, request));
-    let attempts = placement.as_ref().map(|it| match_all_schemas(configuration, request, &it.schema));
+    let placement =
+        is_classified.then(|| classify_and_estimate_seats(configuration, metrics, request));
+    let attempts =
+        placement.as_ref().map(|it| match_all_schemas(configuration, request, &it.schema));
     Explanation {
         request: describe(&request.info),
         user: request.user.name.clone(),
@@ -71,7 +73,11 @@ pub fn request(configuration: &Configuration, metrics: &Metrics, request: &Reque
     }
 }
 
-fn match_all_schemas(configuration: &Configuration, request: &Request, winner: &str) -> Vec<Attempt> {
+fn match_all_schemas(
+    configuration: &Configuration,
+    request: &Request,
+    winner: &str,
+) -> Vec<Attempt> {
     let digest = request.digest();
     let in_use = configuration.schemas().iter().map(|schema| {
         let verdict = if schema.metadata.name == winner { Verdict::Match } else { Verdict::Later };
@@ -85,7 +91,11 @@ fn match_all_schemas(configuration: &Configuration, request: &Request, winner: &
     attempts
 }
 
-fn classify_and_estimate_seats(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Placement {
+fn classify_and_estimate_seats(
+    configuration: &Configuration,
+    metrics: &Metrics,
+    request: &Request,
+) -> Placement {
     let Request { info, query, .. } = request;
     let digest = request.digest();
     let placed = configuration.classify(&digest);
@@ -105,7 +115,9 @@ fn classify_and_estimate_seats(configuration: &Configuration, metrics: &Metrics,
     let unknown = match info.verb.as_str() {
         _ if !info.is_resource_request => None,
         "list" | "watch" if !metrics.has_object_counts() => Some("sizes"),
-        "create" | "update" | "patch" | "delete" if !metrics.has_object_counts() => Some("watchers"),
+        "create" | "update" | "patch" | "delete" if !metrics.has_object_counts() => {
+            Some("watchers")
+        }
         _ => None,
     };
     Placement {
@@ -155,7 +167,9 @@ impl fmt::Display for Placement {
         let flow =
             if flow.is_empty() { format!("shared by all users of {schema}") } else { flow.clone() };
         let when_full = match self.response {
-            "Exempt" => return write_line(out, &format!("level {level}: never waits, never rejected")),
+            "Exempt" => {
+                return write_line(out, &format!("level {level}: never waits, never rejected"));
+            }
             "Reject" => "rejected at once if it is full".to_owned(),
             _ => format!("flow {flow}, waits {} at most", format_seconds(self.wait_limit_seconds)),
         };

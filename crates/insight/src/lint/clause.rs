@@ -26,7 +26,9 @@ pub(super) enum RuleClause<'a> {
 pub(super) type SampleRequest<'a> = (&'a str, String);
 
 /// The clauses of a rule, each with its field path relative to the rule.
-pub(super) fn clauses_of_rule(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = (String, RuleClause<'_>)> {
+pub(super) fn clauses_of_rule(
+    rule: &PolicyRulesWithSubjects,
+) -> impl Iterator<Item = (String, RuleClause<'_>)> {
     let resources = rule.resource_rules.iter().enumerate().map(|(number, rule)| {
         (format!("resourceRules[{number}]"), RuleClause::Resource(Cow::Borrowed(rule)))
     });
@@ -60,13 +62,18 @@ impl RuleClause<'_> {
         unnamed: &'s str,
     ) -> Box<dyn Iterator<Item = SampleRequest<'s>> + 's> {
         match self {
-            Self::Path(rule) => Box::new(expand_wildcard(&rule.verbs, &PATH_VERBS).flat_map(move |verb| {
-                let paths = rule.non_resource_urls.iter().flat_map(move |url| sample_paths(url, unnamed));
-                paths.map(move |path| (http_method_for_verb(verb), path))
-            })),
+            Self::Path(rule) => {
+                Box::new(expand_wildcard(&rule.verbs, &PATH_VERBS).flat_map(move |verb| {
+                    let paths = rule
+                        .non_resource_urls
+                        .iter()
+                        .flat_map(move |url| sample_paths(url, unnamed));
+                    paths.map(move |path| (http_method_for_verb(verb), path))
+                }))
+            }
             Self::Resource(rule) => {
-                let groups =
-                    expand_wildcard(&rule.api_groups, &["", unnamed]).filter(|it| is_possible_group(it));
+                let groups = expand_wildcard(&rule.api_groups, &["", unnamed])
+                    .filter(|it| is_possible_group(it));
                 let resources = groups.flat_map(move |group| {
                     let resources = expand_wildcard(&rule.resources, &["pods", unnamed]);
                     resources.filter(|it| is_possible_resource(it)).map(move |it| (group, it))
@@ -133,7 +140,8 @@ fn expand_wildcard<'a>(list: &'a [String], for_all: &[&'a str]) -> std::vec::Int
 }
 
 fn sample_paths(pattern: &str, unnamed: &str) -> Vec<String> {
-    let below = |directory: &str| format!("{}/{unnamed}", escape_path(directory.trim_end_matches('/')));
+    let below =
+        |directory: &str| format!("{}/{unnamed}", escape_path(directory.trim_end_matches('/')));
     match pattern.strip_suffix('*') {
         _ if pattern == ALL => vec!["/version".to_owned(), below("")],
         Some(directory) => vec![below(directory)],

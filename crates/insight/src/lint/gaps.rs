@@ -11,7 +11,7 @@ use auth::request_info::RequestInfo;
 use auth::user::ServiceAccountName;
 
 use super::clause::{self, RuleClause};
-use super::prober::{Probe, Prober, ActiveSchema};
+use super::prober::{ActiveSchema, Probe, Prober};
 use super::{Finding, Rule, Witness, identity};
 use crate::request::target;
 
@@ -26,7 +26,11 @@ struct ResourceRuleCheck<'a> {
     field: String,
 }
 
-pub(super) fn check_coverage(prober: &Prober<'_>, schema: ActiveSchema<'_>, findings: &mut Vec<Finding>) {
+pub(super) fn check_coverage(
+    prober: &Prober<'_>,
+    schema: ActiveSchema<'_>,
+    findings: &mut Vec<Finding>,
+) {
     let mut found = Vec::new();
     let rules = &schema.object.spec.rules;
     let has_paths = rules.iter().any(|rule| !rule.non_resource_rules.is_empty());
@@ -35,9 +39,17 @@ pub(super) fn check_coverage(prober: &Prober<'_>, schema: ActiveSchema<'_>, find
         for (index, rule) in rule.resource_rules.iter().enumerate() {
             let field = format!("spec.rules[{number}].resourceRules[{index}]");
             let check = ResourceRuleCheck { prober, schema, users: &users, rule, field };
-            findings.extend([check.check_missing_cluster_scope(), check.check_list_without_watch()].into_iter().flatten());
+            findings.extend(
+                [check.check_missing_cluster_scope(), check.check_list_without_watch()]
+                    .into_iter()
+                    .flatten(),
+            );
             let discovery_gap = (!has_paths).then(|| check.check_missing_discovery()).flatten();
-            found.extend([check.check_all_resources_exempt(), check.check_leases_share_level(), discovery_gap]);
+            found.extend([
+                check.check_all_resources_exempt(),
+                check.check_leases_share_level(),
+                discovery_gap,
+            ]);
         }
     }
     // Each kind of finding is reported only once for a FlowSchema.
@@ -59,7 +71,11 @@ impl ResourceRuleCheck<'_> {
     /// Finds a request that falls through to another level although the FlowSchema matches a
     /// similar request. Starts from matching requests with one of `verbs`, and lets `vary` change
     /// their verb or namespace.
-    fn find_missed_variant(&self, verbs: &[&str], vary: fn(&RequestInfo) -> (&str, &str)) -> Option<Witness> {
+    fn find_missed_variant(
+        &self,
+        verbs: &[&str],
+        vary: fn(&RequestInfo) -> (&str, &str),
+    ) -> Option<Witness> {
         let verbs = verbs.iter().filter(|verb| list_matches(&self.rule.verbs, verb));
         let verbs = verbs.map(|verb| (*verb).to_owned()).collect();
         let clause = RuleClause::from(ResourcePolicyRule { verbs, ..self.rule.clone() });
@@ -95,7 +111,10 @@ impl ResourceRuleCheck<'_> {
             return None;
         }
         let clause = RuleClause::from(self.rule.clone());
-        let taken = self.prober.probe_clause(self.users, &clause).find(|probe| self.schema.is_first_match_for(probe));
+        let taken = self
+            .prober
+            .probe_clause(self.users, &clause)
+            .find(|probe| self.schema.is_first_match_for(probe));
         let what = "exempts all resources: nothing limits these clients if they misbehave";
         let fix = "give them a level of their own, or name the few resources that must not wait";
         Some(self.finding(Rule::WideExempt, what, fix, taken.as_ref().map(Probe::witness)))
@@ -106,7 +125,11 @@ impl ResourceRuleCheck<'_> {
             return None;
         }
         let discovery = |user| self.prober.classify_sample(user, ("GET", "/apis".to_owned()));
-        let missed = self.users.iter().filter_map(discovery).find(|it| self.schema.lets_fall_to_other_level(it))?;
+        let missed = self
+            .users
+            .iter()
+            .filter_map(discovery)
+            .find(|it| self.schema.lets_fall_to_other_level(it))?;
         let what = "takes all resources, but not the discovery that clients start with";
         let fix = "add nonResourceRules for /api, /api/*, /apis and /apis/*";
         Some(self.finding(Rule::DiscoveryGap, what, fix, Some(missed.witness())))
@@ -120,8 +143,12 @@ impl ResourceRuleCheck<'_> {
         let mut all_rules = self.schema.object.spec.rules.iter().flat_map(|it| &it.resource_rules);
         let renewal = self.users.iter().find_map(|user| {
             let account = ServiceAccountName::from_user_name(&user.name)?;
-            let renewal =
-                clause::resource_request("update", "coordination.k8s.io", "leases", account.namespace);
+            let renewal = clause::resource_request(
+                "update",
+                "coordination.k8s.io",
+                "leases",
+                account.namespace,
+            );
             let renewal = self.prober.classify_sample(user, renewal)?;
             (self.schema.is_first_match_for(&renewal) && clause.matches(&target(&renewal.info)))
                 .then_some(renewal)

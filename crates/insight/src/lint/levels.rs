@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use apf::config::{LevelKind, LimitResponse};
 use apf::seating::Allotment;
 
-use super::report::{LintedObject, LEVEL};
+use super::report::{LEVEL, LintedObject};
 use super::{Finding, LevelSeats, Rule};
 use crate::Configuration;
 use crate::text::count_with_noun;
 
 const SHARES: &str = "spec.limited.nominalConcurrencyShares";
 
-pub(super) fn seats_per_level(configuration: &Configuration, before: &Configuration) -> Vec<LevelSeats> {
+pub(super) fn seats_per_level(
+    configuration: &Configuration,
+    before: &Configuration,
+) -> Vec<LevelSeats> {
     let row = |(name, level): (&String, &Allotment)| LevelSeats {
         name: name.clone(),
         shares: level.spec.nominal_concurrency_shares,
@@ -39,7 +42,12 @@ pub(super) fn check_levels(
     let own: Vec<_> = own.collect();
     let each = own.iter().flat_map(|(about, level)| {
         let unused = (!used.contains(about.name)).then(|| unused_level_finding(*about, level));
-        [check_missing_borrowing_limit(*about, level), check_can_fall_to_zero_seats(*about, level), check_zero_seat_reject_level(*about, level), unused]
+        [
+            check_missing_borrowing_limit(*about, level),
+            check_can_fall_to_zero_seats(*about, level),
+            check_zero_seat_reject_level(*about, level),
+            unused,
+        ]
     });
     each.chain([check_built_in_levels_lose_seats(configuration, before, &own)]).flatten().collect()
 }

@@ -6,7 +6,7 @@ use api::meta::ObjectMeta;
 use features::Release;
 
 use super::prober::Prober;
-use super::report::{LintedObject, LEVEL, SCHEMA};
+use super::report::{LEVEL, LintedObject, SCHEMA};
 use super::{Finding, Rule, clause, identity, subjects};
 use crate::Entry;
 use crate::configuration::level_name;
@@ -22,13 +22,19 @@ pub(super) fn check_objects(prober: &Prober<'_>, release: Release) -> Vec<Findin
         findings.push(check_unknown_subject_kind(about, &entry.object));
         let originals = bootstrap::flow_schemas_in(release);
         findings.push(check_reverted_by_autoupdate(about, entry, (metadata, spec), originals));
-        findings.push(check_missing_level(prober, about, &entry.object).filter(|_| !entry.is_built_in));
+        findings
+            .push(check_missing_level(prober, about, &entry.object).filter(|_| !entry.is_built_in));
     }
     for (name, entry) in &objects.levels {
         let about = LintedObject { kind: LEVEL, name, origin: entry.origin.as_ref() };
         let object = (&entry.object.metadata, &entry.object.spec);
         findings.push(check_removed_api_version(about));
-        findings.push(check_reverted_by_autoupdate(about, entry, object, bootstrap::priority_levels()));
+        findings.push(check_reverted_by_autoupdate(
+            about,
+            entry,
+            object,
+            bootstrap::priority_levels(),
+        ));
     }
     findings.into_iter().flatten().collect()
 }
@@ -95,7 +101,11 @@ fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
     Some(about.finding(Rule::Reverted, field, message, &fix))
 }
 
-fn check_missing_level(prober: &Prober<'_>, about: LintedObject<'_>, schema: &FlowSchema) -> Option<Finding> {
+fn check_missing_level(
+    prober: &Prober<'_>,
+    about: LintedObject<'_>,
+    schema: &FlowSchema,
+) -> Option<Finding> {
     let (name, level) = (about.name, level_name(schema));
     if prober.configuration.seating.levels().contains_key(level) {
         return None;
@@ -129,7 +139,10 @@ mod tests {
             let mut objects = Objects::bootstrap_in(release);
             objects.add_schema(schema.clone(), None);
             let configuration = Configuration::new(objects, Server::default());
-            check_objects(&Prober::new(&configuration), release).into_iter().map(|it| it.message).collect()
+            check_objects(&Prober::new(&configuration), release)
+                .into_iter()
+                .map(|it| it.message)
+                .collect()
         };
         let reverted = |fate| {
             [format!(

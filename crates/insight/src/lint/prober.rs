@@ -7,7 +7,7 @@ use api::flowcontrol::v1::FlowSchema;
 use auth::User;
 use auth::request_info::RequestInfo;
 
-use super::clause::{SampleRequest, RuleClause};
+use super::clause::{RuleClause, SampleRequest};
 use super::report::{LintedObject, SCHEMA};
 use super::{Witness, identity};
 use crate::configuration::{Classification, level_name};
@@ -99,9 +99,9 @@ impl<'c> Prober<'c> {
             clause.sample_requests(&self.unnamed).map(move |candidate| (user, candidate))
         });
         let probes = candidates.take_while(move |_| self.spend_probe_budget(tries));
-        probes.filter_map(|(user, candidate)| self.classify_sample(user, candidate)).filter(|probe| {
-            probe.info.is_subject_to_flow_control() && clause.matches(&target(&probe.info))
-        })
+        probes.filter_map(|(user, candidate)| self.classify_sample(user, candidate)).filter(
+            |probe| probe.info.is_subject_to_flow_control() && clause.matches(&target(&probe.info)),
+        )
     }
 }
 

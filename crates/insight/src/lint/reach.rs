@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use apf::classify::DistinguisherMethod;
 use api::flowcontrol::v1::FlowSchema;
 
-use super::prober::{Prober, ActiveSchema};
+use super::prober::{ActiveSchema, Prober};
 use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
 use crate::configuration::level_name;
 
@@ -23,7 +23,11 @@ struct ShadowedRule {
 
 /// Adds findings if the FlowSchema or any of its rules is shadowed. Returns whether a request may
 /// reach the FlowSchema.
-pub(super) fn check_reachable(prober: &Prober<'_>, schema: ActiveSchema<'_>, findings: &mut Vec<Finding>) -> bool {
+pub(super) fn check_reachable(
+    prober: &Prober<'_>,
+    schema: ActiveSchema<'_>,
+    findings: &mut Vec<Finding>,
+) -> bool {
     let (mut is_reached, mut shadowed) = (false, Vec::new());
     'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {
         if rule.subjects.iter().any(subjects::has_unknown_kind) {
@@ -47,7 +51,8 @@ pub(super) fn check_reachable(prober: &Prober<'_>, schema: ActiveSchema<'_>, fin
     if is_reached {
         findings.extend(shadowed.into_iter().map(|ShadowedRule { number, by, witness }| {
             let what = format!("rules[{number}] of schema {}", schema.name());
-            shadowed_finding(prober, schema, &format!("spec.rules[{number}]"), &what, &by).with_witness(witness)
+            shadowed_finding(prober, schema, &format!("spec.rules[{number}]"), &what, &by)
+                .with_witness(witness)
         }));
     } else if let Some(first) = shadowed.first() {
         let by = shadowed.iter().flat_map(|rule| &rule.by).copied().collect();
@@ -75,7 +80,8 @@ fn shadowed_finding(
     if earlier().all(|it| has_equivalent_level_and_flows(prober, it, schema)) {
         let message =
             format!("{what} is redundant: its requests reach level {} by {names}", schema.level());
-        let finding = schema.linted_object().finding(Rule::Shadowed, field, message, "none is needed");
+        let finding =
+            schema.linted_object().finding(Rule::Shadowed, field, message, "none is needed");
         return Finding { severity: Severity::Note, ..finding };
     }
     let fix = match earlier().next().map(|first| first.spec.matching_precedence) {
@@ -89,7 +95,11 @@ fn shadowed_finding(
 }
 
 /// Whether `earlier` has the same level as `schema`, and separates flows at least as finely.
-fn has_equivalent_level_and_flows(prober: &Prober<'_>, earlier: &FlowSchema, schema: ActiveSchema<'_>) -> bool {
+fn has_equivalent_level_and_flows(
+    prober: &Prober<'_>,
+    earlier: &FlowSchema,
+    schema: ActiveSchema<'_>,
+) -> bool {
     let level = prober.configuration.seating.levels().get(schema.level());
     let has_flows = level.is_some_and(|level| level.spec.queuing().is_some());
     let [theirs, own] = [earlier, schema.object]

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::{Rule, Severity};
-use crate::text::{count_with_noun, write_line, row, shell_quote, write_table};
+use crate::text::{count_with_noun, row, shell_quote, write_line, write_table};
 use crate::{Origin, Request};
 
 /// The result of linting: the findings, and the seats of each priority level.
@@ -132,7 +132,12 @@ impl Witness {
         let groups = self.groups.iter().filter(|_| needs_groups);
         let groups = groups.filter(|group| *group != auth::user::AUTHENTICATED_GROUP);
         let groups: String = groups.map(|it| format!(" --as-group {}", shell_quote(it))).collect();
-        format!("--as {}{groups} {} {}", shell_quote(&self.user), self.method, shell_quote(&self.uri))
+        format!(
+            "--as {}{groups} {} {}",
+            shell_quote(&self.user),
+            self.method,
+            shell_quote(&self.uri)
+        )
     }
 }
 
@@ -145,7 +150,9 @@ impl fmt::Display for Finding {
         if let Some(witness) = &self.witness {
             write_line(out, &format!("  witness: {}", witness.explain_command_arguments()))?;
             match witness.schema.as_ref().zip(witness.level.as_ref()) {
-                Some((schema, level)) => write_line(out, &format!("  goes to: {schema}, level {level}"))?,
+                Some((schema, level)) => {
+                    write_line(out, &format!("  goes to: {schema}, level {level}"))?
+                }
                 None => write_line(out, "  goes to: no schema; it bypasses flow control")?,
             }
         }
@@ -167,7 +174,10 @@ impl fmt::Display for Report {
         }));
         write_table(out, "<>>>><", &rows)?;
         let count = |severity, noun| {
-            count_with_noun(self.findings.iter().filter(|it| it.severity == severity).count() as u64, noun)
+            count_with_noun(
+                self.findings.iter().filter(|it| it.severity == severity).count() as u64,
+                noun,
+            )
         };
         let (errors, warnings) =
             (count(Severity::Error, "error"), count(Severity::Warning, "warning"));

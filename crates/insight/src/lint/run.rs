@@ -25,7 +25,8 @@ pub fn lint_in(
     let mut ties = ties::PrecedenceTieFinder::new(&prober);
     let mut used_levels = BTreeSet::new();
     for schema in prober.schemas() {
-        let is_reached = schema.is_built_in() || reach::check_reachable(&prober, schema, &mut findings);
+        let is_reached =
+            schema.is_built_in() || reach::check_reachable(&prober, schema, &mut findings);
         if is_reached {
             used_levels.insert(schema.level());
         }

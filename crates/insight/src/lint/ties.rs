@@ -11,7 +11,7 @@ use auth::User;
 use auth::user::ServiceAccountName;
 
 use super::clause::{self, RuleClause};
-use super::prober::{Prober, ActiveSchema};
+use super::prober::{ActiveSchema, Prober};
 use super::{Finding, Rule, identity};
 use crate::request::target;
 
@@ -40,7 +40,8 @@ impl<'c> PrecedenceTieFinder<'c> {
                     let key =
                         (schema.object.spec.matching_precedence, SubjectMatcher::new(subject));
                     let peers = peers.entry(key).or_default();
-                    let clauses = clause::clauses_of_rule(rule).take_while(|_| prober.spend_probe_budget(1));
+                    let clauses =
+                        clause::clauses_of_rule(rule).take_while(|_| prober.spend_probe_budget(1));
                     clauses.for_each(|(_, clause)| peers.add(schema, clause));
                 }
             }
@@ -54,10 +55,12 @@ impl<'c> PrecedenceTieFinder<'c> {
         let (pair, finding) = schema.object.spec.rules.iter().find_map(|rule| {
             identity::sample_users_for_rule(rule, &self.prober.unnamed).iter().find_map(|user| {
                 let precedence = schema.object.spec.matching_precedence;
-                let peers = subjects_matching(user).filter_map(|it| self.peers.get(&(precedence, it)));
+                let peers =
+                    subjects_matching(user).filter_map(|it| self.peers.get(&(precedence, it)));
                 let mut peers = peers.filter(|it| it.levels.iter().any(|it| *it != schema.level()));
                 peers.find_map(|peers| {
-                    clause::clauses_of_rule(rule).find_map(|(_, clause)| self.find_tie(schema, user, &clause, peers))
+                    clause::clauses_of_rule(rule)
+                        .find_map(|(_, clause)| self.find_tie(schema, user, &clause, peers))
                 })
             })
         })?;
@@ -71,7 +74,8 @@ impl<'c> PrecedenceTieFinder<'c> {
         clause: &RuleClause<'c>,
         peers: &ClauseIndex<'c>,
     ) -> Option<((usize, usize), Finding)> {
-        let others = peers.overlap_candidates(clause).take_while(|_| self.prober.spend_probe_budget(1));
+        let others =
+            peers.overlap_candidates(clause).take_while(|_| self.prober.spend_probe_budget(1));
         let mut others = others.filter(|(other, _)| {
             other.level() != schema.level() && !(other.is_built_in() && schema.is_built_in())
         });
@@ -80,10 +84,13 @@ impl<'c> PrecedenceTieFinder<'c> {
             pair.sort_by_key(|schema| schema.position);
             let [winner, loser] = pair;
             let both = clause.intersection(other_clause)?;
-            let probe = self.prober.probe_clause(std::slice::from_ref(user), &both).find(|probe| {
-                let target = target(&probe.info);
-                winner.is_first_match_for(probe) && clause.matches(&target) && other_clause.matches(&target)
-            })?;
+            let probe =
+                self.prober.probe_clause(std::slice::from_ref(user), &both).find(|probe| {
+                    let target = target(&probe.info);
+                    winner.is_first_match_for(probe)
+                        && clause.matches(&target)
+                        && other_clause.matches(&target)
+                })?;
             let finding = tie_finding(winner, loser).with_witness(probe.witness());
             Some(((winner.position, loser.position), finding))
         })
@@ -150,7 +157,8 @@ impl<'c> ClauseIndex<'c> {
         &self,
         clause: &RuleClause<'_>,
     ) -> Box<dyn Iterator<Item = &(ActiveSchema<'c>, RuleClause<'c>)> + '_> {
-        let named = self.by_key.iter().zip(index_keys(clause)).filter(|(_, keys)| !keys.contains(&ALL));
+        let named =
+            self.by_key.iter().zip(index_keys(clause)).filter(|(_, keys)| !keys.contains(&ALL));
         let lists = named.map(|(lists, keys)| {
             keys.into_iter().chain([ALL]).filter_map(|key| lists.get(key)).collect::<Vec<_>>()
         });

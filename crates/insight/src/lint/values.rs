@@ -6,7 +6,7 @@ use api::flowcontrol::v1::{PolicyRulesWithSubjects, ResourcePolicyRule};
 use auth::User;
 
 use super::clause::{self, RuleClause};
-use super::prober::{Prober, ActiveSchema};
+use super::prober::{ActiveSchema, Prober};
 use super::{Finding, Rule, Witness, built_in, identity, subjects};
 
 /// A value in a rule that can never match a request, such as a kind in place of a resource.
@@ -97,25 +97,26 @@ fn guess_plural(kind: &str) -> String {
 /// such rules, such as Fault, can check them.
 #[must_use]
 pub fn impossible_values(rule: &PolicyRulesWithSubjects) -> Vec<Impossible> {
-    let misspelt =
-        check_each_resource_rule(rule, |rule| {
-            let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
-                Some(group_mistake(group)?.to_field_problem("apiGroups", index, group))
-            });
-            let resources =
-                rule.resources.iter().enumerate().filter_map(|(index, it)| {
-                    Some(resource_mistake(it)?.to_field_problem("resources", index, it))
-                });
-            groups.chain(resources).collect()
+    let misspelt = check_each_resource_rule(rule, |rule| {
+        let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
+            Some(group_mistake(group)?.to_field_problem("apiGroups", index, group))
         });
+        let resources = rule.resources.iter().enumerate().filter_map(|(index, it)| {
+            Some(resource_mistake(it)?.to_field_problem("resources", index, it))
+        });
+        groups.chain(resources).collect()
+    });
     values_no_client_sends(rule).chain(misspelt).collect()
 }
 
 /// Finds subjects and resources that the classifier could match, but that no real client sends.
 /// Their findings have no example request.
 fn values_no_client_sends(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = Impossible> {
-    let subjects =
-        rule.subjects.iter().enumerate().filter_map(|(index, it)| subjects::why_unmatchable(index, it));
+    let subjects = rule
+        .subjects
+        .iter()
+        .enumerate()
+        .filter_map(|(index, it)| subjects::why_unmatchable(index, it));
     subjects.chain(check_each_resource_rule(rule, built_in::unmatchable_resources))
 }
 
@@ -131,7 +132,11 @@ fn check_each_resource_rule(
     })
 }
 
-pub(super) fn check_unmatchable_values(prober: &Prober<'_>, schema: ActiveSchema<'_>, findings: &mut Vec<Finding>) {
+pub(super) fn check_unmatchable_values(
+    prober: &Prober<'_>,
+    schema: ActiveSchema<'_>,
+    findings: &mut Vec<Finding>,
+) {
     let mut report = |field: String, what: String, fix: &str, witness: Option<Witness>| {
         let message = format!("schema {}: {what}", schema.name());
         let finding = schema.linted_object().finding(Rule::NeverMatches, &field, message, fix);
@@ -159,7 +164,8 @@ pub(super) fn check_unmatchable_values(prober: &Prober<'_>, schema: ActiveSchema
             }
             for (Impossible { field: place, message, fix }, mended) in mistakes {
                 let mut probes = prober.probe_clause(&users, &mended);
-                let witness = probes.find(|it| !schema.is_first_match_for(it)).map(|probe| probe.witness());
+                let witness =
+                    probes.find(|it| !schema.is_first_match_for(it)).map(|probe| probe.witness());
                 report(format!("{field}.{place}"), message, &fix, witness);
             }
         }
@@ -168,7 +174,9 @@ pub(super) fn check_unmatchable_values(prober: &Prober<'_>, schema: ActiveSchema
 
 /// Finds malformed API groups and resources. Each comes with a copy of the rule in which the
 /// corrected value replaces the faulty list.
-fn mistakes_with_corrected_rules(rule: &ResourcePolicyRule) -> Vec<(Impossible, RuleClause<'static>)> {
+fn mistakes_with_corrected_rules(
+    rule: &ResourcePolicyRule,
+) -> Vec<(Impossible, RuleClause<'static>)> {
     let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
         let mistake = group_mistake(group)?;
         let mended = ResourcePolicyRule { api_groups: vec![mistake.meant.clone()], ..rule.clone() };
@@ -190,7 +198,8 @@ fn why_clause_matches_nothing(
     clause: &RuleClause<'_>,
 ) -> (&'static str, &'static str, Option<Witness>) {
     let candidate = clause.sample_requests(&prober.unnamed).next();
-    let meant = users.first().zip(candidate).and_then(|(user, it)| prober.classify_sample(user, it));
+    let meant =
+        users.first().zip(candidate).and_then(|(user, it)| prober.classify_sample(user, it));
     let info = meant.as_ref().map(|probe| &probe.info);
     let (why, fix) = match clause {
         _ if info.is_some_and(|info| !info.is_subject_to_flow_control()) => {
@@ -202,10 +211,14 @@ fn why_clause_matches_nothing(
         RuleClause::Path(rule) if !is_all(&rule.verbs) => {
             ("the verb of a path is its HTTP method", "use the verb get, or \"*\"")
         }
-        RuleClause::Resource(rule) if rule.resources.iter().all(|it| it.starts_with("namespaces")) => (
-            "a named Namespace counts as in itself, and all of them as in the cluster's scope",
-            "set both clusterScope: true and namespaces",
-        ),
+        RuleClause::Resource(rule)
+            if rule.resources.iter().all(|it| it.starts_with("namespaces")) =>
+        {
+            (
+                "a named Namespace counts as in itself, and all of them as in the cluster's scope",
+                "set both clusterScope: true and namespaces",
+            )
+        }
         _ => ("no request has these verbs for these resources", "correct the verbs, or remove it"),
     };
     (why, fix, meant.map(|probe| probe.witness()))

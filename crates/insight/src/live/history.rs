@@ -32,7 +32,11 @@ impl LevelHistory {
 
     /// Sets the mean wait of the points since the last scrape, and the limit of the newest point.
     /// The 429s are spread over the seconds since the last scrape of the same server.
-    pub(super) fn record_scrape(&mut self, limit: f64, ScrapeDelta { seconds, rejected, mean_wait }: ScrapeDelta) {
+    pub(super) fn record_scrape(
+        &mut self,
+        limit: f64,
+        ScrapeDelta { seconds, rejected, mean_wait }: ScrapeDelta,
+    ) {
         let seconds = seconds.max(1).min(self.points.len() as u64);
         for (age, point) in (0..seconds).zip(self.points.iter_mut().rev()) {
             point.rejected += rejected / seconds + u64::from(age < rejected % seconds);

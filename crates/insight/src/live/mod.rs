@@ -15,8 +15,8 @@ use api::json::Fields as _;
 use features::Release;
 use serde_json::Value;
 
-pub(crate) use self::flows::FlowUsage;
 use self::flows::FlowSamples;
+pub(crate) use self::flows::FlowUsage;
 use self::history::LevelHistory;
 use self::servers::ScrapedServers;
 use crate::lint::run::lint_in;
@@ -162,7 +162,8 @@ impl Monitor {
                 self.server_changed = Some(now);
             }
             rejections.push((row.level.clone(), row.rejected.saturating_sub(known)));
-            let level = LevelState { row, history: history.unwrap_or_default(), ..LevelState::default() };
+            let level =
+                LevelState { row, history: history.unwrap_or_default(), ..LevelState::default() };
             self.levels.insert(level.row.level.clone(), level);
         }
         self.record_seats_and_waits(queues, &requests);

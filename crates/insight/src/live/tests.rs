@@ -134,7 +134,10 @@ fn heaviest_users_are_listed_even_if_flows_are_by_namespace() {
         + &row("list, /api/v1/pods, pods, ").repeat(2)
         + &row(&format!("get, {DUMPS}dump_requests, , "));
     let mut monitor = Monitor::default();
-    monitor.sample(100, Sample { senders: SenderRow::read(&requests).unwrap(), ..dumps_with_rejections(0) });
+    monitor.sample(
+        100,
+        Sample { senders: SenderRow::read(&requests).unwrap(), ..dumps_with_rejections(0) },
+    );
     let [only] = &monitor.heaviest_users(5)[..] else { panic!("not one row") };
     assert_eq!(
         (only.key.each_ref().map(String::as_str), only.now.seats),

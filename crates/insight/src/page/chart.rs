@@ -69,7 +69,8 @@ pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String>
         let most = values.fold(0.0, f64::max);
         for (html, timeline) in charts.iter_mut().zip(timelines) {
             if most > 0.0 || measure.has_limit {
-                *html += &Chart { measure, timeline, time, top: axis_maximum(most) }.render_figure();
+                *html +=
+                    &Chart { measure, timeline, time, top: axis_maximum(most) }.render_figure();
             }
         }
     }

@@ -123,7 +123,10 @@ fn render_omitted_count(all: usize, shown: usize, noun: &str) -> String {
     match all.saturating_sub(shown) {
         0 => String::new(),
         more => {
-            format!("<p class=\"note\">{} in the JSON report.</p>\n", count_with_noun(more as u64, noun))
+            format!(
+                "<p class=\"note\">{} in the JSON report.</p>\n",
+                count_with_noun(more as u64, noun)
+            )
         }
     }
 }
@@ -224,8 +227,12 @@ fn render_flows(forecast: &Forecast) -> String {
             let class = match column {
                 _ if jails.contains(flow.level.as_str()) => "same",
                 ("429s", "new") => comparison_css_class(base.rejected as f64, new.rejected as f64),
-                ("median wait", "new") => comparison_css_class(base.median_wait_seconds, new.median_wait_seconds),
-                ("p99 wait", "new") => comparison_css_class(base.p99_wait_seconds, new.p99_wait_seconds),
+                ("median wait", "new") => {
+                    comparison_css_class(base.median_wait_seconds, new.median_wait_seconds)
+                }
+                ("p99 wait", "new") => {
+                    comparison_css_class(base.p99_wait_seconds, new.p99_wait_seconds)
+                }
                 _ => "same",
             };
             format!("<td class=\"{class}\">{}</td>", escape(&cell))

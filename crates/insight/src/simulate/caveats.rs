@@ -22,7 +22,11 @@ const BORROWING: &str =
 /// Returns a warning if the replay of the base configuration disagrees with the logs about the
 /// number of 429s, and another if it disagrees about FlowSchemas. `replayed` is the replay's number
 /// of 429s.
-pub(super) fn replay_mismatch_warnings(trace: &Trace, base: &RoutingPlan<'_>, replayed: u64) -> Vec<String> {
+pub(super) fn replay_mismatch_warnings(
+    trace: &Trace,
+    base: &RoutingPlan<'_>,
+    replayed: u64,
+) -> Vec<String> {
     let logged: u64 = logged_rejections(trace).iter().sum();
     let rejections = (logged.abs_diff(replayed) > FEW_REJECTIONS.max(logged / 5)).then(|| {
         let hint = cancelled_requests_hint(trace, base, logged.saturating_sub(replayed));
@@ -84,7 +88,9 @@ pub(super) fn metrics_mismatch_warning(base: &RoutingPlan<'_>) -> Option<String>
 }
 
 pub(super) fn request_limit_warning(runs: &ComparedRuns<'_>) -> Option<String> {
-    let (_, run) = [&runs.base, runs.new_or_base()].into_iter().find(|(_, run)| run.exceeded_request_limit())?;
+    let (_, run) = [&runs.base, runs.new_or_base()]
+        .into_iter()
+        .find(|(_, run)| run.exceeded_request_limit())?;
     Some(format!(
         "the simulation stopped after {} requests, because workers would send far more than in \
          the log. Take a shorter log.",
@@ -97,7 +103,8 @@ pub(super) fn request_limit_warning(runs: &ComparedRuns<'_>) -> Option<String> {
 pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
     let shape = |class: &usize| &plan.classes[*class].shape;
-    let resources = group_classes_by(plan, |it| (&plan.classes[it].user.name, &shape(&it).resource));
+    let resources =
+        group_classes_by(plan, |it| (&plan.classes[it].user.name, &shape(&it).resource));
     let informers = resources.values().filter(|classes| {
         let outcomes = |run: &RunResults, verb: &str| {
             run.outcomes(&Vec::from_iter(
@@ -126,7 +133,10 @@ pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String>
 
 /// Warns of clients that start a burst when the previous one ends. A new configuration would shift
 /// these bursts, but the replay keeps their logged times.
-pub(super) fn dependent_bursts_warning(habits: &InferredClients, runs: &ComparedRuns<'_>) -> Option<String> {
+pub(super) fn dependent_bursts_warning(
+    habits: &InferredClients,
+    runs: &ComparedRuns<'_>,
+) -> Option<String> {
     let (plan, new) = runs.new.as_ref()?;
     let classes = Vec::from_iter(habits.classes_with_dependent_bursts());
     (new.outcomes(&classes).rejected > FEW_REJECTIONS.max(new.rejected() / 10)).then(|| {

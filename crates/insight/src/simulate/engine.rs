@@ -12,7 +12,7 @@ use apf::seating::Seating;
 
 use super::backoff::RetryAfterState;
 use super::clients::ClientScheduler;
-use super::plan::{SimulatedRequest, RoutingPlan};
+use super::plan::{RoutingPlan, SimulatedRequest};
 use super::slowdown::ExecutingRequests;
 use super::tally::RunResults;
 
@@ -73,8 +73,17 @@ pub(super) fn simulate_server(
     run.timeline.start_server(seating.levels().values().map(|level| level.current));
     let backoffs = vec![backoff; seating.levels().len()];
     let events = BinaryHeap::new();
-    let mut engine =
-        ServerSimulator { plan, traffic, backoffs, processor, seating, levels, events, now: 0, run };
+    let mut engine = ServerSimulator {
+        plan,
+        traffic,
+        backoffs,
+        processor,
+        seating,
+        levels,
+        events,
+        now: 0,
+        run,
+    };
     let mut adjustment = FIRST_ADJUSTMENT;
     while !engine.run.exceeded_request_limit() {
         let event = engine.events.peek().map(|Reverse((at, _))| *at);
@@ -117,7 +126,8 @@ impl ServerSimulator<'_, '_> {
             Level::new(moment_from_micros(adjusted), configuration)
         });
         let (work, hash) = (self.plan.work_estimate(&job), route.placed.route.flow_hash);
-        let (data, mut effects) = (InFlightRequest { job, worker, arrived: self.now }, Effects::new());
+        let (data, mut effects) =
+            (InFlightRequest { job, worker, arrived: self.now }, Effects::new());
         match level.arrive(now, Arrival { work, hash, data }, &mut effects) {
             Arrived::Executing(_) => {}
             Arrived::Queued(id) => {
@@ -142,7 +152,8 @@ impl ServerSimulator<'_, '_> {
                     self.run.finish(active.job.class, self.now, latency);
                 }
                 if let Finished::Lingering { until } = level.finish(now, id, &mut effects) {
-                    self.events.push(Reverse((moment_to_micros(until), Event::FreeLingeringSeats(index))));
+                    self.events
+                        .push(Reverse((moment_to_micros(until), Event::FreeLingeringSeats(index))));
                 }
             }
             Event::FreeLingeringSeats(_) => level.advance(now, &mut effects),
@@ -173,7 +184,12 @@ impl ServerSimulator<'_, '_> {
         }
     }
 
-    fn reject(&mut self, index: usize, InFlightRequest { job, worker, .. }: InFlightRequest, reason: RejectReason) {
+    fn reject(
+        &mut self,
+        index: usize,
+        InFlightRequest { job, worker, .. }: InFlightRequest,
+        reason: RejectReason,
+    ) {
         self.traffic.on_rejected(self.now, worker, self.backoffs[index].reject(self.now));
         self.run.tallies[job.class as usize].reject(reason);
         self.run.timeline.reject(index, self.now);

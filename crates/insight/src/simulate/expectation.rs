@@ -56,7 +56,9 @@ impl FromStr for Expectation {
                 ["rejected", "median", "p99"].iter().any(|it| term.trim().starts_with(it));
             match is_bound || term.contains(['<', '>']) {
                 true => {
-                    bounds.push(OutcomeBound::parse(term).ok_or_else(|| SyntaxError::Bound(term.into()))?);
+                    bounds.push(
+                        OutcomeBound::parse(term).ok_or_else(|| SyntaxError::Bound(term.into()))?,
+                    );
                 }
                 false => selector.add_term(term)?,
             }
@@ -69,7 +71,11 @@ impl FromStr for Expectation {
 }
 
 impl Expectation {
-    pub(super) fn evaluate(&self, plan: &RoutingPlan<'_>, run: &RunResults) -> Result<Judged, Error> {
+    pub(super) fn evaluate(
+        &self,
+        plan: &RoutingPlan<'_>,
+        run: &RunResults,
+    ) -> Result<Judged, Error> {
         let outcomes = run.outcomes(&self.selector.matching_classes(plan, &self.text)?);
         let (met, found): (Vec<_>, Vec<_>) =
             self.bounds.iter().map(|it| it.evaluate(&outcomes)).unzip();

@@ -28,10 +28,10 @@ mod timeline;
 mod workload;
 
 use self::backoff::RetryAfterState;
-use self::slowdown::{ServiceTimeEstimate, ExecutingRequests, SlowdownModel};
+use self::slowdown::{ExecutingRequests, ServiceTimeEstimate, SlowdownModel};
 use self::summary::ComparedRuns;
 use self::tally::RunResults;
-use crate::trace::{RequestClass, REQUESTS_MAX, Trace};
+use crate::trace::{REQUESTS_MAX, RequestClass, Trace};
 use crate::{Configuration, Metrics};
 pub(crate) use caveats::seat_usage_caveats;
 pub use expectation::{Expectation, Judged};
@@ -65,7 +65,11 @@ pub struct Simulation<'a> {
 }
 
 impl<'a> Simulation<'a> {
-    fn routing_plans(&self, metrics: &'a Metrics, classes: &'a [RequestClass]) -> (RoutingPlan<'a>, Option<RoutingPlan<'a>>) {
+    fn routing_plans(
+        &self,
+        metrics: &'a Metrics,
+        classes: &'a [RequestClass],
+    ) -> (RoutingPlan<'a>, Option<RoutingPlan<'a>>) {
         let plan = |configuration| RoutingPlan::new(configuration, metrics, classes);
         (plan(self.base), self.new.map(plan))
     }
@@ -116,7 +120,8 @@ fn run_workload<T>(
 ) -> Result<T, Error> {
     let metrics = workload.override_object_metrics(simulation.metrics);
     let (base, new) = simulation.routing_plans(&metrics, &workload.classes);
-    let factors = selector::scale_factors_by_class(simulation.scales, new.as_ref().unwrap_or(&base))?;
+    let factors =
+        selector::scale_factors_by_class(simulation.scales, new.as_ref().unwrap_or(&base))?;
     let runs = run_base_and_new(&base, new.as_ref(), |plan, estimate| {
         let clients = workload.clients(&metrics, factors.as_deref(), simulation.seed)?;
         let (slowdown, mut run) =
@@ -139,8 +144,9 @@ fn run_base_and_new<'p>(
     new: Option<&'p RoutingPlan<'p>>,
     run: impl Fn(&'p RoutingPlan<'p>, ServiceTimeEstimate) -> Result<RunResults, Error>,
 ) -> Result<ComparedRuns<'p>, Error> {
-    let rejected =
-        |stretch| run(new.unwrap_or(base), ServiceTimeEstimate::Likely(stretch)).map(|run| run.rejected());
+    let rejected = |stretch| {
+        run(new.unwrap_or(base), ServiceTimeEstimate::Likely(stretch)).map(|run| run.rejected())
+    };
     let sensitivity =
         Sensitivity { shorter: rejected(SENSITIVITY[0])?, longer: rejected(SENSITIVITY[1])? };
     let new = new.map(|new| Ok((new, run(new, ServiceTimeEstimate::LIKELY)?))).transpose()?;

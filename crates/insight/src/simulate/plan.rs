@@ -8,7 +8,7 @@
 use apf::estimate::WorkEstimate;
 
 use crate::configuration::Classification;
-use crate::trace::{RequestClass, LoggedRequest, SECOND};
+use crate::trace::{LoggedRequest, RequestClass, SECOND};
 use crate::{Configuration, Metrics};
 
 pub(crate) struct RoutingPlan<'a> {

@@ -3,13 +3,13 @@
 
 use std::collections::VecDeque;
 
-use super::habits::{InferredClients, ClientAssumptions};
+use super::habits::{ClientAssumptions, InferredClients};
 use super::plan::RoutingPlan;
 use super::service::{self, InferredServiceTimes};
-use super::slowdown::{ServiceTimeEstimate, ExecutingRequests};
+use super::slowdown::{ExecutingRequests, ServiceTimeEstimate};
 use super::summary::ComparedRuns;
 use super::tally::RunResults;
-use super::{Error, Outcomes, Report, Simulation, caveats, run_base_and_new, engine, selector};
+use super::{Error, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector};
 use crate::trace::{REQUESTS_MAX, Trace};
 
 /// Workers that hardly pause can send without bound. A run stops after `GROWTH_MAX` times the
@@ -43,7 +43,9 @@ impl<'t> LogReplayer<'t> {
         plan: &RoutingPlan<'_>,
         likely: &RunResults,
     ) -> impl Iterator<Item = (ClientAssumptions, RunResults)> {
-        let mut pending = VecDeque::from(self.habits.alternative_assumptions(ClientAssumptions::default(), likely));
+        let mut pending = VecDeque::from(
+            self.habits.alternative_assumptions(ClientAssumptions::default(), likely),
+        );
         std::iter::from_fn(move || {
             let reading = pending.pop_front()?;
             let run = self.run_with_assumptions(plan, ServiceTimeEstimate::LIKELY, reading);
@@ -54,16 +56,31 @@ impl<'t> LogReplayer<'t> {
 
     /// Simulates twice: with the longest and then the shortest service times that are consistent
     /// with the log.
-    pub(super) fn run_extreme_service_times(&self, plan: &RoutingPlan<'_>) -> impl Iterator<Item = RunResults> {
-        [ServiceTimeEstimate::Long, ServiceTimeEstimate::Short].into_iter().map(move |estimate| self.run(plan, estimate))
+    pub(super) fn run_extreme_service_times(
+        &self,
+        plan: &RoutingPlan<'_>,
+    ) -> impl Iterator<Item = RunResults> {
+        [ServiceTimeEstimate::Long, ServiceTimeEstimate::Short]
+            .into_iter()
+            .map(move |estimate| self.run(plan, estimate))
     }
 
     /// Simulates each server separately, because servers share no seats.
-    fn run_with_assumptions(&self, plan: &RoutingPlan<'_>, estimate: ServiceTimeEstimate, reading: ClientAssumptions) -> RunResults {
+    fn run_with_assumptions(
+        &self,
+        plan: &RoutingPlan<'_>,
+        estimate: ServiceTimeEstimate,
+        reading: ClientAssumptions,
+    ) -> RunResults {
         let most = REQUESTS_MAX.min(GROWTH_MAX * self.habits.call_count()) + SPARE_REQUESTS;
         let mut run = RunResults::new(plan, self.trace.span, most);
         for traffic in self.habits.clients(reading) {
-            engine::simulate_server(plan, traffic, ExecutingRequests::new(&self.inferred.slowdown, estimate), &mut run);
+            engine::simulate_server(
+                plan,
+                traffic,
+                ExecutingRequests::new(&self.inferred.slowdown, estimate),
+                &mut run,
+            );
         }
         run
     }
@@ -86,14 +103,19 @@ impl<'t> LogReplayer<'t> {
         new: Option<&'p RoutingPlan<'p>>,
     ) -> Result<(ComparedRuns<'p>, Report), Error> {
         let mut unscaled = None;
-        if let Some(factors) = selector::scale_factors_by_class(simulation.scales, new.unwrap_or(base))? {
+        if let Some(factors) =
+            selector::scale_factors_by_class(simulation.scales, new.unwrap_or(base))?
+        {
             unscaled = Some(self.run(base, ServiceTimeEstimate::LIKELY).rejected());
             self.habits.scale(&factors, &mut self.random)?;
         }
         let runs = run_base_and_new(base, new, |plan, estimate| Ok(self.run(plan, estimate)))?;
         let mut report = runs.report(Some(self.trace), simulation.expectations)?;
-        report.distrust =
-            caveats::replay_mismatch_warnings(self.trace, base, unscaled.unwrap_or(report.total.base.rejected));
+        report.distrust = caveats::replay_mismatch_warnings(
+            self.trace,
+            base,
+            unscaled.unwrap_or(report.total.base.rejected),
+        );
         report.distrust.extend(caveats::request_limit_warning(&runs));
         report.distrust.extend(self.trace.untimed_streaming_lists_warning(base.configuration));
         report.limits = caveats::log_replay_caveats(&self.habits, base, &self.inferred.sources);

@@ -56,7 +56,11 @@ impl Selector {
 
     /// Returns the indexes of the matching request classes. Fails with an error that quotes `text`
     /// if none matches.
-    pub(super) fn matching_classes(&self, plan: &RoutingPlan<'_>, text: &str) -> Result<Vec<usize>, Error> {
+    pub(super) fn matching_classes(
+        &self,
+        plan: &RoutingPlan<'_>,
+        text: &str,
+    ) -> Result<Vec<usize>, Error> {
         let selects = |number: &usize| {
             let (class, placed) = (&plan.classes[*number], plan.routes[*number].placed);
             self.0.iter().all(|(key, value)| match key {
@@ -96,10 +100,16 @@ impl FromStr for Scale {
 }
 
 /// Returns the traffic multiplier of each request class; `None` if `scales` is empty.
-pub(super) fn scale_factors_by_class(scales: &[Scale], plan: &RoutingPlan<'_>) -> Result<Option<Vec<f64>>, Error> {
+pub(super) fn scale_factors_by_class(
+    scales: &[Scale],
+    plan: &RoutingPlan<'_>,
+) -> Result<Option<Vec<f64>>, Error> {
     let mut factors = vec![1.0; plan.classes.len()];
     for Scale { text, selector, factor } in scales {
-        selector.matching_classes(plan, text)?.into_iter().for_each(|class| factors[class] *= factor);
+        selector
+            .matching_classes(plan, text)?
+            .into_iter()
+            .for_each(|class| factors[class] *= factor);
     }
     Ok((!scales.is_empty()).then_some(factors))
 }

@@ -85,14 +85,17 @@ impl<'p> ComparedRuns<'p> {
         let flows = group_classes_by(self.base.0, |class| self.flow_key(class));
         let rows = flows.iter().map(|(key, classes)| self.flow_row(*key, classes, logged));
         let mut rows: Vec<_> = rows.filter(|row| row.base.requests > 0).collect();
-        rows.sort_by_key(|row| worst_first_sort_key([Some(row.base), row.new], row.logged_rejected));
+        rows.sort_by_key(|row| {
+            worst_first_sort_key([Some(row.base), row.new], row.logged_rejected)
+        });
         rows
     }
 
     fn levels(&self) -> Vec<LevelRow> {
         let mut levels: BTreeMap<&str, [Option<Outcomes>; 2]> = BTreeMap::new();
         for (side, (plan, run)) in [&self.base].into_iter().chain(&self.new).enumerate() {
-            for (level, classes) in group_classes_by(plan, |class| plan.routes[class].placed.level_name())
+            for (level, classes) in
+                group_classes_by(plan, |class| plan.routes[class].placed.level_name())
             {
                 let outcomes = run.outcomes(&classes);
                 if outcomes.requests > 0 {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{FlowRow, Forecast, LevelTimeline, Outcomes, Report};
-use crate::text::{count_with_noun, row, format_seconds, write_table};
+use crate::text::{count_with_noun, format_seconds, row, write_table};
 
 /// How many flows are listed, unless the format is `{:#}`.
 const FLOWS: usize = 20;
@@ -24,7 +24,10 @@ impl Report {
             let used: Vec<_> = used.map(|(count, source)| format!("{count} {source}")).collect();
             format!("service times: {}", used.join(", "))
         });
-        service_times.into_iter().chain(self.log.iter().flat_map(|log| log.notes_on_input())).collect()
+        service_times
+            .into_iter()
+            .chain(self.log.iter().flat_map(|log| log.notes_on_input()))
+            .collect()
     }
 
     /// The column headings for [`FlowRow::cells`], each as (heading, subheading), such as
@@ -110,7 +113,12 @@ impl Report {
         for level in &self.levels {
             let sides = [("base", level.base, &*self.timelines.base), ("new", level.new, new)];
             rows.extend(sides.into_iter().filter_map(|(side, outcomes, timelines)| {
-                Some(row![level.level, side, format_seat_limit_range(timelines, &level.level), outcomes?.format_rejection_reasons()])
+                Some(row![
+                    level.level,
+                    side,
+                    format_seat_limit_range(timelines, &level.level),
+                    outcomes?.format_rejection_reasons()
+                ])
             }));
         }
         write_table(out, "<<><", &rows)

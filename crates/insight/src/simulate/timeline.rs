@@ -118,11 +118,14 @@ impl TimelineRecorder {
 
     pub(super) fn set_totals(&mut self, level: usize, now: u64, totals: &Totals) {
         let (seats, waiting) = (totals.seats_in_use as f64, totals.waiting as f64);
-        self.update_level_state(level, now, |state| (state.seats, state.waiting) = (seats, waiting));
+        self.update_level_state(level, now, |state| {
+            (state.seats, state.waiting) = (seats, waiting)
+        });
     }
 
     pub(super) fn reject(&mut self, level: usize, now: u64) {
-        if let Some(LevelRecording { timeline: LevelTimeline { points, .. }, .. }) = &mut self.tracks[level]
+        if let Some(LevelRecording { timeline: LevelTimeline { points, .. }, .. }) =
+            &mut self.tracks[level]
         {
             let last = points.len() - 1;
             points[last.min((now / self.step) as usize)].rejected += 1;
@@ -130,7 +133,9 @@ impl TimelineRecorder {
     }
 
     fn update_level_state(&mut self, level: usize, now: u64, change: impl FnOnce(&mut Point)) {
-        let Some(LevelRecording { timeline, state, since }) = &mut self.tracks[level] else { return };
+        let Some(LevelRecording { timeline, state, since }) = &mut self.tracks[level] else {
+            return;
+        };
         let (now, last) = (now.min(self.end), timeline.points.len() as u64 - 1);
         while *since < now {
             let index = last.min(*since / self.step);

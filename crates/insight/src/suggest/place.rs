@@ -11,7 +11,7 @@ use api::flowcontrol::v1::FlowSchema;
 use auth::user::ServiceAccountName;
 
 use super::draft::{LEADER_ELECTION, LEASE_VERBS, lease_schema_name};
-use super::{SuggestionDraft, Error, Goal};
+use super::{Error, Goal, SuggestionDraft};
 use crate::Configuration;
 use crate::configuration::level_name;
 use crate::request::user_with_implied_groups;

@@ -4,9 +4,9 @@
 //! ranked by the 429s and the p99 wait of those who should benefit: the protected user, or everyone
 //! but the throttled user. The remaining users' 429s break ties.
 
-use super::{SuggestionDraft, Error, Goal};
+use super::{Error, Goal, SuggestionDraft};
 use crate::Configuration;
-use crate::simulate::{Outcomes, RoutingPlan, LogReplayer, Simulation};
+use crate::simulate::{LogReplayer, Outcomes, RoutingPlan, Simulation};
 use crate::trace::Trace;
 
 /// The values of `nominalConcurrencyShares` to try. A throttled user gets no more shares than the
@@ -42,7 +42,11 @@ fn candidate_shares(draft: &SuggestionDraft<'_>) -> Result<Vec<(u32, Configurati
 }
 
 pub(super) fn default_shares(draft: &SuggestionDraft<'_>) -> Result<u32, Error> {
-    Ok(candidate_shares(draft)?.iter().take(DEFAULT + 1).next_back().map_or(1, |(shares, _)| *shares))
+    Ok(candidate_shares(draft)?
+        .iter()
+        .take(DEFAULT + 1)
+        .next_back()
+        .map_or(1, |(shares, _)| *shares))
 }
 
 /// Returns the fewest shares that give the best simulated result for the users who should benefit.

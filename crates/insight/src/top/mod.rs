@@ -86,7 +86,10 @@ pub fn log(
     top.limits.extend(trace.untimed_watches_warning(configuration));
     top.limits.extend(trace.averaged_streaming_lists_warning(configuration));
     match top.total.requests {
-        0 => Err(QueryError::Empty(timestamp_at_offset(trace, 0), timestamp_at_offset(trace, trace.span))),
+        0 => Err(QueryError::Empty(
+            timestamp_at_offset(trace, 0),
+            timestamp_at_offset(trace, trace.span),
+        )),
         _ => Ok(top),
     }
 }
@@ -110,7 +113,8 @@ pub(crate) fn aggregate_requests(
     });
     let row_of: Vec<usize> = row_of.collect();
     let mut sums: Vec<_> = numbers.iter().map(|_| RowTotals::default()).collect();
-    let (window, mut total, mut span) = (query.time_window(trace), RowTotals::default(), (u64::MAX, 0));
+    let (window, mut total, mut span) =
+        (query.time_window(trace), RowTotals::default(), (u64::MAX, 0));
     let requests = || trace.servers.iter().flat_map(|server| &server.requests);
     for (request, &service) in requests().zip(executed.iter().flatten()) {
         if !window.contains(&request.arrival.cast_signed()) {

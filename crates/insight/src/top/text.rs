@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Row, Top};
-use crate::text::{count_with_noun, write_line, row, format_seconds, write_table};
+use crate::text::{count_with_noun, format_seconds, row, write_line, write_table};
 
 /// How many rows are listed, unless the format is `{:#}`.
 const ROWS: usize = 20;

@@ -12,9 +12,12 @@ use indexmap::{IndexMap, IndexSet};
 
 use super::server_log::ServerLog;
 use super::servers::{self, LogSource};
-use super::{ServiceTimeSource, RequestClass, LoggedRequest, Outcome, Reading, SECOND, RequestShape, Trace, watchers};
+use super::{
+    LoggedRequest, Outcome, Reading, RequestClass, RequestShape, SECOND, ServiceTimeSource, Trace,
+    watchers,
+};
 use crate::Metrics;
-use crate::request::{user_with_implied_groups, http_method_for_verb, parse_request};
+use crate::request::{http_method_for_verb, parse_request, user_with_implied_groups};
 
 /// The maximum number of requests in a trace or a simulation.
 pub const REQUESTS_MAX: usize = 20_000_000;
@@ -107,7 +110,12 @@ impl Builder {
 
     /// Reads one file of an archive. Skips unrelated files, such as other API servers' logs in
     /// OpenShift's must-gather.
-    fn read_archive_member(&mut self, archive: &str, path: &str, input: &mut dyn Read) -> io::Result<()> {
+    fn read_archive_member(
+        &mut self,
+        archive: &str,
+        path: &str,
+        input: &mut dyn Read,
+    ) -> io::Result<()> {
         let name = path.rsplit('/').next().unwrap_or(path);
         let folder = path.split_once("audit_logs/").and_then(|(_, rest)| rest.split_once('/'));
         let is_of_another = |folder: &str| {
@@ -155,8 +163,9 @@ impl Builder {
         let all = || servers.iter().flat_map(|server| &server.requests);
         // If only a watch's final event is logged, the watch began before the log did. Ignore it
         // when looking for the log's start time.
-        let is_timed =
-            |it: &&LoggedRequest| it.duration.is_some() || !classes[it.class as usize].shape.is_watch();
+        let is_timed = |it: &&LoggedRequest| {
+            it.duration.is_some() || !classes[it.class as usize].shape.is_watch()
+        };
         let start = all().filter(is_timed).map(|request| request.arrival).min();
         let start = start.or_else(|| all().map(|request| request.arrival).min());
         let Some(start) = start else { return Err(TraceError::Empty(self.reading)) };
@@ -170,7 +179,9 @@ impl Builder {
             server.requests.iter_mut().for_each(|request| request.arrival -= start);
         }
         let logged_schemas = match self.server_log {
-            Some(log) => log.annotate_requests(&mut servers, &classes).ok_or(TraceError::UnrelatedServerLog)?,
+            Some(log) => log
+                .annotate_requests(&mut servers, &classes)
+                .ok_or(TraceError::UnrelatedServerLog)?,
             None => Vec::new(),
         };
         let (start, reading) = (start.cast_signed(), self.reading);
@@ -187,7 +198,10 @@ impl Builder {
                 User::new(record.user).with_groups(groups())
             } else {
                 let given = self.groups.iter().filter(|(user, _)| user == record.user);
-                user_with_implied_groups(record.user, &given.map(|(_, group)| group.clone()).collect::<Vec<_>>())
+                user_with_implied_groups(
+                    record.user,
+                    &given.map(|(_, group)| group.clone()).collect::<Vec<_>>(),
+                )
             };
             self.users.insert_full(self.key.clone(), Arc::new(user)).0
         })
@@ -247,7 +261,11 @@ impl Sink for Builder {
             class: self.intern_class(record, shape, agent),
             duration,
             service: service.unwrap_or_default(),
-            basis: if service.is_some() { ServiceTimeSource::Annotation } else { ServiceTimeSource::Unknown },
+            basis: if service.is_some() {
+                ServiceTimeSource::Annotation
+            } else {
+                ServiceTimeSource::Unknown
+            },
             name,
             watch,
             client: stable_hash(&(record.user, record.source)) as u16,
@@ -259,7 +277,8 @@ impl Sink for Builder {
         let unnamed = if record.groups.is_none() { "" } else { &self.server_of_file };
         // In the output of `grep`, each line is prefixed with its file's name. Derive the server
         // from that name.
-        let grepped = record.server.filter(|name| name.contains(".log")).map(servers::server_name_from_path);
+        let grepped =
+            record.server.filter(|name| name.contains(".log")).map(servers::server_name_from_path);
         let name = grepped.as_deref().or(record.server).unwrap_or(unnamed);
         let index = self.servers.get_index_of(name).unwrap_or_else(|| {
             self.servers.insert_full(name.to_owned(), LogSource::new(record.server.is_some())).0

@@ -54,7 +54,11 @@ impl RequestShape {
         let node = is_watch.then(|| info.required_field("spec.nodeName")).flatten();
         Self {
             timeout: timeout_parameter(&info, query),
-            query: if is_watch || info.verb == "list" { normalize_list_query(query) } else { String::new() },
+            query: if is_watch || info.verb == "list" {
+                normalize_list_query(query)
+            } else {
+                String::new()
+            },
             is_of_one_node: node.is_some_and(|node| !node.is_empty()),
             has_name: !info.name.is_empty(),
             verb: info.verb,

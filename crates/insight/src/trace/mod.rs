@@ -107,10 +107,16 @@ impl Reading {
     /// Notes for the user about skipped and incomplete records.
     pub(crate) fn notes_on_input(&self) -> Vec<String> {
         let unreadable = self.first_unreadable.iter().map(|first| {
-            format!("{}; the first is {first}", count_with_noun(self.unreadable, "unreadable record"))
+            format!(
+                "{}; the first is {first}",
+                count_with_noun(self.unreadable, "unreadable record")
+            )
         });
         let bypassed = (self.bypassed > 0).then(|| {
-            format!("{} of requests that never reach flow control", count_with_noun(self.bypassed, "event"))
+            format!(
+                "{} of requests that never reach flow control",
+                count_with_noun(self.bypassed, "event")
+            )
         });
         let groups = (self.without_groups > 0).then(|| {
             "the log has no groups: they follow from the users' names and --groups".to_owned()

@@ -8,7 +8,7 @@ use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
 use super::builder::{REQUESTS_MAX, stable_hash};
-use super::{ServiceTimeSource, RequestClass, Outcome, ServerTrace};
+use super::{Outcome, RequestClass, ServerTrace, ServiceTimeSource};
 
 #[derive(Default)]
 pub(super) struct ServerLog {
@@ -50,7 +50,9 @@ impl ServerLog {
             id: stable_hash(id),
             service: nanos.and_then(|nanos| u32::try_from(nanos.ok()? / 1000).ok()),
             schema: u16::try_from(number + 1).unwrap_or(0),
-            seats: last_field_value(line, "apf_iseats").and_then(|seats| seats.parse().ok()).unwrap_or(0),
+            seats: last_field_value(line, "apf_iseats")
+                .and_then(|seats| seats.parse().ok())
+                .unwrap_or(0),
         })
     }
 

@@ -76,10 +76,11 @@ pub(super) fn group_by_server(
 ) -> Result<Vec<ServerTrace>, TraceError> {
     let named = sources.iter().filter(|(_, source)| source.is_named_by_envelope).count();
     let are_as_said = count.map(usize::from) == Some(sources.len());
-    let (whole, parts): (Vec<_>, Vec<_>) = sources
-        .into_iter()
-        .partition(|(name, it)| are_as_said || it.is_named_by_envelope || is_apiserver_audit_file(name));
-    let all = merge_overlapping_files(whole.into_iter().chain(merge_consecutive_files(parts)).collect());
+    let (whole, parts): (Vec<_>, Vec<_>) = sources.into_iter().partition(|(name, it)| {
+        are_as_said || it.is_named_by_envelope || is_apiserver_audit_file(name)
+    });
+    let all =
+        merge_overlapping_files(whole.into_iter().chain(merge_consecutive_files(parts)).collect());
     let mut servers: Vec<_> = all.filter(|server| !server.requests.is_empty()).collect();
     servers.sort_by(|a, b| a.name.cmp(&b.name));
     match count {
@@ -129,7 +130,8 @@ fn merge_overlapping_files(mut all: Vec<(String, LogSource)>) -> impl Iterator<I
     // Union-find: each file points to an earlier file of the same log.
     let mut parents: Vec<usize> = (0..all.len()).collect();
     for pair in requests.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-        let (one, other) = (union_find_root(&mut parents, pair[0].1), union_find_root(&mut parents, pair[1].1));
+        let (one, other) =
+            (union_find_root(&mut parents, pair[0].1), union_find_root(&mut parents, pair[1].1));
         parents[one.max(other)] = one.min(other);
     }
     for index in 0..all.len() {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use apf::config::EXEMPT;
 
-use super::{ServiceTimeSource, LoggedRequest, Outcome, SECOND, RequestShape, Trace};
+use super::{LoggedRequest, Outcome, RequestShape, SECOND, ServiceTimeSource, Trace};
 use crate::metrics::ExecutionTime;
 use crate::text::join_first_names;
 use crate::{Configuration, Metrics};
@@ -60,10 +60,15 @@ impl Trace {
     }
 
     /// Returns a warning that names the users whose streaming lists held seats for an unknown time.
-    pub(crate) fn untimed_streaming_lists_warning(&self, configuration: &Configuration) -> Option<String> {
-        let users = self.matching_non_exempt_users(configuration, RequestShape::is_streaming_list, |basis| {
-            !basis.includes_initial_events()
-        })?;
+    pub(crate) fn untimed_streaming_lists_warning(
+        &self,
+        configuration: &Configuration,
+    ) -> Option<String> {
+        let users = self.matching_non_exempt_users(
+            configuration,
+            RequestShape::is_streaming_list,
+            |basis| !basis.includes_initial_events(),
+        )?;
         Some(format!("the seat time of the streaming lists of {users} {IS_UNKNOWN}"))
     }
 
@@ -72,17 +77,23 @@ impl Trace {
     pub(crate) fn untimed_watches_warning(&self, configuration: &Configuration) -> Option<String> {
         let is_ordinary =
             |shape: &RequestShape| shape.sends_initial_events() && !shape.is_streaming_list();
-        let users = self
-            .matching_non_exempt_users(configuration, is_ordinary, |basis| !basis.includes_initial_events())?;
+        let users = self.matching_non_exempt_users(configuration, is_ordinary, |basis| {
+            !basis.includes_initial_events()
+        })?;
         Some(format!("The seat time of the watches of {users} {IS_UNKNOWN}"))
     }
 
     /// Returns a warning that names the users whose streaming lists were given an average seat time
     /// from the metrics.
-    pub(crate) fn averaged_streaming_lists_warning(&self, configuration: &Configuration) -> Option<String> {
-        let users = self.matching_non_exempt_users(configuration, RequestShape::is_streaming_list, |basis| {
-            basis == ServiceTimeSource::WatchMetrics
-        })?;
+    pub(crate) fn averaged_streaming_lists_warning(
+        &self,
+        configuration: &Configuration,
+    ) -> Option<String> {
+        let users = self.matching_non_exempt_users(
+            configuration,
+            RequestShape::is_streaming_list,
+            |basis| basis == ServiceTimeSource::WatchMetrics,
+        )?;
         Some(format!(
             "The seat time of the streaming lists of {users} is their FlowSchema's average since \
              the server started. A slow reader holds its seats longer; --server-log shows that."

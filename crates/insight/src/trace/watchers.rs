@@ -5,12 +5,16 @@ use std::sync::Arc;
 
 use apf::watch_tracker::WatchTracker;
 
-use super::{RequestClass, LoggedRequest, Outcome, RequestShape};
+use super::{LoggedRequest, Outcome, RequestClass, RequestShape};
 use crate::Metrics;
 
 /// Stores in [`LoggedRequest::watch`] of each write how many watches it notifies. `requests` must
 /// be sorted by arrival.
-pub(super) fn count_watchers_per_write(requests: &mut [LoggedRequest], classes: &[RequestClass], metrics: &Metrics) {
+pub(super) fn count_watchers_per_write(
+    requests: &mut [LoggedRequest],
+    classes: &[RequestClass],
+    metrics: &Metrics,
+) {
     let logged = watches_open_at_log_end(requests, classes);
     let tracker = Arc::new(WatchTracker::default());
     let mut open = BTreeMap::new();
@@ -25,7 +29,8 @@ pub(super) fn count_watchers_per_write(requests: &mut [LoggedRequest], classes: 
         let name = if request.name == 0 { String::new() } else { request.name.to_string() };
         let target = shape.resource_target(&name);
         if shape.is_write() {
-            let watchers = tracker.interested_watches(&target) + watches_missing_from_log(shape, &logged, metrics);
+            let watchers = tracker.interested_watches(&target)
+                + watches_missing_from_log(shape, &logged, metrics);
             request.watch = u32::try_from(watchers).unwrap_or(u32::MAX);
         } else if request.outcome == Outcome::Served {
             let node = shape.is_of_one_node.then_some("node");
@@ -36,7 +41,10 @@ pub(super) fn count_watchers_per_write(requests: &mut [LoggedRequest], classes: 
 
 /// Counts the watches across all namespaces that are open at the log's end, which is probably when
 /// the metrics were scraped.
-fn watches_open_at_log_end<'c>(requests: &[LoggedRequest], classes: &'c [RequestClass]) -> BTreeMap<(&'c str, &'c str), u64> {
+fn watches_open_at_log_end<'c>(
+    requests: &[LoggedRequest],
+    classes: &'c [RequestClass],
+) -> BTreeMap<(&'c str, &'c str), u64> {
     let last = requests.last().map_or(0, |request| request.arrival);
     let mut open = BTreeMap::new();
     for request in requests.iter().filter(|request| request.watch_end() > last) {
@@ -51,8 +59,13 @@ fn watches_open_at_log_end<'c>(requests: &[LoggedRequest], classes: &'c [Request
 /// Counts the watches that appear in the metrics but not in the log, because they outlast the log
 /// or the audit policy drops them. Pods are skipped, because the metric includes the kubelets'
 /// watches, which cost no seats.
-fn watches_missing_from_log(shape: &RequestShape, logged: &BTreeMap<(&str, &str), u64>, metrics: &Metrics) -> u64 {
+fn watches_missing_from_log(
+    shape: &RequestShape,
+    logged: &BTreeMap<(&str, &str), u64>,
+    metrics: &Metrics,
+) -> u64 {
     let RequestShape { api_group, resource, .. } = shape;
-    let all = if resource == "pods" { 0 } else { metrics.resource_stats(api_group, resource).watches };
+    let all =
+        if resource == "pods" { 0 } else { metrics.resource_stats(api_group, resource).watches };
     all.saturating_sub(logged.get(&(api_group.as_str(), resource.as_str())).copied().unwrap_or(0))
 }

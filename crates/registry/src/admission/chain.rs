@@ -151,7 +151,8 @@ impl Chain {
             let step = if repeats { AdmissionStep::Admit } else { AdmissionStep::Validate };
             let step_run = self.start_timer(step, request);
             let run = each.start_timer(step, request);
-            let reserved = step_run.record_only_if_rejected(each.plugin.reserve(request, object).await);
+            let reserved =
+                step_run.record_only_if_rejected(each.plugin.reserve(request, object).await);
             let is_counted = repeats || each.plugin.handles(Phase::Validate, request);
             held.extend(if is_counted {
                 run.record_only_if_rejected(reserved)

@@ -50,7 +50,10 @@ impl<'a> TimedRun<'a> {
 
     /// Like [`Self::end`], but records the run only if it is a rejection. This is for an additional
     /// check in a step whose success is recorded elsewhere.
-    pub(super) fn record_only_if_rejected<T>(mut self, result: Result<T, Status>) -> Result<T, Status> {
+    pub(super) fn record_only_if_rejected<T>(
+        mut self,
+        result: Result<T, Status>,
+    ) -> Result<T, Status> {
         if result.is_ok() {
             self.timer = None;
         }

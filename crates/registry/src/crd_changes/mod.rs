@@ -156,7 +156,10 @@ pub async fn wait_for_crd(
         let CrdRequirement::WriteRules { version } = needs else { return false };
         let served = catalog.now();
         let Some(resource) = served.resources.find(group, version, plural) else { return false };
-        served.stores.of(resource).is_some_and(|store| has_current_write_rules(catalog, resource, store))
+        served
+            .stores
+            .of(resource)
+            .is_some_and(|store| has_current_write_rules(catalog, resource, store))
     };
     let may_go_on = || is_in_force(catalog, &name) || is_unaffected();
     if may_go_on() {
@@ -202,7 +205,10 @@ pub(crate) fn check_crd_unchanged(
 
 /// Fails if the deletion of the CRD has begun since this create started. The controller that
 /// deletes the CRD's objects could otherwise miss the new object.
-pub(crate) fn check_crd_not_terminating(catalog: &Catalog, resource: &Resource) -> Result<(), Status> {
+pub(crate) fn check_crd_not_terminating(
+    catalog: &Catalog,
+    resource: &Resource,
+) -> Result<(), Status> {
     if resource.is_typed() {
         return Ok(());
     }

@@ -49,7 +49,9 @@ fn groups(resources: &Resources) -> Vec<Group> {
         let GroupVersionKind { group, version, .. } = &resource.kind;
         add_resource(&mut groups, group, version, resource.described.clone());
     }
-    for (GroupVersion { group, version }, described) in review_resources(resources.features().release()) {
+    for (GroupVersion { group, version }, described) in
+        review_resources(resources.features().release())
+    {
         add_resource(&mut groups, group, version, described.clone());
     }
     add_unstored_core_resources(&mut groups);

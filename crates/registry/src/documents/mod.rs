@@ -45,7 +45,11 @@ impl AboutServer {
         Self {
             server_address: address.to_string(),
             keys: to_json_value(&JsonWebKeySet::new(keys.public_keys())),
-            openid: to_json_value(&OpenIdConfiguration::new(keys.issuer(), &keys_url, keys.public_keys())),
+            openid: to_json_value(&OpenIdConfiguration::new(
+                keys.issuer(),
+                &keys_url,
+                keys.public_keys(),
+            )),
         }
     }
 

@@ -155,7 +155,8 @@ impl OpenApi {
     fn render_v3(&self, key: &v3::Key, encoding: Encoding, now: Timestamp) -> Rendered {
         let release = self.groups.release();
         let write = |groups: &[Group]| {
-            let document = adapt_to_kubernetes_version(v3::document(groups, key).unwrap_or_default(), release);
+            let document =
+                adapt_to_kubernetes_version(v3::document(groups, key).unwrap_or_default(), release);
             match encoding {
                 Encoding::Json => json::to_vec(&document),
                 Encoding::Protobuf => v3::encode(&document),

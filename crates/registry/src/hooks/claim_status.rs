@@ -68,8 +68,10 @@ pub(super) fn missing_permissions(
     if !status.has("allocation") {
         return errors;
     }
-    let scopes =
-        is_service_account_on_allocated_node(user, status).then_some("associated").into_iter().chain(["arbitrary"]);
+    let scopes = is_service_account_on_allocated_node(user, status)
+        .then_some("associated")
+        .into_iter()
+        .chain(["arbitrary"]);
     let verbs: Vec<_> = scopes.map(|scope| format!("{scope}-node:{verb}")).collect();
     for driver in changed_drivers(status, before) {
         let denials = verbs.iter().map(|verb| denial(verb, "driver", (write.namespace, driver)));

@@ -138,7 +138,11 @@ impl Hooks {
         found.map(|(_, _, hook)| &**hook)
     }
 
-    fn hook_for_write(&self, write: &WriteContext<'_>, is_create: bool) -> Option<&dyn ResourceHook> {
+    fn hook_for_write(
+        &self,
+        write: &WriteContext<'_>,
+        is_create: bool,
+    ) -> Option<&dyn ResourceHook> {
         let subresource = write.subresource;
         self.of(write.resource).filter(|hook| {
             subresource.is_none()
@@ -180,7 +184,10 @@ impl Hooks {
         old: Option<&Value>,
         errors: ErrorList,
     ) -> ErrorList {
-        match self.hook_for_write(write, old.is_none()).and_then(|hook| hook.error(write, object, old)) {
+        match self
+            .hook_for_write(write, old.is_none())
+            .and_then(|hook| hook.error(write, object, old))
+        {
             Some(error) => [error].into_iter().chain(errors).collect(),
             None => errors,
         }

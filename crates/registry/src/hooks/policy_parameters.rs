@@ -75,7 +75,8 @@ fn param_kind_rejection(
     user: &User,
     kind: &Value,
 ) -> Option<String> {
-    let is_allowed = authorizer.allows(user, "get", resolve_param_kind(write, kind).target(ANY, ANY));
+    let is_allowed =
+        authorizer.allows(user, "get", resolve_param_kind(write, kind).target(ANY, ANY));
     (!is_allowed).then(|| {
         format!(
             "user {} must have \"get\" permission on all objects of the referenced paramKind \
@@ -97,8 +98,10 @@ fn param_ref_rejection(
     let policy = bound_policy(write, policy_name);
     let kind = policy.as_ref().map(|policy| &policy["spec"]["paramKind"]);
     let kind = kind.filter(|kind| kind.is_object());
-    let parameters = kind.map_or(ParameterResource::UNKNOWN, |kind| resolve_param_kind(write, kind));
-    let [namespace, name] = ["namespace", "name"].map(|field| string_field(&binding["paramRef"], field));
+    let parameters =
+        kind.map_or(ParameterResource::UNKNOWN, |kind| resolve_param_kind(write, kind));
+    let [namespace, name] =
+        ["namespace", "name"].map(|field| string_field(&binding["paramRef"], field));
     let verb = if name.is_empty() { "list" } else { "get" };
     if authorizer.allows(user, verb, parameters.target(namespace, name)) {
         return None;
@@ -107,7 +110,11 @@ fn param_ref_rejection(
     let unable = match (&policy, kind) {
         (None, _) => format!("get policy {policy_name}"),
         (_, Some(kind)) if parameters.plural.is_none() => {
-            format!("resolve paramKind &{{{} {}}}", string_field(kind, "apiVersion"), string_field(kind, "kind"))
+            format!(
+                "resolve paramKind &{{{} {}}}",
+                string_field(kind, "apiVersion"),
+                string_field(kind, "kind")
+            )
         }
         _ => return Some(format!("{lacks} on the object referenced by paramRef")),
     };
@@ -127,7 +134,8 @@ fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
 fn resolve_param_kind<'k>(write: &WriteContext<'_>, kind: &'k Value) -> ParameterResource<'k> {
     let api_version = string_field(kind, "apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let mapping = serving::mapping(&write.registry.catalog, api_version, string_field(kind, "kind"));
+    let mapping =
+        serving::mapping(&write.registry.catalog, api_version, string_field(kind, "kind"));
     ParameterResource { group, version, plural: mapping.map(|found| found.plural) }
 }
 

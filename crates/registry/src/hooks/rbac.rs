@@ -30,7 +30,8 @@ impl ResourceHook for EscalationCheck {
     ) -> Result<(), Status> {
         let Some(user) = unprivileged_user(write) else { return Ok(()) };
         if old.is_some_and(|old| {
-            only_gc_fields_changed(old, object) && !changes_generated_binding_adoption(write, old, object)
+            only_gc_fields_changed(old, object)
+                && !changes_generated_binding_adoption(write, old, object)
         }) {
             return Ok(());
         }
@@ -53,7 +54,12 @@ fn check_role(
     {
         return Ok(());
     }
-    check_user_holds_rules(write, user, &Role::deserialize(role).map_err(unreadable_role_error)?.rules, role)?;
+    check_user_holds_rules(
+        write,
+        user,
+        &Role::deserialize(role).map_err(unreadable_role_error)?.rules,
+        role,
+    )?;
     // An aggregationRule can pull in any present or future rule, so using it requires all
     // permissions.
     let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
@@ -170,7 +176,11 @@ fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
 /// server generated. That result decides whether the binding applies in cluster mode (as the API
 /// server of a real cluster). This is checked in every mode, because a server in cluster mode may
 /// use the same store.
-fn changes_generated_binding_adoption(write: &WriteContext<'_>, live: &Value, object: &Value) -> bool {
+fn changes_generated_binding_adoption(
+    write: &WriteContext<'_>,
+    live: &Value,
+    object: &Value,
+) -> bool {
     write.resource.described.plural == "clusterrolebindings"
         && write.name.starts_with("apiserver:")
         && is_binding_adopted(live) != is_binding_adopted(object)

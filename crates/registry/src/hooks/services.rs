@@ -146,7 +146,9 @@ impl ResourceHook for ServiceNetwork {
     }
 
     fn after_delete<'a>(&'a self, registry: &'a Registry, service: &'a Value) -> BoxFuture<'a, ()> {
-        Box::pin(async move { delete_ip_addresses(registry, &addresses(service), namespace_and_name(service)).await })
+        Box::pin(async move {
+            delete_ip_addresses(registry, &addresses(service), namespace_and_name(service)).await
+        })
     }
 }
 
@@ -316,7 +318,8 @@ impl ServiceNetwork {
         });
         let (services, claims) = reread_services_and_ip_addresses(&served, &suspects);
         let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
-        let set_aside = any_address_needs_admission(registry, &suspected).then(|| lock.set_aside(&suspected));
+        let set_aside =
+            any_address_needs_admission(registry, &suspected).then(|| lock.set_aside(&suspected));
         let _lock = set_aside.is_none().then_some(lock);
         let held = addresses_in_use(&services);
         let settled_before = registry.clock.timestamp().unix_seconds() - CLAIM_GRACE_SECONDS;
@@ -325,8 +328,9 @@ impl ServiceNetwork {
             !store.is_shared()
                 || created.is_ok_and(|created| created.unix_seconds() < settled_before)
         };
-        for claimed in
-            claims.iter().filter(|claimed| is_leaked_ip_address(claimed, &held) && is_settled(claimed))
+        for claimed in claims
+            .iter()
+            .filter(|claimed| is_leaked_ip_address(claimed, &held) && is_settled(claimed))
         {
             if let Ok(address) = metadata::text(claimed, "name").parse() {
                 delete_ip_addresses(registry, &[address], parent(claimed)).await;
@@ -338,14 +342,21 @@ impl ServiceNetwork {
             let is_there = || {
                 served
                     .stores
-                    .peek("", "services", namespace_and_name(service).0, namespace_and_name(service).1)
+                    .peek(
+                        "",
+                        "services",
+                        namespace_and_name(service).0,
+                        namespace_and_name(service).1,
+                    )
                     .is_some()
             };
             for address in addresses(service) {
                 if is_there()
                     && served.stores.peek(GROUP, PLURAL, "", &address.to_string()).is_none()
                 {
-                    result = result.and(create_ip_address(registry, address, namespace_and_name(service)).await);
+                    result = result.and(
+                        create_ip_address(registry, address, namespace_and_name(service)).await,
+                    );
                 }
             }
         }
@@ -492,7 +503,11 @@ async fn create_ip_address(
 
 /// Deletes the IPAddress of each address, if it belongs to this Service. A deletion that fails in
 /// an etcd outage is retried afterwards. [`ServiceNetwork::repair`] cleans up whatever remains.
-async fn delete_ip_addresses(registry: &Registry, addresses: &[IpAddr], (namespace, service): (&str, &str)) {
+async fn delete_ip_addresses(
+    registry: &Registry,
+    addresses: &[IpAddr],
+    (namespace, service): (&str, &str),
+) {
     let served = registry.served();
     let Some(store) = served.stores.find(GROUP, PLURAL) else { return };
     for address in addresses {
@@ -519,7 +534,11 @@ async fn delete_ip_addresses(registry: &Registry, addresses: &[IpAddr], (namespa
 }
 
 /// Whether webhooks and policies allow the deletion of an IPAddress.
-async fn admission_allows_ip_deletion(registry: &Registry, store: &ObjectStore, claimed: &Value) -> bool {
+async fn admission_allows_ip_deletion(
+    registry: &Registry,
+    store: &ObjectStore,
+    claimed: &Value,
+) -> bool {
     let address = metadata::text(claimed, "name");
     if !deletion_needs_admission(registry, &store.resource, ("", address)) {
         return true;
@@ -558,7 +577,10 @@ fn find_inconsistent_addresses(served: &Served) -> Vec<InconsistentAddress> {
 
 /// Reads the current Services and IPAddresses of the inconsistent addresses. The Services include
 /// the parent of each returned IPAddress.
-fn reread_services_and_ip_addresses(served: &Served, suspects: &[InconsistentAddress]) -> (Vec<Value>, Vec<Value>) {
+fn reread_services_and_ip_addresses(
+    served: &Served,
+    suspects: &[InconsistentAddress],
+) -> (Vec<Value>, Vec<Value>) {
     let claimed = |(_, address): &InconsistentAddress| served.object(GROUP, PLURAL, "", address);
     let claims: Vec<_> = suspects.iter().filter_map(claimed).collect();
     let named = suspects.iter().map(|((namespace, name), _)| (&**namespace, &**name));
@@ -579,7 +601,9 @@ type AddressesInUse<'a> = BTreeSet<((&'a str, &'a str), String)>;
 
 fn addresses_in_use(services: &[Value]) -> AddressesInUse<'_> {
     let of_service = |service| {
-        addresses(service).into_iter().map(move |address| (namespace_and_name(service), address.to_string()))
+        addresses(service)
+            .into_iter()
+            .map(move |address| (namespace_and_name(service), address.to_string()))
     };
     services.iter().flat_map(of_service).collect()
 }
@@ -614,6 +638,9 @@ mod tests {
         assert!(is_leaked_ip_address(&claimed, &addresses_in_use(&[service("10.0.0.6")])));
         assert!(is_leaked_ip_address(&claimed, &addresses_in_use(&[])));
         claimed["metadata"]["labels"] = json!({ MANAGED_BY: "somebody.else" });
-        assert!(!is_leaked_ip_address(&claimed, &addresses_in_use(&[])), "what others claim is theirs");
+        assert!(
+            !is_leaked_ip_address(&claimed, &addresses_in_use(&[])),
+            "what others claim is theirs"
+        );
     }
 }

@@ -243,7 +243,8 @@ impl Object {
 
     /// Whether both have the same JSON.
     pub(crate) fn has_same_json_as(&self, other: &Self) -> bool {
-        self.item_len() == other.item_len() && self.json_with_prefix("{") == other.json_with_prefix("{")
+        self.item_len() == other.item_len()
+            && self.json_with_prefix("{") == other.json_with_prefix("{")
     }
 
     /// Its protobuf, with raw JSON as sent; `None` if the kind has no protobuf encoding.
@@ -253,8 +254,8 @@ impl Object {
             let type_def = codec::internal::wire_type(&resource.kind)?;
             let of_value =
                 || protobuf::message(&type_def, &self.value(resource), self.raw.as_deref());
-            let text =
-                (resource.is_stored_as_served() && self.raw.is_none()).then(|| self.json_with_prefix("{"));
+            let text = (resource.is_stored_as_served() && self.raw.is_none())
+                .then(|| self.json_with_prefix("{"));
             Some(text.and_then(|text| message_of_text(&type_def, &text)).unwrap_or_else(of_value))
         };
         if resource.is_stored_as_served() {

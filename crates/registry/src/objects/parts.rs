@@ -62,7 +62,11 @@ pub fn is_written_as_its_value(object: &Object, resource: &Resource) -> bool {
 }
 
 /// Appends a struct with its fields in the order of its type.
-fn push_fields_in_type_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -> Option<()> {
+fn push_fields_in_type_order(
+    type_def: &TypeDef,
+    members: &Members<'_>,
+    out: &mut Vec<u8>,
+) -> Option<()> {
     let mut written = 0;
     out.push(b'{');
     for field in &type_def.fields {
@@ -132,7 +136,8 @@ impl Object {
             return None;
         }
         let start = out.len();
-        self.push_with_new_api_version(resource, out).or_else(|| self.push_pruned_to_version(resource, out))?;
+        self.push_with_new_api_version(resource, out)
+            .or_else(|| self.push_pruned_to_version(resource, out))?;
         debug_assert_eq!(String::from_utf8_lossy(&out[start..]), {
             let mut json = String::new();
             push_value(&mut json, &self.value(resource), Order::Sorted);

@@ -40,8 +40,8 @@ pub(super) fn resource(
     let alias = ResourceHistory::of(group, &group_version.version, &described.plural);
     let deprecated =
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));
-    let mut resource =
-        Resource::typed(group_version, described, table, Box::new(strategy)).with_table_projection();
+    let mut resource = Resource::typed(group_version, described, table, Box::new(strategy))
+        .with_table_projection();
     resource.deprecation = resource.deprecation.or(deprecated);
     resource.known_strategy = Some(KnownStrategy::BuiltIn);
     resource

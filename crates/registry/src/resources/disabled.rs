@@ -21,7 +21,12 @@ pub(super) struct DisabledResources {
 impl DisabledResources {
     /// Records which of a version's resources are disabled, for the core and review groups. Each of
     /// these groups has only one version.
-    pub(super) fn record_disabled(&mut self, config: &RuntimeConfig, key: &GroupVersion, all: &[Described]) {
+    pub(super) fn record_disabled(
+        &mut self,
+        config: &RuntimeConfig,
+        key: &GroupVersion,
+        all: &[Described],
+    ) {
         if !key.group.is_empty() && !REVIEW_GROUPS.contains(&key.group.as_str()) {
             return;
         }

@@ -92,7 +92,8 @@ impl Resources {
         let unserved = others
             .filter(|other| {
                 other.is_stored_as_served()
-                    && (served.versions_of(other).next().is_some() || takes_effect_when_hidden(other, &features))
+                    && (served.versions_of(other).next().is_some()
+                        || takes_effect_when_hidden(other, &features))
             })
             .collect();
         let missing = missing::enabled(features.release(), config, &served);

@@ -134,7 +134,10 @@ impl WriteContext<'_> {
             metadata::set(&mut named, "name", json!(name));
             // Pass `LabelSource::Own`: kube-apiserver copies the object for each attempt, so a Job
             // no longer shares its labels with its template.
-            match self.validate_and_store_new(named, "", raw.clone(), fields, LabelSource::Own).await {
+            match self
+                .validate_and_store_new(named, "", raw.clone(), fields, LabelSource::Own)
+                .await
+            {
                 Err(CreateError::NameTaken(_)) => last_name = name,
                 created => return Ok(created?),
             }
@@ -176,7 +179,10 @@ impl WriteContext<'_> {
         let key = self.resource.key(self.namespace, &name);
         if self.options.dry_run {
             // Quota and allocation can reject a dry run too.
-            self.reserve_or_reallocate(&request, &mut object, unallocated_spec).await?.cancel().await;
+            self.reserve_or_reallocate(&request, &mut object, unallocated_spec)
+                .await?
+                .cancel()
+                .await;
             if let Some(existing) = self.read_existing(&key).await? {
                 return Err(self.already_exists_error(&name, Some(&existing.object)));
             }
@@ -196,7 +202,8 @@ impl WriteContext<'_> {
         let created = loop {
             // The write consumes the object. Only a store with several replicas can need a retry.
             let for_retry = self.store.is_shared().then(|| stored.clone());
-            let reserved = self.reserve_or_reallocate(&request, &mut stored, unallocated_spec).await?;
+            let reserved =
+                self.reserve_or_reallocate(&request, &mut stored, unallocated_spec).await?;
             let put = PutRequest {
                 key: &key,
                 raw: &raw,
@@ -251,7 +258,8 @@ impl WriteContext<'_> {
         hooks.prepare(self, object, None).await?;
         admission.restrict_async(request, object).await?;
 
-        let found = hooks.prepend_hook_error(self, object, None, self.create_validation_errors(object));
+        let found =
+            hooks.prepend_hook_error(self, object, None, self.create_validation_errors(object));
         errors::invalid_object(self.resource, object, name, &found)?;
         hooks.validate(self, object, None).await?;
         if let Some(recorder) = &self.options.recorder {

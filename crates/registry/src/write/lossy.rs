@@ -27,7 +27,12 @@ impl WriteContext<'_> {
 
 /// If this version's conversion is lossy, restores the top-level fields `parts` from the existing
 /// object.
-pub(super) fn restore_fields_if_lossy(resource: &Resource, parts: &[&str], stored: &mut Value, existing: &Object) {
+pub(super) fn restore_fields_if_lossy(
+    resource: &Resource,
+    parts: &[&str],
+    stored: &mut Value,
+    existing: &Object,
+) {
     if resource.is_lossy() {
         let mut before = existing.as_stored();
         parts.iter().for_each(|part| stored[part] = before[part].take());

@@ -143,7 +143,11 @@ impl Versions for ResourceVersions<'_> {
         if self.written.crd_versions.is_empty() {
             return self.find(group_version).map(|resource| &**resource.type_def());
         }
-        self.written.crd_versions.type_def(group_version).map_err(|why| self.record_failure(&why)).ok()
+        self.written
+            .crd_versions
+            .type_def(group_version)
+            .map_err(|why| self.record_failure(&why))
+            .ok()
     }
 
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value> {

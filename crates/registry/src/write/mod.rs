@@ -306,7 +306,8 @@ impl<'c> WriteContext<'c> {
             }
             return Ok(self.unstored_result(object, raw));
         }
-        let stored = self.store.resource.read_stored(Box::pin(self.to_storage_version(object)).await?);
+        let stored =
+            self.store.resource.read_stored(Box::pin(self.to_storage_version(object)).await?);
         let stored = Box::new(Object::unstored(stored, self.resource.layout));
         Ok(Written::Unstored(
             conversion::one_as_served(self.registry, self.resource, stored).await?,

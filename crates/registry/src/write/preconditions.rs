@@ -85,7 +85,11 @@ impl WriteContext<'_> {
     }
 
     /// Checks the object's resourceVersion against the stored one.
-    pub(super) fn check_sent_resource_version(&self, object: &Value, stored: Revision) -> Result<(), StoreError> {
+    pub(super) fn check_sent_resource_version(
+        &self,
+        object: &Value,
+        stored: Revision,
+    ) -> Result<(), StoreError> {
         let text = metadata::text(object, "resourceVersion");
         let version = if text.is_empty() { 0 } else { parse_uint(text).map_err(Status::other)? };
         match version {

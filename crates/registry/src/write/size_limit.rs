@@ -134,7 +134,12 @@ impl WriteContext<'_> {
         limit.unwrap_or(ETCD_REQUEST_BYTES_MAX).saturating_sub(RAFT_HEADER_BYTES)
     }
 
-    fn upstream_transaction_bytes(&self, object: &Value, raw: &RawTexts, put: &PutRequest<'_>) -> usize {
+    fn upstream_transaction_bytes(
+        &self,
+        object: &Value,
+        raw: &RawTexts,
+        put: &PutRequest<'_>,
+    ) -> usize {
         let value_bytes = upstream_size::value_bytes(&self.store.resource, object, raw);
         let key_bytes = upstream_size::key_bytes(&self.store.resource, put.key);
         upstream_size::transaction_bytes(key_bytes, value_bytes, put.expected)
@@ -175,8 +180,8 @@ impl WriteContext<'_> {
             return;
         }
         metadata::set(&mut object, "managedFields", Value::Null);
-        let is_rejected =
-            put.is_apply || self.upstream_transaction_bytes(&object, put.raw, put) > self.assumed_etcd_limit();
+        let is_rejected = put.is_apply
+            || self.upstream_transaction_bytes(&object, put.raw, put) > self.assumed_etcd_limit();
         let result = if is_rejected { "reject it" } else { "drop its managedFields" };
         recorder.warn(format!(
             "this object is too large for etcd, so Kubernetes would {result}: it needs {} bytes, \

@@ -156,7 +156,8 @@ async fn the_write_path_names_no_kind() {
 }
 
 #[tokio::test]
-async fn finalizer_removal_fails_if_only_other_flags_allow_the_object_unless_it_predates_an_upgrade() {
+async fn finalizer_removal_fails_if_only_other_flags_allow_the_object_unless_it_predates_an_upgrade()
+ {
     let oci = json!({"ref": format!("example.com/a@sha256:{}", "0".repeat(64))});
     for (kind, upgraded_at, refusal) in [
         ("OCI", None, Some(422)),

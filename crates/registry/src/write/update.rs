@@ -115,7 +115,11 @@ impl<'c> WriteContext<'c> {
     }
 
     /// Finds the object to update: in the cache if that is allowed, otherwise by a consistent read.
-    async fn find_object_to_update(&self, key: &str, is_first_attempt: bool) -> Result<UpdateBase, Status> {
+    async fn find_object_to_update(
+        &self,
+        key: &str,
+        is_first_attempt: bool,
+    ) -> Result<UpdateBase, Status> {
         if is_first_attempt
             && self.may_start_from_cache()
             && let Some(existing) = self.read_from_cache(key).await
@@ -184,7 +188,8 @@ impl<'c> WriteContext<'c> {
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
-        let is_apply = self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
+        let is_apply =
+            self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
         let steps = async {
             let mut draft = self.track(updated?, existing, &live).await?;
             self.mutate(&mut draft, existing, &live).await?;
@@ -248,7 +253,8 @@ impl<'c> WriteContext<'c> {
             if self.subresource.is_none() {
                 changed = self.changed_raw_fields((&object, &raw), (live, &existing.object.raw()));
             }
-            self.update_managed_fields(&mut object, &raw::mask_changed_raw_json(live, &changed)).await;
+            self.update_managed_fields(&mut object, &raw::mask_changed_raw_json(live, &changed))
+                .await;
         }
         let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
         Ok(UpdateDraft {
@@ -413,7 +419,10 @@ impl<'c> WriteContext<'c> {
         }
         let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
-            self.reserve_or_reallocate(&request, &mut object, unallocated_spec).await?.cancel().await;
+            self.reserve_or_reallocate(&request, &mut object, unallocated_spec)
+                .await?
+                .cancel()
+                .await;
             return Ok(UpdateDecision::Respond(self.dry_run_result(object, raw).await?));
         }
         let mut stored = self.to_storage_version(object).await?;

@@ -7,7 +7,7 @@ mod status;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use self::rollout::{RolloutLimits, ReplicaCounts};
+use self::rollout::{ReplicaCounts, RolloutLimits};
 use crate::object::{Object, Resource, count, number};
 use crate::summary::LAST_APPLIED;
 use crate::{ReconcilePass, Verb};
@@ -112,7 +112,12 @@ fn replica_counts(pass: &mut ReconcilePass<'_>, set: &Object) -> ReplicaCounts {
 /// Resizes the ReplicaSets if `spec.replicas` has changed or the Deployment is paused. Returns true
 /// if it did, in which case the rollout must not advance in this pass.
 /// Upstream: `scale`.
-fn scale(deployment: &Object, bounds: &RolloutLimits, sets: &ReplicaSets<'_>, sizes: &mut [ReplicaCounts]) -> bool {
+fn scale(
+    deployment: &Object,
+    bounds: &RolloutLimits,
+    sets: &ReplicaSets<'_>,
+    sizes: &mut [ReplicaCounts],
+) -> bool {
     let desired = deployment.replicas();
     let mut active: Vec<_> =
         sets.all().zip(&mut *sizes).filter(|(_, size)| size.replicas > 0).collect();
@@ -229,7 +234,10 @@ fn trim_history(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>) {
     let mut old: Vec<_> = sets.old.iter().filter(|set| !set.is_deleted).collect();
     old.sort_by_key(|set| revision(set));
     for set in &old[..old.len().saturating_sub(limit)] {
-        if matches!(replica_counts(pass, set), ReplicaCounts { replicas: 0, active: 0, is_busy: false, .. }) {
+        if matches!(
+            replica_counts(pass, set),
+            ReplicaCounts { replicas: 0, active: 0, is_busy: false, .. }
+        ) {
             pass.delete(Verb::Delete, set);
         }
     }

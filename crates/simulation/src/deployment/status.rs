@@ -3,7 +3,7 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::{RolloutLimits, ReplicaSets};
+use super::{ReplicaSets, RolloutLimits};
 use crate::object::{Object, number};
 use crate::replica_set::REPLICA_FAILURE;
 use crate::{ReconcilePass, Verb, conditions, time};
@@ -17,7 +17,12 @@ const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 /// Computes a Deployment's status. `asked` is the sum of its ReplicaSets' desired replicas.
 /// `creates` says whether this plan creates the new ReplicaSet.
 /// Upstream: `calculateStatus`.
-pub(super) fn of(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, asked: i64, creates: bool) -> Value {
+pub(super) fn of(
+    pass: &mut ReconcilePass<'_>,
+    sets: &ReplicaSets<'_>,
+    asked: i64,
+    creates: bool,
+) -> Value {
     let (deployment, now) = (pass.object, pass.timestamp());
     let sum = |field| sets.all().map(|set| number(set.status(), field)).sum::<i64>();
     let available = sum("availableReplicas");
@@ -74,7 +79,11 @@ pub(super) fn is_complete(deployment: &Object, status: &Value) -> bool {
 }
 
 /// The Progressing condition when a rollout begins, pauses or resumes.
-fn start_or_pause_condition(pass: &ReconcilePass<'_>, sets: &ReplicaSets<'_>, creates: bool) -> Option<Value> {
+fn start_or_pause_condition(
+    pass: &ReconcilePass<'_>,
+    sets: &ReplicaSets<'_>,
+    creates: bool,
+) -> Option<Value> {
     let (reason, name) =
         (conditions::find(pass.object.status(), PROGRESSING).text("reason"), &sets.name);
     let (status, reason, message) = match pass.failure {

@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn a_huge_index_range_is_not_expanded() {
-        let indexes = CompletionIndexes::new("1-2000000000", [2_000_000_002, 7].into_iter(), i32::MAX.into());
+        let indexes =
+            CompletionIndexes::new("1-2000000000", [2_000_000_002, 7].into_iter(), i32::MAX.into());
         assert_eq!(indexes.count(), 2_000_000_001);
         assert_eq!([0, 1, 2_000_000_001].map(|it| indexes.contains(it)), [false, true, false]);
         assert_eq!(Vec::from_iter(indexes.missing().take(3)), [0, 2_000_000_001, 2_000_000_003]);

@@ -64,7 +64,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let Some(verdict) = verdict else { return run_pods(pass, &tally, &pods, active) };
     // Under `TerminatingOrFailed`, a terminating pod has already been counted as failed.
     if verdict["type"] == SUCCEEDING && spec["podReplacementPolicy"] == "Failed" {
-        for pod in pods.iter().filter(|pod| pod.is_deleted && !pod.has_ended && has_job_finalizer(pod)) {
+        for pod in
+            pods.iter().filter(|pod| pod.is_deleted && !pod.has_ended && has_job_finalizer(pod))
+        {
             remove_job_finalizer(pass, pod);
         }
     }
@@ -132,7 +134,12 @@ type OptionalEvent = Option<(&'static str, &'static str)>;
 
 /// Sets the `verdict` condition. Once all pods have ended and are counted (`is_settled`), also
 /// marks the Job `Complete` or `Failed`.
-fn finish(pass: &mut ReconcilePass<'_>, status: &mut Value, verdict: &Value, is_settled: bool) -> OptionalEvent {
+fn finish(
+    pass: &mut ReconcilePass<'_>,
+    status: &mut Value,
+    verdict: &Value,
+    is_settled: bool,
+) -> OptionalEvent {
     let now = pass.timestamp();
     status.set_absent("startTime", now.clone());
     set_condition(status, verdict.clone(), &now);
@@ -184,7 +191,12 @@ fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
 
 /// Creates and deletes pods until the Job has the desired number of active pods.
 /// Upstream: `manageJob`.
-fn run_pods(pass: &mut ReconcilePass<'_>, tally: &JobPodCounts<'_>, pods: &[&Object], mut active: Vec<&Object>) {
+fn run_pods(
+    pass: &mut ReconcilePass<'_>,
+    tally: &JobPodCounts<'_>,
+    pods: &[&Object],
+    mut active: Vec<&Object>,
+) {
     let (job, spec) = (pass.object, pass.object.spec());
     let remaining = match spec.int("completions") {
         _ if spec.flag("suspend") => 0,
@@ -293,7 +305,8 @@ fn retry_time(job: &Object, pods: &[&Object]) -> Option<time::Millis> {
 /// Whether a pod still has the job-tracking finalizer, although its Job is gone, deleted or
 /// finished.
 pub(crate) fn is_orphan(cluster: &Cluster, pod: &Object) -> bool {
-    let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && finished_condition(job).is_none());
+    let is_awaited =
+        |job: &Object| !is_managed(job) || (!job.is_deleted && finished_condition(job).is_none());
     has_job_finalizer(pod) && !cluster.controller_of(pod).is_some_and(is_awaited)
 }
 

@@ -25,9 +25,9 @@ pub(super) fn on_failure(job: &Object, pod: &Object) -> PodFailureAction {
         Some(match rule.text("action") {
             "Ignore" => PodFailureAction::Ignore,
             "FailIndex" => PodFailureAction::FailIndex,
-            "FailJob" => {
-                PodFailureAction::FailJob(format!("{cause} matching FailJob rule at index {position}"))
-            }
+            "FailJob" => PodFailureAction::FailJob(format!(
+                "{cause} matching FailJob rule at index {position}"
+            )),
             _ => PodFailureAction::Count,
         })
     });
@@ -66,8 +66,11 @@ pub(super) fn met_success_rule(job: &Object, completed: &CompletionIndexes) -> O
     job.spec()["successPolicy"].items("rules").iter().position(|rule| {
         let (reached, all) = match rule["succeededIndexes"].as_str() {
             Some(list) => {
-                let named =
-                    CompletionIndexes::new(list, std::iter::empty(), number(job.spec(), "completions"));
+                let named = CompletionIndexes::new(
+                    list,
+                    std::iter::empty(),
+                    number(job.spec(), "completions"),
+                );
                 let both = named.count() + completed.count() - named.union(completed).count();
                 (both, named.count())
             }

@@ -65,7 +65,8 @@ impl<'a> JobPodCounts<'a> {
     fn count_successes(&mut self, job: &Object, pods: Vec<&'a Object>, status: &mut Value) {
         if indexes::is_indexed_job(job) {
             let end = number(job.spec(), "completions");
-            let failed = CompletionIndexes::new(status.text("failedIndexes"), std::iter::empty(), end);
+            let failed =
+                CompletionIndexes::new(status.text("failedIndexes"), std::iter::empty(), end);
             let new = pods.iter().filter_map(|pod| indexes::of(job, pod));
             let new = new.filter(|index| !failed.contains(*index));
             self.completed = CompletionIndexes::new(status.text("completedIndexes"), new, end);
@@ -82,8 +83,11 @@ impl<'a> JobPodCounts<'a> {
         let last = failures.iter().filter(|pod| retries::is_last_attempt(job, pod));
         let new = last.filter_map(|pod| indexes::of(job, pod));
         let new = new.filter(|index| !self.completed.contains(*index));
-        self.failed_indexes =
-            CompletionIndexes::new(status.text("failedIndexes"), new, number(job.spec(), "completions"));
+        self.failed_indexes = CompletionIndexes::new(
+            status.text("failedIndexes"),
+            new,
+            number(job.spec(), "completions"),
+        );
         status.set("failedIndexes", self.failed_indexes.format());
     }
 
@@ -108,7 +112,8 @@ impl<'a> JobPodCounts<'a> {
             // A pod that was deleted because its Job is failing counts as failed, even if a rule
             // ignores its exit code.
             let is_stopped = is_failing && pod.is_deleted && !pod.pod.is_disrupted;
-            let counts = (action != PodFailureAction::Ignore || is_stopped) && !indexes::is_invalid(job, pod);
+            let counts = (action != PodFailureAction::Ignore || is_stopped)
+                && !indexes::is_invalid(job, pod);
             if let PodFailureAction::FailJob(message) = action {
                 self.fatal.get_or_insert(message);
             }

@@ -101,7 +101,10 @@ fn replacement_pods_avoid_a_node_that_would_evict_them_at_once() {
         model.settle(&|_| ());
         model.taint(&["a"]);
         model.settle(&|_| ());
-        assert_eq!((model.ready_pods(), model.count_pods(|pod| pod.node() == "node-0")), (ready, 0));
+        assert_eq!(
+            (model.ready_pods(), model.count_pods(|pod| pod.node() == "node-0")),
+            (ready, 0)
+        );
     }
 }
 
@@ -151,7 +154,8 @@ fn a_ready_node_loses_the_taints_that_a_controller_manager_has_left() {
 fn a_node_with_a_temporarily_tolerated_taint_is_the_last_resort() {
     let mut model = ClusterModel::new(0);
     let mut spec = tolerating_pod_spec("", &[Some(5)]);
-    model.add_workload(Resource::ReplicaSet, json!({ "replicas": 8, "template": { "spec": spec } }));
+    model
+        .add_workload(Resource::ReplicaSet, json!({ "replicas": 8, "template": { "spec": spec } }));
     model.settle(&|_| ());
     model.taint(&["a"]);
     model.wait(7000);

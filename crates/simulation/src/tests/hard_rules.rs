@@ -43,8 +43,10 @@ fn spread(key: &str) -> Value {
 
 fn model_with_replica_set(seed: u64, count: usize, spec: &Value) -> ClusterModel {
     let mut model = ClusterModel::new(seed);
-    model
-        .add_workload(Resource::ReplicaSet, json!({ "replicas": count, "template": { "spec": spec } }));
+    model.add_workload(
+        Resource::ReplicaSet,
+        json!({ "replicas": count, "template": { "spec": spec } }),
+    );
     model
 }
 
@@ -74,7 +76,11 @@ fn a_workload_is_spread_evenly_although_one_node_has_other_pods() {
 #[test]
 fn pods_with_affinity_to_each_other_land_on_one_node() {
     for seed in 0..3 {
-        assert!(model_with_replica_set(seed, 4, &affinity("podAffinity", "a")).settled_pods_per_node().contains(&4));
+        assert!(
+            model_with_replica_set(seed, 4, &affinity("podAffinity", "a"))
+                .settled_pods_per_node()
+                .contains(&4)
+        );
     }
 }
 
@@ -117,7 +123,11 @@ fn the_options_of_a_spread_decide_which_domains_and_pods_count() {
         let mut spec = spread(HOST);
         spec["topologySpreadConstraints"][0][field] = value;
         spec["nodeSelector"] = json!({ HOST: "node-0" });
-        assert_eq!(model_with_replica_set(0, 3, &spec).settled_pods_per_node(), [placed, 0, 0, 0], "{spec}");
+        assert_eq!(
+            model_with_replica_set(0, 3, &spec).settled_pods_per_node(),
+            [placed, 0, 0, 0],
+            "{spec}"
+        );
     }
 }
 
@@ -171,7 +181,10 @@ fn an_ephemeral_volume_waits_for_its_class_and_an_allowed_node() {
 
         model.add(Resource::Claim, "q-v", &spec);
         let other = model.add_pod("q", json!({ "volumes": [volume] }));
-        model.assert_unschedulable(&other, "PVC n/q-v was not created for pod n/q (pod is not owner)");
+        model.assert_unschedulable(
+            &other,
+            "PVC n/q-v was not created for pod n/q (pod is not owner)",
+        );
     }
 }
 
@@ -199,7 +212,8 @@ fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
         model.add(Resource::Claim, "data", &json!({ "volumeName": "v" }));
         model.settle(&|_| ());
         let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }]);
-        let pod = model.add_pod("a", json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }));
+        let pod =
+            model.add_pod("a", json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }));
         if !fits {
             model.assert_unschedulable(&pod, "1 node(s) had no available volume zone");
             model.edit(&Resource::Volume.id("", "v"), |it| it["metadata"]["labels"] = json!({}));

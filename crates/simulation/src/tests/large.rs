@@ -66,9 +66,9 @@ fn each_taint_needs_its_toleration() {
     tolerations[LENGTH - 1].set("value", "other");
     assert!(!model.fits_first_node(json!({ "tolerations": tolerations })));
     assert!(model.fits_first_node(json!({ "tolerations": [{ "operator": "Exists" }] })));
-    assert!(
-        !model.fits_first_node(json!({ "tolerations": [{ "operator": "Exists", "effect": "NoExecute" }] }))
-    );
+    assert!(!model.fits_first_node(
+        json!({ "tolerations": [{ "operator": "Exists", "effect": "NoExecute" }] })
+    ));
 }
 
 #[test]
@@ -78,15 +78,19 @@ fn anti_affinity_works_with_many_namespaces_and_labels() {
     let spec = |operator: &str| {
         let mut namespaces = long_list(|name| name.to_string().into());
         namespaces[0] = "n".into();
-        let labels =
-            long_list(|key| json!({ "key": key.to_string(), "operator": operator, "values": ["v"] }));
+        let labels = long_list(
+            |key| json!({ "key": key.to_string(), "operator": operator, "values": ["v"] }),
+        );
         let term = json!({
             "topologyKey": "kubernetes.io/hostname", "namespaces": namespaces,
             "labelSelector": { "matchExpressions": labels },
         });
         json!({ "affinity": { "podAntiAffinity": { REQUIRED: [term] } } })
     };
-    assert_eq!(["In", "NotIn"].map(|operator| model.fits_first_node(spec(operator))), [true, false]);
+    assert_eq!(
+        ["In", "NotIn"].map(|operator| model.fits_first_node(spec(operator))),
+        [true, false]
+    );
 }
 
 #[test]

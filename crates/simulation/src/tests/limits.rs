@@ -6,7 +6,7 @@ use std::process::Command;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::{Admission, ClusterModel, AdmissionRequest};
+use super::{Admission, AdmissionRequest, ClusterModel};
 use crate::bounds::{CREATED_PER_SECOND, ENDED_MAX, PLAN_MAX, max_units_per_owner, units};
 use crate::internal::{Memory, Refusal, Run};
 use crate::object::{Object, number};
@@ -40,16 +40,21 @@ const ADMISSIONS: [(&str, Admission); 17] = [
     ("no update", |it| it.verb != Verb::Update),
     ("no status", |it| it.verb != Verb::UpdateStatus),
     ("no deletion", |it| it.verb != Verb::Delete),
-    ("pod labels", |it| !creates(it, Resource::Pod) || set_metadata(it, "labels", json!({ "app": "b" }))),
+    ("pod labels", |it| {
+        !creates(it, Resource::Pod) || set_metadata(it, "labels", json!({ "app": "b" }))
+    }),
     ("labels", |it| it.verb != Verb::Create || set_metadata(it, "labels", json!({ "app": "a" }))),
     ("labels but in dry runs", |it| {
         it.verb != Verb::Create || it.is_dry_run || set_metadata(it, "labels", json!({}))
     }),
     ("owners", |it| !is_create_or_update(it) || set_metadata(it, "ownerReferences", json!([]))),
-    ("names", |it| it.verb != Verb::Create || set_metadata(it, "name", format!("x{}", it.stamp).into())),
+    ("names", |it| {
+        it.verb != Verb::Create || set_metadata(it, "name", format!("x{}", it.stamp).into())
+    }),
     ("finalizers and annotations", |it| {
         !creates(it, Resource::Pod)
-            || (set_metadata(it, "finalizers", json!([])) && set_metadata(it, "annotations", json!({})))
+            || (set_metadata(it, "finalizers", json!([]))
+                && set_metadata(it, "annotations", json!({})))
     }),
     ("a stamp", |it| {
         if is_create_or_update(it) {
@@ -271,7 +276,10 @@ fn a_workload_stops_at_the_pod_limit_with_a_warning_and_can_scale_down() {
         assert_eq!(units(&spec), 10);
         let id = model.add_workload(resource, spec);
         model.settle(&|_| {});
-        assert_eq!(model.cluster.ids(Resource::Pod).len(), max_units_per_owner(&model.cluster).div_ceil(10));
+        assert_eq!(
+            model.cluster.ids(Resource::Pod).len(),
+            max_units_per_owner(&model.cluster).div_ceil(10)
+        );
         let controller = CONTROLLERS.iter().find(|it| it.resource == resource).unwrap();
         let plan = controller.plan(&model.cluster, &id, model.now, None);
         assert_eq!(Vec::from_iter(plan.warnings.iter().map(|it| it.reason)), ["SimulationLimit"]);
@@ -285,7 +293,8 @@ fn a_workload_stops_at_the_pod_limit_with_a_warning_and_can_scale_down() {
 fn a_job_over_the_pod_limit_is_rate_limited_and_keeps_few_ended_pods() {
     for mode in ["Indexed", "NonIndexed"] {
         let mut model = ClusterModel::new(0);
-        let (start, completions) = (model.now, max_units_per_owner(&model.cluster) + 5 * CREATED_PER_SECOND);
+        let (start, completions) =
+            (model.now, max_units_per_owner(&model.cluster) + 5 * CREATED_PER_SECOND);
         let spec = json!({
             "completions": completions, "parallelism": 2, "completionMode": mode,
             "template": { "spec": { "restartPolicy": "Never" } },
@@ -390,7 +399,10 @@ fn pods_for_different_nodes_do_not_fight_over_a_claim() {
     model.add_class("example.com", "WaitForFirstConsumer");
     model.add(Resource::Claim, "shared", &claim());
     let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "shared" } }]);
-    model.add_workload(Resource::DaemonSet, json!({ "template": { "spec": { "volumes": volumes } } }));
+    model.add_workload(
+        Resource::DaemonSet,
+        json!({ "template": { "spec": { "volumes": volumes } } }),
+    );
     model.pass_time(60_000, &|model| assert!(model.revision < 50));
     model.admission = admission("none");
     model.settle(&|_| {});

@@ -234,7 +234,8 @@ impl ClusterModel {
     fn write(&mut self, write: &mut Write, is_dry_run: bool) -> Result<Value, Refusal> {
         let (verb, resource, mut object) = (write.verb, write.resource, write.object.take());
         let (stamp, pods) = (self.revision, self.cluster.list(Resource::Pod, "").count());
-        let mut request = AdmissionRequest { verb, resource, object: &mut object, is_dry_run, stamp, pods };
+        let mut request =
+            AdmissionRequest { verb, resource, object: &mut object, is_dry_run, stamp, pods };
         if !(self.admission)(&mut request) {
             return Err(Refusal::Rejected("denied".to_owned()));
         }

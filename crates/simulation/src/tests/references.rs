@@ -89,7 +89,10 @@ fn a_missing_csi_driver_blocks_scheduling_only_if_it_opts_in_and_csi_nodes_show_
         model.put_reference(CsiNode, node, csi_node(listed, 0));
         let pod = model.pod_with_claims("p", &["a"]);
         if !fits {
-            model.assert_unschedulable(&pod, "1 disk.example.com CSI driver is not installed on the node");
+            model.assert_unschedulable(
+                &pod,
+                "1 disk.example.com CSI driver is not installed on the node",
+            );
             model.put_reference(CsiNode, "node-0", csi_node(DRIVER, 1));
         }
         assert_eq!(model.ready_when_settled(), 1, "{opts_in} {node} {listed}");
@@ -153,7 +156,10 @@ fn a_claim_waits_for_an_attributes_class_of_its_driver() {
         ("is for driver other which does not match driver name disk.example.com", DRIVER),
     ] {
         model.settle(&|_| ());
-        assert!(model.event_messages("ProvisioningFailed").iter().any(|it| it.ends_with(why)), "{why}");
+        assert!(
+            model.event_messages("ProvisioningFailed").iter().any(|it| it.ends_with(why)),
+            "{why}"
+        );
         assert_eq!(model.cluster.ids(Resource::Volume), []);
         model.put_reference(AttributesClass, "gold", json!({ "driverName": next_driver }));
     }

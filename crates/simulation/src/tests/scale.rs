@@ -91,7 +91,9 @@ fn the_latest_version_stays_parsed_when_the_earlier_ones_are_dropped() {
 #[test]
 fn a_hundred_pods_take_three_batches_in_a_large_cluster() {
     let batches = |pods| {
-        let held = std::iter::successors(Some(0), |held| Some(held + bounds::create_batch_size(pods, *held)));
+        let held = std::iter::successors(Some(0), |held| {
+            Some(held + bounds::create_batch_size(pods, *held))
+        });
         held.take_while(|held| *held < 100).count()
     };
     assert_eq!([100, 1000].map(batches), [7, 3]);

@@ -44,7 +44,11 @@ fn schedules_have_the_times_that_kubernetes_gives_them() {
         assert_eq!(timetable.previous_and_next(times[0], times[0]).unwrap().1, times[1], "{line}");
         for pair in times[1..].windows(2) {
             for now in [pair[0], pair[1] - 1] {
-                assert_eq!(timetable.previous_and_next(times[0], now), Some((pair[0], pair[1])), "{line}");
+                assert_eq!(
+                    timetable.previous_and_next(times[0], now),
+                    Some((pair[0], pair[1])),
+                    "{line}"
+                );
             }
         }
     }
@@ -129,8 +133,9 @@ fn a_timed_state_outlasts_a_restart_and_its_crash_loop_slows_down() {
     model.cluster.rules = "shell-commands".parse().unwrap();
     let spec = json!({ "containers": [{ "name": "c", "command": ["sleep", "10"] }] });
     let id = model.add(Resource::Pod, "a", &spec);
-    let restarts =
-        |model: &ClusterModel| model.status(&id)["containerStatuses"][0]["restartCount"].as_i64().unwrap();
+    let restarts = |model: &ClusterModel| {
+        model.status(&id)["containerStatuses"][0]["restartCount"].as_i64().unwrap()
+    };
     model.wait(10_000);
     assert_eq!((model.ready_pods(), restarts(&model)), (1, 0));
     model.cluster.rules = Default::default();
@@ -149,7 +154,8 @@ fn a_job_with_a_zero_ttl_is_kept_for_a_few_seconds() {
     let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c" }] });
     let spec = json!({ "ttlSecondsAfterFinished": 0, "selector": {}, "template": { "spec": pod } });
     let id = model.add(Resource::Job, "a", &spec);
-    let is_kept = |model: &ClusterModel| model.cluster.list(Resource::Job, "").any(|job| !job.is_deleted);
+    let is_kept =
+        |model: &ClusterModel| model.cluster.list(Resource::Job, "").any(|job| !job.is_deleted);
     model.wait(4000);
     assert!(is_kept(&model));
     assert_eq!(model.status(&id)["succeeded"], 1);

@@ -89,7 +89,10 @@ fn a_read_write_many_claim_is_refused_and_its_pod_keeps_the_node_reserved_until_
     model.add(Resource::Claim, "data", &claim("ReadWriteMany"));
     let waiting = model.add_pod_using_claim("waiting", "node-0");
     model.settle(&|_| ());
-    assert!(model.event_messages("ProvisioningFailed")[0].contains("NodePath only supports ReadWriteOnce"));
+    assert!(
+        model.event_messages("ProvisioningFailed")[0]
+            .contains("NodePath only supports ReadWriteOnce")
+    );
     let other = model.add_pod_using_claim("other", "node-0");
     model.edit(&other, |pod| pod["spec"]["volumes"] = json!([]));
     model.settle(&|_| ());
@@ -137,7 +140,10 @@ fn a_block_claim_is_refused_before_provisioning_begins() {
         model.event_messages("ProvisioningFailed"),
         [format!("rancher.io/local-path_simulated: {why}")]
     );
-    assert_eq!((model.event_messages("Provisioning"), model.cluster.ids(Resource::Volume)), (vec![], vec![]));
+    assert_eq!(
+        (model.event_messages("Provisioning"), model.cluster.ids(Resource::Volume)),
+        (vec![], vec![])
+    );
 }
 
 #[test]

@@ -30,7 +30,10 @@ impl ClusterModel {
         }
         self.settle(check);
         assert_eq!(
-            [self.count_pods(|_| true), self.count_pods(|pod| pod.is_ready() && image_of(pod) == image)],
+            [
+                self.count_pods(|_| true),
+                self.count_pods(|pod| pod.is_ready() && image_of(pod) == image)
+            ],
             [before; 2]
         );
     }
@@ -78,7 +81,9 @@ fn scaling_during_a_rollout_keeps_the_proportions_and_the_surge() {
         let strategy = json!({ "rollingUpdate": { "maxSurge": 3, "maxUnavailable": 2 } });
         let spec = json!({ "replicas": 10, "strategy": strategy });
         let id = model.add_workload(Resource::Deployment, spec);
-        let counts = |model: &ClusterModel| ["0", "bad"].map(|it| model.count_pods(|pod| image_of(pod) == it));
+        let counts = |model: &ClusterModel| {
+            ["0", "bad"].map(|it| model.count_pods(|pod| image_of(pod) == it))
+        };
         model.settle(&|_| ());
         model.set_image(&id, "bad");
         model.settle(&|_| ());
@@ -173,7 +178,11 @@ fn a_pod_that_is_down_counts_against_max_unavailable_of_a_stateful_set() {
         model.settle(&|_| ());
         model.set_image(&id, "bad");
         model.settle(&|_| ());
-        assert_eq!([model.ready_pods(), model.count_pods(|pod| image_of(pod) == "0")], [ready; 2], "{limit}");
+        assert_eq!(
+            [model.ready_pods(), model.count_pods(|pod| image_of(pod) == "0")],
+            [ready; 2],
+            "{limit}"
+        );
     }
 }
 
@@ -273,8 +282,9 @@ fn concurrent_bindings_never_overfill_a_node() {
             Resource::ReplicaSet,
             json!({ "replicas": 10, "template": { "spec": { "containers": containers } } }),
         );
-        model
-            .settle(&|model| assert!(model.count_pods(|pod| pod.node() == "node-0") <= 2, "seed {seed}"));
+        model.settle(&|model| {
+            assert!(model.count_pods(|pod| pod.node() == "node-0") <= 2, "seed {seed}")
+        });
         assert_eq!(model.ready_pods(), 8, "seed {seed}");
     }
 }

@@ -141,7 +141,10 @@ fn an_idle_cache_frees_old_history_and_closed_watchers() {
     assert!(first.upgrade().is_some());
     state.prune(Revision(last));
     assert!(first.upgrade().is_none());
-    assert_eq!((state.history.len(), state.watchers.remove_closed_watchers()), (HISTORY_EVENTS_KEPT, 1));
+    assert_eq!(
+        (state.history.len(), state.watchers.remove_closed_watchers()),
+        (HISTORY_EVENTS_KEPT, 1)
+    );
 }
 
 #[test]
@@ -163,8 +166,9 @@ fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_mean
     }
     READS.set(0);
     STATE.with(|state| {
-        let count =
-            |node| select(state, &filter("/", Some(node), None), read_and_change_cache, |_| ()).0.len();
+        let count = |node| {
+            select(state, &filter("/", Some(node), None), read_and_change_cache, |_| ()).0.len()
+        };
         assert_eq!([7, 0, 1].map(count), [2, 1498, 1500]);
     });
 }

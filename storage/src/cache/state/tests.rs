@@ -19,7 +19,9 @@ fn arbitrary_changes() -> impl Strategy<Value = Vec<(u8, bool, u64)>> {
 }
 
 /// The keys of a list with the revisions of their last changes.
-fn keys_and_revisions<'a>(entries: impl IntoIterator<Item = &'a NumberEntry>) -> Vec<(String, u64)> {
+fn keys_and_revisions<'a>(
+    entries: impl IntoIterator<Item = &'a NumberEntry>,
+) -> Vec<(String, u64)> {
     let show = |entry: &NumberEntry| (entry.key.as_str().to_owned(), entry.object);
     entries.into_iter().map(show).collect()
 }

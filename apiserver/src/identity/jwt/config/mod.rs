@@ -91,7 +91,10 @@ impl AuthenticationConfig {
         release: Release,
     ) -> Result<(Self, Vec<u8>), ConfigError> {
         let text = files::read(path)?;
-        Ok((Self::from_text_for_version(&text, path, disallowed, release, ConfigLoadReason::Start)?, text))
+        Ok((
+            Self::from_text_for_version(&text, path, disallowed, release, ConfigLoadReason::Start)?,
+            text,
+        ))
     }
 
     /// Parses `text`, the content of the file at `path`.
@@ -100,7 +103,13 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]
     pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
-        Self::from_text_for_version(text, path, disallowed, Release::default(), ConfigLoadReason::Start)
+        Self::from_text_for_version(
+            text,
+            path,
+            disallowed,
+            Release::default(),
+            ConfigLoadReason::Start,
+        )
     }
 
     pub(crate) fn from_text_for_version(
@@ -112,7 +121,13 @@ impl AuthenticationConfig {
     ) -> Result<Self, ConfigError> {
         let kind = "AuthenticationConfiguration";
         let configuration: AuthenticationConfiguration = files::parse(text, path, kind)?;
-        Self::validate_and_build(&configuration, &SigningAlgorithm::ALL, disallowed, release, occasion)
+        Self::validate_and_build(
+            &configuration,
+            &SigningAlgorithm::ALL,
+            disallowed,
+            release,
+            occasion,
+        )
     }
 
     /// Builds the configuration from the `--oidc-*` flags.
@@ -248,7 +263,12 @@ fn claim_rules(
         if each.expression.is_empty() {
             required.push((each.claim.clone(), each.required_value.clone()));
         } else {
-            rules.push(compile_rule(&each.expression, &each.message, Subject::Claims, expressions)?);
+            rules.push(compile_rule(
+                &each.expression,
+                &each.message,
+                Subject::Claims,
+                expressions,
+            )?);
         }
     }
     Ok((required, rules))

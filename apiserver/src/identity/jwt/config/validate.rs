@@ -114,7 +114,11 @@ impl JwtConfigValidator<'_> {
         self.validate_issuer(&authenticator.issuer, &path.child("issuer"));
         let rules = path.child("claimValidationRules");
         let verifies = self.validate_claim_rules(&authenticator.claim_validation_rules, &rules);
-        self.validate_mappings(&authenticator.claim_mappings, verifies, &path.child("claimMappings"));
+        self.validate_mappings(
+            &authenticator.claim_mappings,
+            verifies,
+            &path.child("claimMappings"),
+        );
         let rules = path.child("userValidationRules");
         self.validate_user_rules(&authenticator.user_validation_rules, &rules);
     }
@@ -177,7 +181,8 @@ impl JwtConfigValidator<'_> {
         let policy = path.child("audienceMatchPolicy");
         let count = issuer.audiences.len();
         if count == 0 {
-            return self.report_required(&audiences, &format!("at least one {audiences} is required"));
+            return self
+                .report_required(&audiences, &format!("at least one {audiences} is required"));
         }
         let mut seen = BTreeSet::new();
         for (index, audience) in issuer.audiences.iter().enumerate() {
@@ -199,7 +204,12 @@ impl JwtConfigValidator<'_> {
     }
 
     /// Returns the expression, or reports its compilation error.
-    fn expression_or_report_error(&mut self, compiled: CompileResult, text: &str, path: &Path) -> Option<Expression> {
+    fn expression_or_report_error(
+        &mut self,
+        compiled: CompileResult,
+        text: &str,
+        path: &Path,
+    ) -> Option<Expression> {
         match compiled {
             Ok(expression) => Some(expression),
             Err(why) => {
@@ -230,7 +240,11 @@ impl JwtConfigValidator<'_> {
                 (true, false) => {
                     if !rule.required_value.is_empty() {
                         let detail = "may not be specified when expression is set";
-                        self.report_invalid(&path.child("requiredValue"), &rule.required_value, detail);
+                        self.report_invalid(
+                            &path.child("requiredValue"),
+                            &rule.required_value,
+                            detail,
+                        );
                     }
                     let path = path.child("expression");
                     let text = &rule.expression;
@@ -289,7 +303,8 @@ impl JwtConfigValidator<'_> {
                 self.report_invalid(&path.child("prefix"), prefix, detail);
             }
             let compiled = self.expressions.mapping(expression);
-            let compiled = self.expression_or_report_error(compiled, expression, &path.child("expression"));
+            let compiled =
+                self.expression_or_report_error(compiled, expression, &path.child("expression"));
             return if prefix.is_none() { compiled } else { None };
         } else if !claim.is_empty() && prefix.is_none() {
             let detail = "prefix is required when claim is set. It can be set to an empty string \

@@ -59,7 +59,12 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
 
 /// Fills in every field of the TokenRequest except the token, so that validating admission sees
 /// what will be issued.
-fn fill_in_token_request(call: &ResourceRequest<'_>, request: &mut Value, uid: &str, now: Timestamp) {
+fn fill_in_token_request(
+    call: &ResourceRequest<'_>,
+    request: &mut Value,
+    uid: &str,
+    now: Timestamp,
+) {
     let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
         ("name", json!(call.name)),

@@ -210,5 +210,8 @@ async fn pauses_leave_enough_time_for_the_remaining_deletions() {
     assert_eq!(pauses.remaining_pause(0, 1000).as_secs(), 30);
     tokio::time::advance(Duration::from_secs(15)).await;
     pauses.sum = Duration::from_secs(5);
-    assert_eq!([500, 250, 100].map(|done| pauses.remaining_pause(done, 1000).as_secs()), [15, 5, 0]);
+    assert_eq!(
+        [500, 250, 100].map(|done| pauses.remaining_pause(done, 1000).as_secs()),
+        [15, 5, 0]
+    );
 }

@@ -71,7 +71,9 @@ impl ObjectPatcher<'_> {
     /// Returns the patched `object` with its quantities spelled as the client sent them (`0.5`, not
     /// `500m`), for computing managedFields. `None` if no spelling differs.
     pub(super) fn as_sent(&self, live: &Value, object: &Value) -> Option<Value> {
-        with_sent_quantities(self.type_def, object, || Some(self.apply_patch(live.clone()).ok()?.value))
+        with_sent_quantities(self.type_def, object, || {
+            Some(self.apply_patch(live.clone()).ok()?.value)
+        })
     }
 
     /// Applies the patch to the live object, without decoding the result.

@@ -226,7 +226,8 @@ impl<'a> ObjectPresenter<'a> {
             return object.message(self.resource);
         }
         let from_value = || {
-            let partial = self.partial_object_metadata(&object.value_of_metadata(self.resource), MetaVersion::V1);
+            let partial = self
+                .partial_object_metadata(&object.value_of_metadata(self.resource), MetaVersion::V1);
             protobuf::message(protobuf::partial_object_metadata(), &partial, None)
         };
         let message =
@@ -263,7 +264,9 @@ impl<'a> ObjectPresenter<'a> {
             Transform::None => value,
             Transform::Table(version) => self.row(&value, version),
             Transform::PartialObjectMetadata(version)
-            | Transform::PartialObjectMetadataList(version) => self.partial_object_metadata(&value, version),
+            | Transform::PartialObjectMetadataList(version) => {
+                self.partial_object_metadata(&value, version)
+            }
         })
     }
 
@@ -297,7 +300,12 @@ impl<'a> ObjectPresenter<'a> {
 
     /// Appends the same as [`Self::partial_object_metadata`], without parsing the object; `None` if
     /// it cannot.
-    fn push_partial_object_metadata(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
+    fn push_partial_object_metadata(
+        &self,
+        object: &Object,
+        version: MetaVersion,
+        out: &mut Vec<u8>,
+    ) -> Option<()> {
         out.extend_from_slice(br#"{"kind":"PartialObjectMetadata","apiVersion":""#);
         out.extend_from_slice(version.group_version().as_bytes());
         out.extend_from_slice(br#"","metadata":"#);

@@ -193,7 +193,8 @@ async fn fast_table_rows_equal_fully_parsed_ones_for_every_kind() {
     for resource in served.resources.iter().filter(|resource| resource.is_stored_as_served()) {
         let presenter = presenter(resource, Transform::Table(MetaVersion::V1), IncludeObject::None);
         for name in ["a", "b", "c"] {
-            let object = Object::unstored(generator.storable_object(resource, name), resource.layout);
+            let object =
+                Object::unstored(generator.storable_object(resource, name), resource.layout);
             let mut row = Vec::new();
             presenter.push_item_json(&object, &mut row);
             assert_eq!(row, presenter.item_from_value(&object), "{resource:?}");

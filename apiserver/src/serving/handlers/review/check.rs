@@ -90,7 +90,11 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
         }
         if other.is_some() {
             let path = Path::new("spec.nonResourceAttributes");
-            errors.push(Error::invalid(&path, attributes_for_error(other), "disallowed on this kind of request"));
+            errors.push(Error::invalid(
+                &path,
+                attributes_for_error(other),
+                "disallowed on this kind of request",
+            ));
         }
     }
     errors

@@ -143,7 +143,9 @@ pub(super) async fn serve(
     let manager = request.field_manager(&options.field_manager);
     let writer = Writer { manager: &manager, now: server.clock.timestamp() };
     let object = with_managed_fields(&review, object, writer, release);
-    let object = Box::pin(validate_with_admission(server, &request, &review, object, options.dry_run)).await?;
+    let object =
+        Box::pin(validate_with_admission(server, &request, &review, object, options.dry_run))
+            .await?;
     let answer = Box::pin(evaluate_review(server, &request.user, &review, object)).await;
     let answer = object_or_metadata(answer, &kind, accepted.transform)?;
     let text = codec::json::to_vec(&answer).into();
@@ -232,7 +234,12 @@ async fn validate_with_admission(
 }
 
 /// Evaluates a valid review.
-async fn evaluate_review(server: &Server, user: &User, review: &ReviewKind, mut object: Value) -> Value {
+async fn evaluate_review(
+    server: &Server,
+    user: &User,
+    review: &ReviewKind,
+    mut object: Value,
+) -> Value {
     let now = server.clock.timestamp();
     let spec = &object["spec"];
     let status = match review {
@@ -309,7 +316,8 @@ async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
     if !answer.reason.is_empty() {
         status["reason"] = json!(answer.reason);
     }
-    let of_selectors = spec.get("resourceAttributes").map(selectors::evaluation_errors).unwrap_or_default();
+    let of_selectors =
+        spec.get("resourceAttributes").map(selectors::evaluation_errors).unwrap_or_default();
     let problems: Vec<String> = failure.into_iter().chain(of_selectors).collect();
     if !problems.is_empty() {
         status["evaluationError"] = json!(problems.join("; "));

@@ -39,8 +39,10 @@ impl ChangeQueue {
         delay: Option<ResourceLag>,
     ) -> Self {
         let held = delay.map(|delay| {
-            let due =
-                backlog.iter().take_while(|change| delay.schedule_delivery(change) <= Instant::now()).count();
+            let due = backlog
+                .iter()
+                .take_while(|change| delay.schedule_delivery(change) <= Instant::now())
+                .count();
             let mut held = Box::new(DelayedChanges { delay, changes: VecDeque::new(), bytes: 0 });
             backlog.drain(due..).for_each(|change| held.push(change));
             held

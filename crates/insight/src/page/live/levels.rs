@@ -2,7 +2,7 @@
 
 use apf::config::LevelKind;
 
-use super::{escape, format_rejection_count, format_history_length};
+use super::{escape, format_history_length, format_rejection_count};
 use crate::live::{LevelState, Monitor};
 use crate::metrics::LevelMetrics;
 use crate::text::format_seconds;

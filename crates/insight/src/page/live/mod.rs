@@ -28,9 +28,14 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         && !monitor.problems.contains_key(&Source::Dumps);
     let (class, state) = match monitor.sampled.zip(age) {
         Some((sampled, _)) if is_live => ("live", format!("live, {}", format_time_of_day(sampled))),
-        Some((sampled, age)) => {
-            ("stale", format!("last read at {}, {} ago", format_time_of_day(sampled), count_with_noun(age, "second")))
-        }
+        Some((sampled, age)) => (
+            "stale",
+            format!(
+                "last read at {}, {} ago",
+                format_time_of_day(sampled),
+                count_with_noun(age, "second")
+            ),
+        ),
         None => ("stale", "nothing read yet".to_owned()),
     };
     let servers = match monitor.can_identify_servers() {

@@ -3,7 +3,7 @@
 use apf::config::{LevelKind, LimitResponse};
 use apf::shuffle_shard::flow_hash;
 
-use super::{format_time_of_day, escape, format_history_length};
+use super::{escape, format_history_length, format_time_of_day};
 use crate::lint::{Finding, Severity};
 use crate::live::{FaultCounters, FlowUsage, Monitor};
 

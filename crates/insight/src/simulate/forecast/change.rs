@@ -56,8 +56,9 @@ pub enum Verdict {
 /// likely assumptions, which give the range of 429s.
 pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, ends: &[RunResults]) -> Vec<Change> {
     let Some((plan, run)) = &runs.new else { return Vec::new() };
-    let flows =
-        group_classes_by(plan, |class| (runs.flow_key(class), plan.classes[class].user.name.as_str()));
+    let flows = group_classes_by(plan, |class| {
+        (runs.flow_key(class), plan.classes[class].user.name.as_str())
+    });
     let mut users = BTreeMap::<&str, BTreeSet<&str>>::new();
     for ([_, _, level, _], user) in flows.keys() {
         users.entry(level).or_default().insert(user);

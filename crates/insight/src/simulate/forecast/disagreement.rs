@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::simulate::caveats::FEW_REJECTIONS;
-use crate::simulate::habits::{InferredClients, ClientAssumptions};
+use crate::simulate::habits::{ClientAssumptions, InferredClients};
 use crate::simulate::plan::RoutingPlan;
 use crate::simulate::tally::RunResults;
 use crate::text::join_first_names;
@@ -74,7 +74,10 @@ pub(super) fn explain_client_uncertainty(
     let [low, high] = [low, high].map(format_approximate_rejections);
     let mut text = format!("Expect {low} if {user} {if_low}, {high} if it {if_high}.");
     if !others.is_empty() {
-        text += &format!(" The log is also unclear about {}.", join_first_names(&Vec::from_iter(others)));
+        text += &format!(
+            " The log is also unclear about {}.",
+            join_first_names(&Vec::from_iter(others))
+        );
     }
     Some(text)
 }

@@ -35,7 +35,11 @@ pub(crate) struct DedicatedLevel {
 impl DedicatedLevel {
     /// Finds a level for the user with the most 429s in any of the runs. The level must not raise
     /// the 429s of the other users.
-    pub(super) fn find(replayer: &LogReplayer<'_>, plan: &RoutingPlan<'_>, runs: &[&RunResults]) -> Option<Self> {
+    pub(super) fn find(
+        replayer: &LogReplayer<'_>,
+        plan: &RoutingPlan<'_>,
+        runs: &[&RunResults],
+    ) -> Option<Self> {
         let most_rejected =
             |classes: &[usize]| runs.iter().map(|run| run.outcomes(classes).rejected).max();
         let users = group_classes_by(plan, |class| plan.classes[class].user.name.as_str());
@@ -58,13 +62,16 @@ impl DedicatedLevel {
         let worst_class = classes.iter().max_by_key(|class| most_rejected(&[**class]))?;
         let present = plan.routes[*worst_class].placed.allotment.limits.nominal;
         candidate_shares(plan.configuration, present.min(in_flight as u64)).find_map(|shares| {
-            let configuration = with_dedicated_level(plan.configuration, user, shares, queue_length).ok()?;
+            let configuration =
+                with_dedicated_level(plan.configuration, user, shares, queue_length).ok()?;
             let seats = configuration.seating.levels().get(NAME)?.limits.nominal;
             let trial = RoutingPlan::new(&configuration, plan.metrics, plan.classes);
             let likely = replayer.run(&trial, ServiceTimeEstimate::LIKELY);
             let always_holds = holds(&likely)
                 && replayer.run_extreme_service_times(&trial).all(|run| holds(&run))
-                && replayer.run_alternative_assumptions(&trial, &likely).all(|(_, run)| holds(&run));
+                && replayer
+                    .run_alternative_assumptions(&trial, &likely)
+                    .all(|(_, run)| holds(&run));
             always_holds.then(|| Self { user: (*user).to_owned(), seats, shares, queue_length })
         })
     }

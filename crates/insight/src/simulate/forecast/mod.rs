@@ -12,7 +12,7 @@ use serde::Serialize;
 use self::fix::DedicatedLevel;
 use super::habits::{ClientAssumptions, WorkerPool};
 use super::plan::RoutingPlan;
-use super::slowdown::{ServiceTimeEstimate, SlowdownModel, ExecutionTotals};
+use super::slowdown::{ExecutionTotals, ServiceTimeEstimate, SlowdownModel};
 use super::summary::ComparedRuns;
 use super::tally::RunResults;
 use super::{Error, LogReplayer, Report, Simulation, Workload, caveats};
@@ -132,8 +132,11 @@ impl Forecast {
         if forecast.report.distrust.is_empty() {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
         }
-        if range.is_too_wide_to_trust() || ends.iter().any(|end| exceeds_error_tolerance(likely, end)) {
-            let service_times = disagreement::explain_service_time_uncertainty(&ends[readings.len()..]);
+        if range.is_too_wide_to_trust()
+            || ends.iter().any(|end| exceeds_error_tolerance(likely, end))
+        {
+            let service_times =
+                disagreement::explain_service_time_uncertainty(&ends[readings.len()..]);
             let readings = [ClientAssumptions::default()].into_iter().chain(readings);
             let clients = disagreement::explain_client_uncertainty(
                 &replayer.habits,
@@ -167,10 +170,20 @@ impl Forecast {
         })
     }
 
-    fn new(report: Report, runs: &ComparedRuns<'_>, ends: &[RunResults], pools: &[WorkerPool]) -> Self {
+    fn new(
+        report: Report,
+        runs: &ComparedRuns<'_>,
+        ends: &[RunResults],
+        pools: &[WorkerPool],
+    ) -> Self {
         let base_seats = runs.base.0.configuration.server.seats;
         let worker_pools = pools::rows_by_user(pools, runs, ends);
-        Self { base_seats, worker_pools, changes: change::changes_by_user(runs, ends), ..Self::from_report(report) }
+        Self {
+            base_seats,
+            worker_pools,
+            changes: change::changes_by_user(runs, ends),
+            ..Self::from_report(report)
+        }
     }
 
     /// Wraps a report, without ranges or changes.
@@ -236,8 +249,9 @@ fn describe_slowdowns(slowdown: &SlowdownModel, plan: &RoutingPlan<'_>) -> Vec<S
             false => what,
         };
         let concurrency: [f64; 2] = curve.observed_concurrency_range()?.into();
-        let seconds =
-            concurrency.map(|at| curve.micros * curve.slowdown_factor(at, ServiceTimeEstimate::LIKELY) / SECOND as f64);
+        let seconds = concurrency.map(|at| {
+            curve.micros * curve.slowdown_factor(at, ServiceTimeEstimate::LIKELY) / SECOND as f64
+        });
         Some(Slowed { requests, concurrency, seconds })
     });
     described.collect()

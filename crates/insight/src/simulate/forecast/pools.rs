@@ -9,7 +9,7 @@ use super::WIDTH_MAX;
 use crate::simulate::habits::WorkerPool;
 use crate::simulate::summary::ComparedRuns;
 use crate::simulate::tally::RunResults;
-use crate::text::{row, format_seconds};
+use crate::text::{format_seconds, row};
 use crate::trace::SECOND;
 
 /// The worker pools of one user.
@@ -48,7 +48,11 @@ struct PoolPerformance {
 
 /// Builds a row for each user, sorted by workers, descending. `ends` are the runs under less likely
 /// assumptions, which give the range of the throughput.
-pub(super) fn rows_by_user(pools: &[WorkerPool], runs: &ComparedRuns<'_>, ends: &[RunResults]) -> Vec<PoolRow> {
+pub(super) fn rows_by_user(
+    pools: &[WorkerPool],
+    runs: &ComparedRuns<'_>,
+    ends: &[RunResults],
+) -> Vec<PoolRow> {
     let mut users = BTreeMap::<&str, Vec<&WorkerPool>>::new();
     for pool in pools {
         if let Some(class) = pool.classes.first() {
@@ -62,8 +66,9 @@ pub(super) fn rows_by_user(pools: &[WorkerPool], runs: &ComparedRuns<'_>, ends: 
             let (served_per_second, mean_latency_seconds) = run.throughput_and_latency(&classes);
             PoolPerformance { served_per_second, mean_latency_seconds }
         };
-        let rates =
-            || ends.iter().chain([&runs.new_or_base().1]).map(|run| progress(run).served_per_second);
+        let rates = || {
+            ends.iter().chain([&runs.new_or_base().1]).map(|run| progress(run).served_per_second)
+        };
         Some(PoolRow {
             user: user.to_owned(),
             workers: pools.iter().map(|pool| pool.workers).sum(),

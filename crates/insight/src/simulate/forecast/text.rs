@@ -3,7 +3,9 @@
 use std::fmt;
 
 use super::{Change, Forecast, PoolRow, Range, Slowed, Verdict};
-use crate::text::{count_with_noun, write_line, join_first_names, row, format_seconds, write_table};
+use crate::text::{
+    count_with_noun, format_seconds, join_first_names, row, write_line, write_table,
+};
 
 /// How many changes of each verdict are listed, unless the format is `{:#}`.
 const CHANGES: usize = 8;
@@ -34,7 +36,11 @@ impl Change {
             new.requests,
             format!("{} -> {}", base.rejected, new.rejected),
             self.range.map_or("-".to_owned(), |it| format!("{}..{}", it.least, it.most)),
-            format!("{} -> {}", format_seconds(base.p99_wait_seconds), format_seconds(new.p99_wait_seconds)),
+            format!(
+                "{} -> {}",
+                format_seconds(base.p99_wait_seconds),
+                format_seconds(new.p99_wait_seconds)
+            ),
         ]
     }
 }
@@ -53,8 +59,9 @@ impl Forecast {
 
     /// Notes about the input, such as its servers and slowdowns.
     pub(crate) fn notes_on_input(&self) -> Vec<String> {
-        let servers = (self.server_names.len() > 1)
-            .then(|| format!("servers: {}; --servers 1 joins them", join_first_names(&self.server_names)));
+        let servers = (self.server_names.len() > 1).then(|| {
+            format!("servers: {}; --servers 1 joins them", join_first_names(&self.server_names))
+        });
         let slowdowns = self.slowdowns.iter().take(SLOWDOWNS).map(|slowed| {
             let Slowed { requests, concurrency: [few, many], .. } = slowed;
             let [short, long] = slowed.seconds.map(format_seconds);
@@ -114,13 +121,18 @@ impl Forecast {
             .iter()
             .try_for_each(|why| write_line(out, &format!("CANNOT BE TRUSTED: {why}")))?;
         writeln!(out, "{}\n", self.summary_line())?;
-        let shown = self.top_changes_per_verdict(if out.alternate() { usize::MAX } else { CHANGES });
+        let shown =
+            self.top_changes_per_verdict(if out.alternate() { usize::MAX } else { CHANGES });
         if !shown.is_empty() {
             let mut rows = vec![Change::COLUMNS.map(str::to_owned).into()];
             rows.extend(shown.iter().map(|change| change.cells()));
             write_table(out, "<<<>>>>", &rows)?;
             if let hidden @ 1.. = self.changes.len() - shown.len() {
-                writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more change"))?;
+                writeln!(
+                    out,
+                    "{}; --all shows them",
+                    count_with_noun(hidden as u64, "more change")
+                )?;
             }
             writeln!(out)?;
         } else if report.total.new.is_some() && self.range.is_some() {
@@ -134,7 +146,9 @@ impl Forecast {
                 report.total.base.rejected
             )?;
         }
-        if let Some(([base, new], total)) = self.rejections_of_throttled_flows().zip(report.total.new) {
+        if let Some(([base, new], total)) =
+            self.rejections_of_throttled_flows().zip(report.total.new)
+        {
             let (base, new) = (report.total.base.rejected - base, total.rejected - new);
             writeln!(out, "429s outside the jail: {base} -> {new} (simulated)")?;
         }

@@ -18,7 +18,10 @@ type RequestsWithJobs<'a> = Vec<(&'a LoggedRequest, SimulatedRequest)>;
 
 /// Splits one client program's requests into a part for each resource that it runs informers on,
 /// and a part for the rest. The flag is `true` for the informer parts.
-pub(super) fn split_off_informers<'a>(trace: &Trace, mut rest: RequestsWithJobs<'a>) -> Vec<(RequestsWithJobs<'a>, bool)> {
+pub(super) fn split_off_informers<'a>(
+    trace: &Trace,
+    mut rest: RequestsWithJobs<'a>,
+) -> Vec<(RequestsWithJobs<'a>, bool)> {
     let resource = |job: SimulatedRequest| {
         let shape = &*trace.classes[job.class as usize].shape;
         // Unlike most other lists, an informer's list has a `resourceVersion`.
@@ -76,7 +79,11 @@ impl ProcessLifetime {
 
 /// Sets each call's deadline to the time when its client process stopped. `attempts[i]` belongs to
 /// `requests[i]`.
-pub(super) fn set_deadlines(trace: &Trace, requests: &[(&LoggedRequest, SimulatedRequest)], attempts: &mut [ClientCall]) {
+pub(super) fn set_deadlines(
+    trace: &Trace,
+    requests: &[(&LoggedRequest, SimulatedRequest)],
+    attempts: &mut [ClientCall],
+) {
     let mut lives = BTreeMap::<u16, ProcessLifetime>::new();
     for (number, (request, job)) in requests.iter().enumerate() {
         let life = lives.entry(request.client).or_default();

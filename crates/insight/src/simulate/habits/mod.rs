@@ -21,11 +21,11 @@ use self::sender::{LoggedClient, LoggedClientKind};
 use super::Error;
 use super::backoff::RetryAfterState;
 use super::clients::ClientScheduler;
-use super::plan::{SimulatedRequest, RoutingPlan};
+use super::plan::{RoutingPlan, SimulatedRequest};
 use super::service::Arrival;
 use super::summary::group_classes_by;
 use super::tally::RunResults;
-use crate::trace::{RequestClass, LoggedRequest, Outcome, REQUESTS_MAX, Trace};
+use crate::trace::{LoggedRequest, Outcome, REQUESTS_MAX, RequestClass, Trace};
 
 /// A request with its retries.
 #[derive(Debug, Clone, Copy)]
@@ -99,7 +99,11 @@ pub(super) struct InferredClients {
 impl InferredClients {
     /// Infers the behaviour of every client in the trace. `arrivals` has each server's requests
     /// with their service times.
-    pub(super) fn infer(trace: &Trace, base: &RoutingPlan<'_>, arrivals: Vec<Vec<Arrival>>) -> Self {
+    pub(super) fn infer(
+        trace: &Trace,
+        base: &RoutingPlan<'_>,
+        arrivals: Vec<Vec<Arrival>>,
+    ) -> Self {
         let programs =
             group_classes_by(base, |it| (&trace.classes[it].user.name, &trace.classes[it].agent));
         let mut program_of = vec![0; trace.classes.len()];
@@ -111,7 +115,11 @@ impl InferredClients {
             for (request, (_, job)) in server.requests.iter().zip(arrivals) {
                 programs[program_of[job.class as usize]].push((request, job));
             }
-            ServerClients::new(trace, &RetryAfterHistories::new(trace, base, &server.requests), programs)
+            ServerClients::new(
+                trace,
+                &RetryAfterHistories::new(trace, base, &server.requests),
+                programs,
+            )
         });
         Self { servers: servers.collect(), end: trace.span + 1 }
     }
@@ -127,7 +135,8 @@ impl InferredClients {
         reading: ClientAssumptions,
     ) -> impl Iterator<Item = (ClientScheduler<'_>, RetryAfterState)> {
         self.servers.iter().map(move |server| {
-            let clients = server.senders.iter().map(|sender| sender.to_simulated_client(reading, self.end));
+            let clients =
+                server.senders.iter().map(|sender| sender.to_simulated_client(reading, self.end));
             (ClientScheduler::new(clients.collect()), server.backoff.clone())
         })
     }
@@ -140,7 +149,11 @@ impl InferredClients {
     /// Returns the sets of assumptions that differ from `reading` in one more point. Skips changes
     /// that cannot affect `run`. Applied repeatedly from the likeliest set, this reaches each
     /// combination once.
-    pub(super) fn alternative_assumptions(&self, reading: ClientAssumptions, run: &RunResults) -> Vec<ClientAssumptions> {
+    pub(super) fn alternative_assumptions(
+        &self,
+        reading: ClientAssumptions,
+        run: &RunResults,
+    ) -> Vec<ClientAssumptions> {
         let mut variations = Vec::new();
         if reading == ClientAssumptions::default() {
             variations.extend(ClientAssumptions::with_each_alternative_pace().filter(|other| {
@@ -216,12 +229,18 @@ impl InferredClients {
 }
 
 impl ServerClients {
-    fn new(trace: &Trace, rejections: &RetryAfterHistories<'_>, programs: Vec<Vec<(&LoggedRequest, SimulatedRequest)>>) -> Self {
-        let (mut senders, mut backoff, mut most_retries) = (Vec::new(), rejections.initial_state(0), 0);
+    fn new(
+        trace: &Trace,
+        rejections: &RetryAfterHistories<'_>,
+        programs: Vec<Vec<(&LoggedRequest, SimulatedRequest)>>,
+    ) -> Self {
+        let (mut senders, mut backoff, mut most_retries) =
+            (Vec::new(), rejections.initial_state(0), 0);
         for (requests, is_informer) in
             programs.into_iter().flat_map(|it| informers::split_off_informers(trace, it))
         {
-            let mut attempts: Vec<_> = requests.iter().map(ClientCall::from_single_attempt).collect();
+            let mut attempts: Vec<_> =
+                requests.iter().map(ClientCall::from_single_attempt).collect();
             if is_informer {
                 informers::set_deadlines(trace, &requests, &mut attempts);
             }
@@ -235,7 +254,8 @@ impl ServerClients {
             let is_timed = requests.iter().any(|(request, _)| request.duration.is_some());
             let mut by_source = BTreeMap::<_, Vec<ClientCall>>::new();
             for call in joined.calls {
-                let may_wait = is_timed && !is_watch_or_lease(&trace.classes[call.job.class as usize]);
+                let may_wait =
+                    is_timed && !is_watch_or_lease(&trace.classes[call.job.class as usize]);
                 by_source.entry(may_wait.then_some(call.source)).or_default().push(call);
             }
             senders.extend(by_source.into_iter().map(|(source, calls)| {

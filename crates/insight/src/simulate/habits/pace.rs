@@ -4,7 +4,7 @@
 use std::iter::successors;
 
 use super::ClientCall;
-use super::timing::{IntervalStats, CallTimes, median};
+use super::timing::{CallTimes, IntervalStats, median};
 use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
 
@@ -70,7 +70,8 @@ pub(super) fn infer_pace_candidates(calls: &[ClientCall]) -> PaceCandidates {
     let peak = peak_in_flight(calls);
     let recognised = [calls].into_iter().chain(busiest_half(calls)).find_map(|calls| {
         let timing = CallTimes::new(calls, ExtraPause::default());
-        let found = detect_pool_from_pauses(calls, peak).or_else(|| detect_periodic_starts(calls, &timing, peak));
+        let found = detect_pool_from_pauses(calls, peak)
+            .or_else(|| detect_periodic_starts(calls, &timing, peak));
         found.or_else(|| detect_pool_from_steady_rate(&timing, peak))
     });
     recognised.unwrap_or_else(|| match is_bursty(calls) {
@@ -99,7 +100,8 @@ pub(super) fn peak_in_flight(calls: &[ClientCall]) -> usize {
 /// Returns the `Pace` candidates for a client whose timing is inconclusive. A worker pool is
 /// included only if each worker would have made several calls.
 fn fallback_pace_candidates(calls: usize, peak: usize, workers: usize) -> PaceCandidates {
-    let third = if calls >= PAUSES_MIN * workers { pool_without_extra_pause(workers) } else { Pace::Open };
+    let third =
+        if calls >= PAUSES_MIN * workers { pool_without_extra_pause(workers) } else { Pace::Open };
     [Pace::Open, Pace::Capped(peak), third]
 }
 
@@ -129,7 +131,8 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
     let fits = [ExtraPause::default()].into_iter().chain(sleeps).filter_map(|extra| {
         let timing = CallTimes::new(calls, extra);
         let least = timing.in_flight_percentile(95);
-        let sizes = candidate_pool_sizes(least, (least + least / 2 + 4).min(calls.len() - PAUSES_MIN));
+        let sizes =
+            candidate_pool_sizes(least, (least + least / 2 + 4).min(calls.len() - PAUSES_MIN));
         let fits = sizes.map(|workers| (workers, timing.pause_stats(workers)));
         let (workers, pauses) = fits.min_by(|a, b| a.1.spread.total_cmp(&b.1.spread))?;
         // Assume a sleep only if it fits clearly better than no sleep.
@@ -164,7 +167,11 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
 
 /// Recognises start times that repeat in rounds of N calls, as with N timers or N workers with a
 /// fixed pause.
-fn detect_periodic_starts(calls: &[ClientCall], timing: &CallTimes, peak: usize) -> Option<PaceCandidates> {
+fn detect_periodic_starts(
+    calls: &[ClientCall],
+    timing: &CallTimes,
+    peak: usize,
+) -> Option<PaceCandidates> {
     let spread = |size: usize| timing.start_interval_stats(size).spread;
     let first = candidate_pool_sizes(2, timing.count() / 5).find(|size| {
         let bound = spread(*size) / CLEARLY;
@@ -188,7 +195,8 @@ fn detect_periodic_starts(calls: &[ClientCall], timing: &CallTimes, peak: usize)
         counted.map_or([workers, workers, most], |it| [it; PACES]).map(pool_without_extra_pause)
     } else if !is_often_rejected(calls) && is_bursty(calls) {
         [Pace::Open; PACES]
-    } else if of_periods < CLEARLY * of_pauses || timing.keeps_schedule_after_slow_responses(round) {
+    } else if of_periods < CLEARLY * of_pauses || timing.keeps_schedule_after_slow_responses(round)
+    {
         [Pace::Open, capped, Pace::Open]
     } else {
         [Pace::Open, capped, pool_without_extra_pause(workers)]
@@ -209,7 +217,8 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     let middle = least.midpoint(timing.dispersion(4).clamp(1.0, 1.5));
     let halfway = candidate_pool_sizes(2, many).find(|calls| timing.dispersion(*calls) < middle)?;
     let workers = peak.max(2 * halfway + timing.in_flight_percentile(50));
-    let [short, long, longer] = [halfway, many, 3 * many].map(|calls| timing.start_interval_stats(calls).spread);
+    let [short, long, longer] =
+        [halfway, many, 3 * many].map(|calls| timing.start_interval_stats(calls).spread);
     Some(match short < DRIFTING * long.max(longer) && timing.dispersion(1) > CONSTANT {
         true => {
             let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);

@@ -60,7 +60,10 @@ impl ClientBehaviour {
                     "had no more work than it sent".to_owned()
                 }
                 (Pace::Pool(workers, _), Pace::Open) => {
-                    format!("has only {} with endless work", count_with_noun(workers as u64, "worker"))
+                    format!(
+                        "has only {} with endless work",
+                        count_with_noun(workers as u64, "worker")
+                    )
                 }
                 (Pace::Capped(workers) | Pace::LoggedWork(workers, _), _) => {
                     format!("has only {}", count_with_noun(workers as u64, "worker"))

@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 
 use super::ClientCall;
-use crate::simulate::backoff::{RetryAfterState, GROWTH_SECONDS};
+use crate::simulate::backoff::{GROWTH_SECONDS, RetryAfterState};
 use crate::simulate::clients::{RETRIES, is_retry_before_deadline};
-use crate::simulate::plan::{SimulatedRequest, RoutingPlan};
+use crate::simulate::plan::{RoutingPlan, SimulatedRequest};
 use crate::trace::{LoggedRequest, Outcome, SECOND, Trace};
 
 /// A request counts as a retry only if it arrives within this many microseconds after `Retry-After`
@@ -64,10 +64,15 @@ struct RetryAfterHistory {
 }
 
 impl<'a> RetryAfterHistories<'a> {
-    pub(super) fn new(trace: &Trace, base: &'a RoutingPlan<'a>, requests: &[LoggedRequest]) -> Self {
+    pub(super) fn new(
+        trace: &Trace,
+        base: &'a RoutingPlan<'a>,
+        requests: &[LoggedRequest],
+    ) -> Self {
         let rejected = requests.iter().filter(|request| request.outcome == Outcome::Rejected);
-        let mut times: Vec<_> =
-            rejected.map(|it| (base.route(it.class).placed.level_index, response_time(it))).collect();
+        let mut times: Vec<_> = rejected
+            .map(|it| (base.route(it.class).placed.level_index, response_time(it)))
+            .collect();
         times.sort_unstable();
         let phase = trace.start.unsigned_abs() % SECOND;
         let overloads = (0..=GROWTH_SECONDS).map(|seconds| RetryAfterState::new(phase, seconds));
@@ -137,9 +142,11 @@ pub(super) fn merge_retries(
     if rejected.len() < REJECTIONS_MIN && !is_known_to_retry {
         return MergedCalls { calls, retries: RetryPolicy::Unknown, backoff };
     }
-    let arrivals = sorted(requests.iter().zip(0..).map(|((it, _), at)| (request_key(it), it.arrival, at)));
+    let arrivals =
+        sorted(requests.iter().zip(0..).map(|((it, _), at)| (request_key(it), it.arrival, at)));
     let last = calls.last().map_or(0, |call| call.start);
-    let program = RetryDetector { requests, attempts: &calls, rejections, rejected, arrivals, last };
+    let program =
+        RetryDetector { requests, attempts: &calls, rejections, rejected, arrivals, last };
     match program.best_fitting_history().or(is_known_to_retry.then_some(0)) {
         Some(history) => program.merge_retries(history),
         None => MergedCalls { calls, retries: RetryPolicy::Never, backoff },
@@ -153,11 +160,9 @@ impl RetryDetector<'_> {
             let (request, _) = self.requests[*number];
             (request_key(request), self.rejections.expected_retry_time(history, request), *number)
         });
-        sorted(
-            marks.filter(|(_, at, it)| {
-                *at <= self.last && is_retry_before_deadline(*at, self.attempts[*it].deadline)
-            }),
-        )
+        sorted(marks.filter(|(_, at, it)| {
+            *at <= self.last && is_retry_before_deadline(*at, self.attempts[*it].deadline)
+        }))
     }
 
     /// Returns the index of the `Retry-After` history that predicts the most retries; `None` if the
@@ -181,29 +186,39 @@ impl RetryDetector<'_> {
     fn estimate_on_time_retries(&self, dues: &[KeyedArrival]) -> Option<f64> {
         let late = retry_lateness(dues, &self.arrivals);
         let beats = |shift| {
-            late < CLEARLY * self.lateness_with_shifted_times(dues, |(_, at, _)| at.saturating_add_signed(shift))
+            late < CLEARLY
+                * self
+                    .lateness_with_shifted_times(dues, |(_, at, _)| at.saturating_add_signed(shift))
         };
         // Compare with a client that always sleeps for one second after a 429, and ignores a
         // growing `Retry-After`.
-        let after_sleep = self.lateness_with_shifted_times(dues, |(.., it)| response_time(self.requests[*it].0) + SECOND);
+        let after_sleep = self.lateness_with_shifted_times(dues, |(.., it)| {
+            response_time(self.requests[*it].0) + SECOND
+        });
         let inner = || dues.iter().filter(|(_, at, _)| at + 2 * LATE_MAX < self.last);
         let is_supported = dues.len() >= REJECTIONS_MIN
             && WRONG_TIMES.into_iter().all(beats)
             && late <= after_sleep
             && (late + OBVIOUSLY < after_sleep
-                || 2 * excess_arrivals_near(inner(), &self.arrivals) >= excess_arrivals_near(inner(), dues).max(0));
+                || 2 * excess_arrivals_near(inner(), &self.arrivals)
+                    >= excess_arrivals_near(inner(), dues).max(0));
         is_supported.then_some((1.0 - late) * dues.len() as f64)
     }
 
-    fn lateness_with_shifted_times(&self, dues: &[KeyedArrival], time: impl Fn(&KeyedArrival) -> u64) -> f64 {
+    fn lateness_with_shifted_times(
+        &self,
+        dues: &[KeyedArrival],
+        time: impl Fn(&KeyedArrival) -> u64,
+    ) -> f64 {
         let moved = dues.iter().map(|due| (due.0, time(due), due.2));
         retry_lateness(&sorted(moved.filter(|(_, at, _)| *at <= self.last)), &self.arrivals)
     }
 
     fn merge_retries(&self, history: usize) -> MergedCalls {
         let dues = self.expected_retries(history, usize::MAX);
-        let next: BTreeMap<_, _> =
-            pair_retries_with_arrivals(&dues, &self.arrivals).map(|(from, to)| (from.2, to.2)).collect();
+        let next: BTreeMap<_, _> = pair_retries_with_arrivals(&dues, &self.arrivals)
+            .map(|(from, to)| (from.2, to.2))
+            .collect();
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
         // `calls` pairs each call with the due time of its next retry. `ages` has each retry's time
         // since its first attempt.
@@ -217,7 +232,10 @@ impl RetryDetector<'_> {
                 ages.push(attempt.start - call.start);
                 (call, number) = (ClientCall { start: call.start, ..attempt }, retry);
             }
-            calls.push((call, self.rejections.expected_retry_time(history, self.requests[number].0)));
+            calls.push((
+                call,
+                self.rejections.expected_retry_time(history, self.requests[number].0),
+            ));
         }
         ages.sort_unstable();
         let gives_up = (next.len() as f64) < CLEARLY * dues.len() as f64;
@@ -257,7 +275,10 @@ fn sorted(marks: impl Iterator<Item = KeyedArrival>) -> Vec<KeyedArrival> {
 
 /// Pairs each expected retry with the next unpaired arrival that has the same key, if it comes
 /// within `LATE_MAX`.
-fn pair_retries_with_arrivals(dues: &[KeyedArrival], arrivals: &[KeyedArrival]) -> impl Iterator<Item = (KeyedArrival, KeyedArrival)> {
+fn pair_retries_with_arrivals(
+    dues: &[KeyedArrival],
+    arrivals: &[KeyedArrival],
+) -> impl Iterator<Item = (KeyedArrival, KeyedArrival)> {
     let mut rest = arrivals;
     dues.iter().filter_map(move |due| {
         rest = &rest[rest.partition_point(|it| (it.0, it.1) < (due.0, due.1))..];
@@ -268,14 +289,18 @@ fn pair_retries_with_arrivals(dues: &[KeyedArrival], arrivals: &[KeyedArrival]) 
 
 /// Scores how late the expected retries arrive: 0 if all are exactly on time, 1 if none arrives.
 fn retry_lateness(dues: &[KeyedArrival], arrivals: &[KeyedArrival]) -> f64 {
-    let spare: u64 = pair_retries_with_arrivals(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
+    let spare: u64 =
+        pair_retries_with_arrivals(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
     1.0 - spare as f64 / (LATE_MAX * dues.len().max(1) as u64) as f64
 }
 
 /// Counts how many more `marks` lie near the expected retry times than just before and after. A
 /// busy client always has some request that looks like a retry, but real retries show as extra
 /// traffic.
-fn excess_arrivals_near<'m>(dues: impl Iterator<Item = &'m KeyedArrival>, marks: &[KeyedArrival]) -> i64 {
+fn excess_arrivals_near<'m>(
+    dues: impl Iterator<Item = &'m KeyedArrival>,
+    marks: &[KeyedArrival],
+) -> i64 {
     let each = dues.map(|(key, at, _)| {
         let before = |time| marks.partition_point(|it| (it.0, it.1) < (*key, time)) as i64;
         let within = |reach| before(at + reach) - before(at.saturating_sub(reach));

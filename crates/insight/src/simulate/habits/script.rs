@@ -54,9 +54,15 @@ impl PoolReplayScript {
         let mut stretch_of: Vec<usize> = Vec::new();
         for (call, link) in calls.iter().zip(links) {
             let (index, pause) = match link {
-                Some((previous, pause)) if pause < script.idle_threshold() => (stretch_of[previous], pause),
+                Some((previous, pause)) if pause < script.idle_threshold() => {
+                    (stretch_of[previous], pause)
+                }
                 _ => {
-                    script.stretches.push(BusyPeriod { start: call.start, end: 0, steps: Vec::new() });
+                    script.stretches.push(BusyPeriod {
+                        start: call.start,
+                        end: 0,
+                        steps: Vec::new(),
+                    });
                     (script.stretches.len() - 1, pause)
                 }
             };

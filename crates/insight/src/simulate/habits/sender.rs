@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::pace::{self, PACES, Pace};
-use super::reading::{ClientBehaviour, ClientAssumptions};
+use super::reading::{ClientAssumptions, ClientBehaviour};
 use super::retries::{self, RetryPolicy};
 use super::script::PoolReplayScript;
 use super::{ClientCall, WorkerPool};
-use crate::simulate::clients::{Client, ExtraPause, WorkerTask, UNLIMITED};
+use crate::simulate::clients::{Client, ExtraPause, UNLIMITED, WorkerTask};
 use crate::simulate::tally::RunResults;
 use crate::trace::{SECOND, Trace};
 
@@ -70,11 +70,15 @@ impl LoggedClient {
             LoggedClientKind::Background => [Pace::Open; PACES],
             // What looks like an informer may be workers that list and watch in a loop, so keep
             // that as the last candidate.
-            LoggedClientKind::Informer => [Pace::Open, Pace::Open, pace::infer_pace_candidates(&calls)[0]],
+            LoggedClientKind::Informer => {
+                [Pace::Open, Pace::Open, pace::infer_pace_candidates(&calls)[0]]
+            }
             LoggedClientKind::Foreground => pace::infer_pace_candidates(&calls),
         };
         let scripts = paces.map(|pace| match pace {
-            Pace::Pool(workers, extra) => Some(PoolReplayScript::new(&calls, workers, extra, trace.span)),
+            Pace::Pool(workers, extra) => {
+                Some(PoolReplayScript::new(&calls, workers, extra, trace.span))
+            }
             _ => None,
         });
         retries::link_repeated_calls(&mut calls);
@@ -116,7 +120,8 @@ impl LoggedClient {
             classes: self.calls.iter().map(|call| call.job.class as usize).collect(),
             workers,
             pause: self.scripts[0].as_ref()?.pause + extra.served,
-            retries: (self.retries != RetryPolicy::Unknown).then_some(self.retries != RetryPolicy::Never),
+            retries: (self.retries != RetryPolicy::Unknown)
+                .then_some(self.retries != RetryPolicy::Never),
         })
     }
 
@@ -136,15 +141,22 @@ impl LoggedClient {
 
     /// Whether the opposite assumption about retries could change `run`: the client gets a 429
     /// there, and the log does not show whether it retries.
-    pub(super) fn depends_on_retry_assumption(&self, reading: ClientAssumptions, run: &RunResults) -> bool {
-        self.behaviour(reading) != self.behaviour(ClientAssumptions { swaps_retries: true, ..reading })
+    pub(super) fn depends_on_retry_assumption(
+        &self,
+        reading: ClientAssumptions,
+        run: &RunResults,
+    ) -> bool {
+        self.behaviour(reading)
+            != self.behaviour(ClientAssumptions { swaps_retries: true, ..reading })
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
     }
 
     /// Whether the client waits longer in this run than it was seen to wait in the log.
     pub(super) fn might_time_out(&self, run: &RunResults) -> bool {
         self.shortest_timeout.is_some_and(|timeout| {
-            self.classes.iter().any(|class| run.tallies[*class].may_have_waited_longer_than(timeout))
+            self.classes
+                .iter()
+                .any(|class| run.tallies[*class].may_have_waited_longer_than(timeout))
         })
     }
 

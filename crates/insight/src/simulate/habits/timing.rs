@@ -112,7 +112,8 @@ impl CallTimes {
     pub(super) fn first_burst_size(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
         let silence = |size: usize| self.starts[size] - self.starts[size - 1];
         let size = (1..self.count()).take(*sizes.end()).max_by_key(|size| silence(*size))?;
-        let (length, usual) = (self.starts[size - 1] - self.starts[0], self.start_interval_stats(size).median);
+        let (length, usual) =
+            (self.starts[size - 1] - self.starts[0], self.start_interval_stats(size).median);
         let is_clear = (length as f64) < usual / 2.0 && silence(size) as f64 > usual / 4.0;
         (is_clear && sizes.contains(&size)).then_some(size)
     }

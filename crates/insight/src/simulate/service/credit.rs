@@ -14,7 +14,7 @@ use apf::queueset::{self, Arrived, Configuration, Effect, Effects, Finished, Int
 use apf::seating::{Allotment, Seating};
 
 use super::Arrival;
-use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, moment_to_micros, moment_from_micros};
+use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, moment_from_micros, moment_to_micros};
 use crate::simulate::plan::RoutingPlan;
 use crate::trace::{LoggedRequest, Outcome};
 
@@ -58,9 +58,16 @@ struct DispatchReplay {
 }
 
 /// Replays one server's log, and returns the estimated execution time of each request.
-pub(super) fn estimate_execution_times(plan: &RoutingPlan<'_>, logged: &[LoggedRequest], arrivals: &[Arrival]) -> Vec<ExecutionEstimate> {
+pub(super) fn estimate_execution_times(
+    plan: &RoutingPlan<'_>,
+    logged: &[LoggedRequest],
+    arrivals: &[Arrival],
+) -> Vec<ExecutionEstimate> {
     let seating = plan.configuration.seating.clone();
-    let levels = seating.levels().values().map(|it| Level::new(moment_from_micros(0), never_rejecting_configuration(it)));
+    let levels = seating
+        .levels()
+        .values()
+        .map(|it| Level::new(moment_from_micros(0), never_rejecting_configuration(it)));
     let mut replay = DispatchReplay {
         levels: levels.collect(),
         seating,
@@ -134,9 +141,13 @@ impl DispatchReplay {
         if let Some(dispatched) = place.dispatched {
             self.tradable.remove(&(place.level, place.seats, dispatched, holder));
             self.credits[number].micros = u32::try_from(now - dispatched).ok();
-            if let Finished::Lingering { until } = level.finish(moment_from_micros(now), place.id, &mut effects)
+            if let Finished::Lingering { until } =
+                level.finish(moment_from_micros(now), place.id, &mut effects)
             {
-                self.events.push(Reverse((moment_to_micros(until), Event::FreeLingeringSeats(place.level))));
+                self.events.push(Reverse((
+                    moment_to_micros(until),
+                    Event::FreeLingeringSeats(place.level),
+                )));
             }
         } else {
             level.cancel(moment_from_micros(now), place.id, &mut effects);
@@ -147,7 +158,10 @@ impl DispatchReplay {
     /// If `own` reaches its logged end while it is still queued, the replay has dispatched another
     /// request in its place. Moves that other request back into the queue, and returns its former
     /// entry and its index.
-    fn swap_with_dispatched_request(&mut self, own: InFlightRequest) -> Option<(InFlightRequest, usize)> {
+    fn swap_with_dispatched_request(
+        &mut self,
+        own: InFlightRequest,
+    ) -> Option<(InFlightRequest, usize)> {
         let InFlightRequest { level, seats, dispatched: None, .. } = own else { return None };
         let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);
         let (.., other) = *self.tradable.range(alike).next_back()?;
@@ -157,7 +171,8 @@ impl DispatchReplay {
 
     fn adjust_seat_limits(&mut self) {
         let now = self.adjustment;
-        let mut demands = self.levels.iter_mut().map(|level| level.end_period(moment_from_micros(now)));
+        let mut demands =
+            self.levels.iter_mut().map(|level| level.end_period(moment_from_micros(now)));
         self.seating.adjust(|_| demands.next().unwrap_or_default());
         let configurations: Vec<_> =
             self.seating.levels().values().map(never_rejecting_configuration).collect();

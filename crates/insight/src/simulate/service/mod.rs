@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 use self::credit::ExecutionEstimate;
 use self::work::ExecutionMicros;
-use super::plan::{SimulatedRequest, RoutingPlan};
+use super::plan::{RoutingPlan, SimulatedRequest};
 use super::slowdown::SlowdownModel;
 use super::{Error, ServiceTimes};
-use crate::trace::{ServiceTimeSource, LoggedRequest, Outcome, SECOND, Trace};
+use crate::trace::{LoggedRequest, Outcome, SECOND, ServiceTimeSource, Trace};
 
 /// A request's estimated service time is capped at its duration. The excess is redistributed to
 /// other requests in this many iterations.
@@ -79,7 +79,12 @@ pub(crate) fn execution_times(trace: &Trace, base: &RoutingPlan<'_>) -> Vec<Exec
 }
 
 /// The service times of the served requests, not yet adjusted for concurrency.
-fn service_times_of_served_requests(trace: &Trace, base: &RoutingPlan<'_>, group_of: &[usize], count: usize) -> InferredServiceTimes {
+fn service_times_of_served_requests(
+    trace: &Trace,
+    base: &RoutingPlan<'_>,
+    group_of: &[usize],
+    count: usize,
+) -> InferredServiceTimes {
     let mut inferred = InferredServiceTimes::default();
     for server in &trace.servers {
         let mut arrivals: Vec<Arrival> =
@@ -145,7 +150,9 @@ impl SimilarRequests {
             ServiceTimeSource::ServerLog => (Some(request.service), &mut sources.server_log),
             ServiceTimeSource::Annotation => (Some(request.service), &mut sources.annotated),
             ServiceTimeSource::WatchMetrics => (Some(request.service), &mut sources.inferred),
-            ServiceTimeSource::Unknown if credit.had_room => (Some(duration), &mut sources.without_wait),
+            ServiceTimeSource::Unknown if credit.had_room => {
+                (Some(duration), &mut sources.without_wait)
+            }
             ServiceTimeSource::Unknown => (None, &mut sources.inferred),
         };
         *count += 1;

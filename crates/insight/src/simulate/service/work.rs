@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::Arrival;
-use crate::simulate::slowdown::{CURVES, ConcurrencyTimeline, SlowdownCurve, ServiceTimeEstimate, ExecutionSample, SlowdownModel};
+use crate::simulate::slowdown::{
+    CURVES, ConcurrencyTimeline, ExecutionSample, ServiceTimeEstimate, SlowdownCurve, SlowdownModel,
+};
 use crate::trace::Trace;
 
 /// A group of similar requests needs this many served requests to get its own slowdown curve.
@@ -44,7 +46,8 @@ pub(super) fn fit_and_remove_slowdown(
     let mut slowdown = assign_slowdown_curves((0..servers.len()).flat_map(of), group_of);
     for index in 0..=slowdown.curve_of.iter().max().map_or(0, |last| usize::from(*last)) {
         let own = |server| of(server).filter(|it| slowdown.curve_of(it.class) == index);
-        let crowd = |server| of(server).filter(|it| slowdown.counts_towards_concurrency(it.class, index));
+        let crowd =
+            |server| of(server).filter(|it| slowdown.counts_towards_concurrency(it.class, index));
         let concurrencies: Vec<_> = (0..servers.len())
             .map(|server| ConcurrencyTimeline::new(crowd(server).map(|it| it.time)))
             .collect();
@@ -63,7 +66,8 @@ pub(super) fn fit_and_remove_slowdown(
         }
         let curve = SlowdownCurve::fit(samples);
         for (server, concurrency) in concurrencies.iter().enumerate().filter(|_| !curve.is_flat()) {
-            let work = concurrency.integral(|at| curve.slowdown_factor(at, ServiceTimeEstimate::LIKELY).recip());
+            let work = concurrency
+                .integral(|at| curve.slowdown_factor(at, ServiceTimeEstimate::LIKELY).recip());
             for Execution { number, time, .. } in own(server) {
                 servers[server][number].1.service = work(&time).round() as u32;
             }
@@ -75,7 +79,10 @@ pub(super) fn fit_and_remove_slowdown(
 
 /// Assigns a slowdown curve and a weight to each request class. The groups with the most total
 /// execution time get their own curves, and the rest share the first.
-fn assign_slowdown_curves(executions: impl Iterator<Item = Execution>, group_of: &[usize]) -> SlowdownModel {
+fn assign_slowdown_curves(
+    executions: impl Iterator<Item = Execution>,
+    group_of: &[usize],
+) -> SlowdownModel {
     let mut times = vec![Vec::new(); group_of.len()];
     for Execution { class, time, .. } in executions {
         times[group_of[class as usize]].push((time.end - time.start) as u32);

@@ -100,12 +100,17 @@ impl SlowdownCurve {
 
     /// Measures how much the server's speed varies over time: the relative standard deviation of
     /// logged from fitted service times, across `PERIODS` parts of the log.
-    fn speed_variation_over_time(&self, samples: &[ExecutionSample], sizes: &BTreeMap<u32, f64>) -> f64 {
+    fn speed_variation_over_time(
+        &self,
+        samples: &[ExecutionSample],
+        sizes: &BTreeMap<u32, f64>,
+    ) -> f64 {
         let mut periods = [(0.0, 0.0); PERIODS];
         for ExecutionSample { group, micros, concurrency, time } in samples {
             let period = &mut periods[((time * PERIODS as f32) as usize).min(PERIODS - 1)];
             period.0 += f64::from(*micros);
-            period.1 += sizes[group] * self.slowdown_factor((*concurrency).into(), ServiceTimeEstimate::LIKELY);
+            period.1 += sizes[group]
+                * self.slowdown_factor((*concurrency).into(), ServiceTimeEstimate::LIKELY);
         }
         let used = || periods.iter().filter(|(_, fitted)| *fitted > 0.0);
         let squares: f64 = used().map(|(logged, fitted)| (logged - fitted).powi(2) / fitted).sum();
@@ -126,7 +131,8 @@ impl SlowdownCurve {
     }
 
     pub(super) fn covers_concurrency(&self, concurrency: f64) -> bool {
-        self.trusted_concurrency_range().is_none_or(|(least, most)| (least..=most).contains(&concurrency))
+        self.trusted_concurrency_range()
+            .is_none_or(|(least, most)| (least..=most).contains(&concurrency))
     }
 
     pub(in crate::simulate) fn is_flat(&self) -> bool {
@@ -134,19 +140,27 @@ impl SlowdownCurve {
     }
 
     /// The factor by which a request's service time is multiplied at this concurrency.
-    pub(in crate::simulate) fn slowdown_factor(&self, concurrency: f64, estimate: ServiceTimeEstimate) -> f64 {
+    pub(in crate::simulate) fn slowdown_factor(
+        &self,
+        concurrency: f64,
+        estimate: ServiceTimeEstimate,
+    ) -> f64 {
         let (least, most) = self.observed_concurrency_range().unwrap_or((concurrency, concurrency));
         let edge = concurrency.clamp(least, most);
         let (factor, error) = self.interpolate_factor_and_error(edge);
         let inner = if concurrency < edge { most.min(edge * 2.0) } else { least.max(edge / 2.0) };
         let trend = match inner == edge {
             true => 0.0,
-            false => (factor / self.interpolate_factor_and_error(inner).0).log(edge / inner).clamp(0.0, 1.0),
+            false => (factor / self.interpolate_factor_and_error(inner).0)
+                .log(edge / inner)
+                .clamp(0.0, 1.0),
         };
         let followed = |to: f64| factor * (to / edge).powf(trend);
         // Outside the trusted range there are two extremes: the service time stays constant, or the
         // throughput does, so that the service time is proportional to the concurrency.
-        let known = self.trusted_concurrency_range().map_or(edge, |(least, most)| concurrency.clamp(least, most));
+        let known = self
+            .trusted_concurrency_range()
+            .map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
         // Far above the trusted range, assume the geometric mean of constant service time and
         // constant throughput, unless the log shows that concurrency causes no slowdown.
@@ -159,7 +173,9 @@ impl SlowdownCurve {
             ServiceTimeEstimate::Likely(stretch) => likely * stretch,
             // More requests never speed up a server that is short of CPU. The errors of the curve
             // and of `crowding` are independent, so they add as squares.
-            ServiceTimeEstimate::Short if beyond > 1.0 => likely / margin.ln().hypot(crowding.ln()).exp(),
+            ServiceTimeEstimate::Short if beyond > 1.0 => {
+                likely / margin.ln().hypot(crowding.ln()).exp()
+            }
             ServiceTimeEstimate::Short => followed(known) * beyond / margin,
             ServiceTimeEstimate::Long => followed(known) * beyond.max(1.0) * margin,
         }
@@ -184,7 +200,9 @@ impl SlowdownCurve {
 /// Splits samples, which are sorted by concurrency, into bins. A bin with too few samples is merged
 /// with its neighbour.
 fn bin_by_concurrency(samples: &[ExecutionSample]) -> Vec<&[ExecutionSample]> {
-    let bin = |sample: &ExecutionSample| (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round();
+    let bin = |sample: &ExecutionSample| {
+        (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round()
+    };
     let (mut bins, mut rest) = (Vec::new(), samples);
     while let Some(last) = rest.get(BIN_SAMPLES_MIN - 1) {
         let end = rest.partition_point(|sample| bin(sample) <= bin(last));

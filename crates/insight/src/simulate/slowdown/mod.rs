@@ -11,7 +11,7 @@ mod curve;
 mod processor;
 
 pub(super) use concurrency::ConcurrencyTimeline;
-pub(super) use curve::{SlowdownCurve, ExecutionSample};
+pub(super) use curve::{ExecutionSample, SlowdownCurve};
 pub(super) use processor::{ExecutingRequests, ExecutionTotals};
 
 /// The number of curves is small, because every simulated event visits each curve.

@@ -36,7 +36,10 @@ pub(in crate::simulate) struct ExecutingRequests<'a, T> {
 }
 
 impl<'a, T: Ord + Copy> ExecutingRequests<'a, T> {
-    pub(in crate::simulate) fn new(slowdown: &'a SlowdownModel, estimate: ServiceTimeEstimate) -> Self {
+    pub(in crate::simulate) fn new(
+        slowdown: &'a SlowdownModel,
+        estimate: ServiceTimeEstimate,
+    ) -> Self {
         let (factors, clocks, ends) = Default::default();
         Self { slowdown, estimate, factors, clocks, ends, concurrency: [0; CURVES], now: 0 }
     }
@@ -65,7 +68,9 @@ impl<'a, T: Ord + Copy> ExecutingRequests<'a, T> {
         self.adjust_concurrency(job.class, 1);
         if self.concurrency.iter().any(|count| *count > self.factors.len()) {
             let (curves, at) = (self.slowdown.curves.each_ref(), (self.factors.len() + 1) as f64);
-            self.factors.push(curves.map(|it| (it.slowdown_factor(at, self.estimate), it.covers_concurrency(at))));
+            self.factors.push(
+                curves.map(|it| (it.slowdown_factor(at, self.estimate), it.covers_concurrency(at))),
+            );
         }
     }
 
@@ -84,7 +89,9 @@ impl<'a, T: Ord + Copy> ExecutingRequests<'a, T> {
     }
 
     fn adjust_concurrency(&mut self, class: u32, change: isize) {
-        for curve in (0..CURVES).filter(|curve| self.slowdown.counts_towards_concurrency(class, *curve)) {
+        for curve in
+            (0..CURVES).filter(|curve| self.slowdown.counts_towards_concurrency(class, *curve))
+        {
             self.concurrency[curve] = self.concurrency[curve].saturating_add_signed(change);
         }
     }

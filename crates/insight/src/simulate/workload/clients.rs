@@ -7,7 +7,7 @@ use fastrand::Rng;
 use super::{Client, Pace, Workload};
 use crate::Metrics;
 use crate::simulate::Error;
-use crate::simulate::clients::{self, ClientScheduler, ExtraPause, WorkerTask, UNLIMITED};
+use crate::simulate::clients::{self, ClientScheduler, ExtraPause, UNLIMITED, WorkerTask};
 use crate::simulate::habits::WorkerPool;
 use crate::simulate::plan::SimulatedRequest;
 use crate::trace::{REQUESTS_MAX, SECOND};
@@ -27,11 +27,13 @@ impl Workload {
         let mut clients = Vec::new();
         for (number, (client, class)) in self.clients.iter().zip(&self.classes).enumerate() {
             let factor = factors.map_or(1.0, |factors| factors[number]);
-            let watches = metrics.resource_stats(&class.shape.api_group, &class.shape.resource).watches;
+            let watches =
+                metrics.resource_stats(&class.shape.api_group, &class.shape.resource).watches;
             let watchers =
                 if class.shape.is_write() { watches.try_into().unwrap_or(u32::MAX) } else { 0 };
             let patience = if client.retries { u64::MAX } else { 0 };
-            let job = SimulatedRequest { class: number as u32, service: 0, watchers, logged_seats: 0 };
+            let job =
+                SimulatedRequest { class: number as u32, service: 0, watchers, logged_seats: 0 };
             let tasks: Box<dyn Iterator<Item = WorkerTask<'_>>> = match client.pace {
                 Pace::Rate(rate) => {
                     let seconds = (client.end - client.start) as f64 / SECOND as f64;
@@ -74,11 +76,20 @@ impl Workload {
 }
 
 impl Client {
-    fn with_random_service_time(&self, job: SimulatedRequest, random: &mut Rng) -> SimulatedRequest {
+    fn with_random_service_time(
+        &self,
+        job: SimulatedRequest,
+        random: &mut Rng,
+    ) -> SimulatedRequest {
         SimulatedRequest { service: random.u32(self.service.clone()), ..job }
     }
 
-    fn open_loop_tasks(&self, rate: f64, job: SimulatedRequest, mut random: Rng) -> impl Iterator<Item = WorkerTask<'_>> {
+    fn open_loop_tasks(
+        &self,
+        rate: f64,
+        job: SimulatedRequest,
+        mut random: Rng,
+    ) -> impl Iterator<Item = WorkerTask<'_>> {
         let mut at = self.start;
         repeat_with(move || {
             let pause = -(1.0 - random.f64()).ln() / rate * SECOND as f64;
@@ -87,12 +98,21 @@ impl Client {
         })
     }
 
-    fn closed_loop_tasks(&self, job: SimulatedRequest, mut random: Rng) -> impl Iterator<Item = WorkerTask<'_>> {
+    fn closed_loop_tasks(
+        &self,
+        job: SimulatedRequest,
+        mut random: Rng,
+    ) -> impl Iterator<Item = WorkerTask<'_>> {
         repeat_with(move || {
             let mut random = random.fork();
-            let first = WorkerTask::single(self.start + ROUND_TRIP, self.with_random_service_time(job, &mut random));
+            let first = WorkerTask::single(
+                self.start + ROUND_TRIP,
+                self.with_random_service_time(job, &mut random),
+            );
             WorkerTask {
-                rest: Box::new(repeat_with(move || (ROUND_TRIP, self.with_random_service_time(job, &mut random)))),
+                rest: Box::new(repeat_with(move || {
+                    (ROUND_TRIP, self.with_random_service_time(job, &mut random))
+                })),
                 end: self.end,
                 ..first
             }

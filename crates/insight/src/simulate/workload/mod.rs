@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::trace::{RequestClass, SECOND, SPAN_DAYS_MAX, RequestShape};
+use crate::trace::{RequestClass, RequestShape, SECOND, SPAN_DAYS_MAX};
 use crate::{Metrics, Request};
 
 /// Synthetic traffic: its clients, and the number and size of the objects that they request.
@@ -92,7 +92,12 @@ impl<'v> FieldReader<'v> {
         self.optional(name)?.ok_or_else(|| self.error(name, &"is required"))
     }
 
-    fn parse_duration_micros(&self, name: &str, text: &str, most: u64) -> Result<u64, WorkloadError> {
+    fn parse_duration_micros(
+        &self,
+        name: &str,
+        text: &str,
+        most: u64,
+    ) -> Result<u64, WorkloadError> {
         let nanos =
             api::time::parse_go_duration(text.trim()).map_err(|why| self.error(name, &why))?;
         let limit = api::time::go_duration(std::time::Duration::from_micros(most));
@@ -108,16 +113,19 @@ impl Workload {
     ///
     /// [`WorkloadError`] for the first field that is wrong.
     pub fn from_json(document: &Value) -> Result<Self, WorkloadError> {
-        let fields = FieldReader::new(String::new(), document, &["duration", "objects", "clients"])?;
+        let fields =
+            FieldReader::new(String::new(), document, &["duration", "objects", "clients"])?;
         let duration: String = fields.required("duration")?;
-        let duration = fields.parse_duration_micros("duration", &duration, SPAN_DAYS_MAX * 86_400 * SECOND)?;
+        let duration =
+            fields.parse_duration_micros("duration", &duration, SPAN_DAYS_MAX * 86_400 * SECOND)?;
         let objects: serde_json::Map<_, _> = fields.optional("objects")?.unwrap_or_default();
         let clients: Vec<Value> = fields.required("clients")?;
         if clients.is_empty() || duration == 0 {
             let name = if duration == 0 { "duration" } else { "clients" };
             return Err(fields.error(name, &"must not be empty or zero"));
         }
-        let clients = clients.iter().enumerate().map(|(number, it)| parse_client(number, it, duration));
+        let clients =
+            clients.iter().enumerate().map(|(number, it)| parse_client(number, it, duration));
         let (classes, clients) = clients.collect::<Result<_, _>>()?;
         let objects = objects.iter().map(|(resource, value)| parse_resource_spec(resource, value));
         Ok(Self { duration, objects: objects.collect::<Result<_, _>>()?, classes, clients })
@@ -149,7 +157,11 @@ fn parse_resource_spec(resource: &str, value: &Value) -> Result<ResourceSpec, Wo
     })
 }
 
-fn parse_client(number: usize, value: &Value, duration: u64) -> Result<(RequestClass, Client), WorkloadError> {
+fn parse_client(
+    number: usize,
+    value: &Value,
+    duration: u64,
+) -> Result<(RequestClass, Client), WorkloadError> {
     let known = ["as", "groups", "request", "service", "rate", "workers", "retry", "start", "end"];
     let fields = FieldReader::new(format!("clients[{number}]"), value, &known)?;
     let pace = match (fields.optional::<f64>("rate")?, fields.optional("workers")?) {
@@ -170,7 +182,10 @@ fn parse_client(number: usize, value: &Value, duration: u64) -> Result<(RequestC
     if start >= end {
         return Err(fields.error("start", &"must be before the end"));
     }
-    Ok((parse_request_class(&fields)?, Client { service: parse_service_time(&fields)?, pace, retries, start, end }))
+    Ok((
+        parse_request_class(&fields)?,
+        Client { service: parse_service_time(&fields)?, pace, retries, start, end },
+    ))
 }
 
 fn parse_request_class(fields: &FieldReader<'_>) -> Result<RequestClass, WorkloadError> {
@@ -192,7 +207,9 @@ fn parse_request_class(fields: &FieldReader<'_>) -> Result<RequestClass, Workloa
 fn parse_service_time(fields: &FieldReader<'_>) -> Result<RangeInclusive<u32>, WorkloadError> {
     let text: String = fields.required("service")?;
     let (least, most) = text.split_once("..").unwrap_or((&text, &text));
-    let micros = |text| fields.parse_duration_micros("service", text, 3600 * SECOND).map(|micros| micros as u32);
+    let micros = |text| {
+        fields.parse_duration_micros("service", text, 3600 * SECOND).map(|micros| micros as u32)
+    };
     match (micros(least)?, micros(most)?) {
         (least, most @ 1..) if least <= most => Ok(least..=most),
         _ => Err(fields

@@ -179,7 +179,8 @@ fn a_prepared_cache_entry_needs_identical_bytes_and_a_running_write() {
         let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
         in_flight.offer("/k", bytes, PreparedCacheEntry::Summary(summary.unwrap()))
     };
-    let is_taken = |value: &Value| in_flight.take(&key_value(&stored_bytes(&pods, value))).is_some();
+    let is_taken =
+        |value: &Value| in_flight.take(&key_value(&stored_bytes(&pods, value))).is_some();
     let mut other = pod();
     other["metadata"]["uid"] = "v".into();
     for (committed, expected) in [(pod(), true), (other, false)] {

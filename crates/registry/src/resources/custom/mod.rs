@@ -230,8 +230,11 @@ impl ResourceBuilder<'_> {
             conversion: self.conversion(version),
             stored_group: group.clone(),
         };
-        let mut resource =
-            Resource::new(&GroupVersion::new(group, &version.name), self.describe_for_discovery(version), parts);
+        let mut resource = Resource::new(
+            &GroupVersion::new(group, &version.name),
+            self.describe_for_discovery(version),
+            parts,
+        );
         resource.known_strategy = Some(KnownStrategy::Custom(strategy));
         resource.crd_versions = self.shared.versions.clone();
         resource.awaits_ca_bundle = self.shared.awaits_ca_bundle;

@@ -217,7 +217,8 @@ impl Reviewed {
         }
         for indexes in others.values() {
             let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
-            let converted = self.convert_in_batches(services, &sent, &wanted.api_version, size).await;
+            let converted =
+                self.convert_in_batches(services, &sent, &wanted.api_version, size).await;
             let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why });
             let converted = converted.inspect_err(log_failure)?;
             for (index, object) in indexes.iter().zip(converted) {
@@ -347,7 +348,10 @@ fn extract_converted_objects(
     if objects.len() != sent.len() {
         return Err(ConversionFailure::Count { received: objects.len(), expected: sent.len() });
     }
-    objects.zip(sent).map(|(object, original)| check_and_restore_metadata(object.take(), original, wanted)).collect()
+    objects
+        .zip(sent)
+        .map(|(object, original)| check_and_restore_metadata(object.take(), original, wanted))
+        .collect()
 }
 
 /// Validates the labels or annotations that a webhook changed.
@@ -368,7 +372,11 @@ fn validate_labels_or_annotations(field: &str, value: &Value) -> Result<(), Stri
     errors.aggregate().map_or(Ok(()), |why| Err(why.replace(".annotations:", ".annotation:")))
 }
 
-fn check_and_restore_metadata(mut object: Value, original: &Value, wanted: &str) -> Result<Value, ConversionFailure> {
+fn check_and_restore_metadata(
+    mut object: Value,
+    original: &Value,
+    wanted: &str,
+) -> Result<Value, ConversionFailure> {
     for (field, expected, received) in [
         ("groupVersion", wanted, object.text("apiVersion")),
         ("kind", original.text("kind"), object.text("kind")),
@@ -393,7 +401,8 @@ fn check_and_restore_metadata(mut object: Value, original: &Value, wanted: &str)
         match changed.get(member).filter(|value| !value.is_null()) {
             Some(value) if *value == metadata[member] => {}
             Some(value) => {
-                validate_labels_or_annotations(member, value).map_err(ConversionFailure::Metadata)?;
+                validate_labels_or_annotations(member, value)
+                    .map_err(ConversionFailure::Metadata)?;
                 metadata[member] = value.clone();
             }
             None => {
@@ -511,7 +520,8 @@ mod tests {
         let statuses = ["403 Forbidden", "502 Bad Gateway", "504 Gateway Timeout", "200 OK"];
         let responses = statuses.map(|status| response(status, "no"));
         for raw in responses.into_iter().chain(["no HTTP\r\n\r\n".to_owned()]) {
-            assert_converts_all(&start_failing_webhook(raw, |objects| objects.len() > 1).await).await;
+            assert_converts_all(&start_failing_webhook(raw, |objects| objects.len() > 1).await)
+                .await;
         }
     }
 
@@ -542,7 +552,9 @@ mod tests {
 
     #[tokio::test]
     async fn the_batch_size_is_kept_from_one_source_version_to_the_next() {
-        let webhook = start_failing_webhook(response("502 Bad Gateway", "no"), |objects| objects.len() > 1).await;
+        let webhook =
+            start_failing_webhook(response("502 Bad Gateway", "no"), |objects| objects.len() > 1)
+                .await;
         let stored = ["v1alpha1", "v1beta1"].map(|version| vec![widget(version, "a"); 3]).concat();
         reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
         // One call for each object, and one failed batch.
@@ -611,10 +623,15 @@ mod tests {
     #[test]
     fn a_v1_response_needs_its_type_and_uid() {
         let mut reply = json!({ "response": { "uid": "u" } });
-        assert!(check_v1_response(&reply, "u").unwrap_err().starts_with("expected webhook response of"));
+        assert!(
+            check_v1_response(&reply, "u").unwrap_err().starts_with("expected webhook response of")
+        );
         (reply["apiVersion"], reply["kind"]) = (V1.into(), "ConversionReview".into());
         assert_eq!(check_v1_response(&reply, "u"), Ok(()));
-        assert_eq!(check_v1_response(&reply, "v").unwrap_err(), r#"expected response.uid="v", got "u""#);
+        assert_eq!(
+            check_v1_response(&reply, "v").unwrap_err(),
+            r#"expected response.uid="v", got "u""#
+        );
     }
 
     #[test]
@@ -670,7 +687,9 @@ mod tests {
             (json!({}), "failed: no response provided"),
             (json!({ "response": {} }), "failed: response.result.status was '', not 'Success'"),
         ] {
-            let error = extract_converted_objects(reply, &[widget("v1beta1", "a")], "example.com/v1").unwrap_err();
+            let error =
+                extract_converted_objects(reply, &[widget("v1beta1", "a")], "example.com/v1")
+                    .unwrap_err();
             assert_eq!(error.to_string(), why);
         }
     }

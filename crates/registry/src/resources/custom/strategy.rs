@@ -162,7 +162,13 @@ impl CustomStrategy {
         (errors, warnings)
     }
 
-    fn collect_update_errors(&self, object: &Value, old: &Value, whole: bool, context: Context<'_>) -> Findings {
+    fn collect_update_errors(
+        &self,
+        object: &Value,
+        old: &Value,
+        whole: bool,
+        context: Context<'_>,
+    ) -> Findings {
         let mut errors = self.check_type_meta(object);
         if !errors.is_empty() {
             return Findings { errors, ..Findings::default() };
@@ -173,7 +179,11 @@ impl CustomStrategy {
         // kube-apiserver checks the update twice, and declarative validation replaces only the
         // errors of the second check.
         errors.extend(of_update.iter().cloned());
-        errors.extend(self.add_declarative_metadata_errors(of_update, (object, Some(old)), context));
+        errors.extend(self.add_declarative_metadata_errors(
+            of_update,
+            (object, Some(old)),
+            context,
+        ));
         errors = reword(errors, self.schema.release());
         let Findings { mut errors, tolerated } = if whole {
             check_object(&self.schema, errors, object, Some(old))
@@ -183,7 +193,10 @@ impl CustomStrategy {
             Findings { errors, tolerated: found.tolerated }
         };
         errors.extend(self.check_scale(object, whole));
-        Findings { errors: self.reword_for_kubernetes_version(errors).without_repetitions(), tolerated }
+        Findings {
+            errors: self.reword_for_kubernetes_version(errors).without_repetitions(),
+            tolerated,
+        }
     }
 
     /// Adds the errors from declarative validation of the metadata. Every declarative rule also has
@@ -285,8 +298,9 @@ fn warnings(object: &Value, old: Option<&Value>, tolerated: &ErrorList) -> Vec<S
     let finalizers = BTreeSet::from_iter(metadata::finalizers(object));
     let before: BTreeSet<_> = old.into_iter().flat_map(metadata::finalizers).collect();
     let new = finalizers.iter().filter(|finalizer| !before.contains(*finalizer));
-    let unqualified =
-        new.filter(|finalizer| !is_qualified_finalizer(finalizer)).map(|finalizer| unqualified_finalizer_warning(finalizer));
+    let unqualified = new
+        .filter(|finalizer| !is_qualified_finalizer(finalizer))
+        .map(|finalizer| unqualified_finalizer_warning(finalizer));
     tolerated.iter().map(ToString::to_string).chain(unqualified).collect()
 }
 

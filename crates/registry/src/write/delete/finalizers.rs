@@ -49,7 +49,9 @@ impl Deletion<'_> {
         let before = &entry.object.metadata.finalizers;
         if before.is_empty()
             || !self.registry.catalog.modes.collects_garbage
-            || !self.with_requested_or_default_propagation(before.clone(), options.propagation).is_empty()
+            || !self
+                .with_requested_or_default_propagation(before.clone(), options.propagation)
+                .is_empty()
         {
             return false;
         }
@@ -73,7 +75,9 @@ impl Deletion<'_> {
         let traits = self.resource.strategy.traits();
         let has_policy = finalizers.iter().any(|finalizer| is_propagation_finalizer(finalizer));
         match requested {
-            _ if traits.ignores_propagation => with_propagation_finalizer(finalizers, Propagation::Background),
+            _ if traits.ignores_propagation => {
+                with_propagation_finalizer(finalizers, Propagation::Background)
+            }
             Some(policy) => with_propagation_finalizer(finalizers, policy),
             None if traits.orphans_by_default && !has_policy => {
                 with_propagation_finalizer(finalizers, Propagation::Orphan)
@@ -92,7 +96,8 @@ fn with_propagation_finalizer(mut finalizers: Vec<String>, policy: Propagation) 
         Propagation::Orphan => Some(ORPHAN),
     };
     // Leave a list that already matches the policy untouched, so that its order is kept.
-    let is_right = finalizers.iter().filter(|finalizer| is_propagation_finalizer(finalizer)).eq(wanted);
+    let is_right =
+        finalizers.iter().filter(|finalizer| is_propagation_finalizer(finalizer)).eq(wanted);
     if !is_right {
         finalizers.retain(|finalizer| !is_propagation_finalizer(finalizer));
         finalizers.extend(wanted.map(str::to_owned));

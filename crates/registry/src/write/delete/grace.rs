@@ -13,8 +13,9 @@ impl Deletion<'_> {
     /// the wait. Such a request changes nothing: it skips admission, and its propagation policy is
     /// ignored.
     pub(super) fn is_redundant_delete(&self, object: &Value, options: &DeleteOptions) -> bool {
-        let keeps_grace_period = current_grace_period(object)
-            .is_some_and(|current| requested_grace_period(options).is_none_or(|asked| asked >= current));
+        let keeps_grace_period = current_grace_period(object).is_some_and(|current| {
+            requested_grace_period(options).is_none_or(|asked| asked >= current)
+        });
         metadata::is_being_deleted(object)
             && (keeps_grace_period || self.resource.strategy.holds(object))
     }
@@ -43,7 +44,8 @@ impl Deletion<'_> {
             options.uid = metadata::uid(object);
         }
         if !marks_first || metadata::is_being_deleted(object) {
-            options.grace_period_seconds = self.new_grace_period(object, sent).or(requested_grace_period(sent));
+            options.grace_period_seconds =
+                self.new_grace_period(object, sent).or(requested_grace_period(sent));
         }
         options
     }

@@ -184,7 +184,9 @@ impl Deletion<'_> {
                 Box::pin(self.run_admission(*request, &entry)).await?;
             }
             if continues_empty && options.dry_run {
-                return Ok(Deleted::Gone(self.response_object(self.resource.zero(), RawTexts::default())));
+                return Ok(Deleted::Gone(
+                    self.response_object(self.resource.zero(), RawTexts::default()),
+                ));
             }
 
             self.check_crd_unchanged()?;
@@ -236,7 +238,11 @@ impl Deletion<'_> {
     }
 
     /// Runs admission on the stored object, which may call a conversion webhook.
-    async fn run_admission(&self, request: Attributes<'_>, entry: &ObjectEntry) -> Result<(), Status> {
+    async fn run_admission(
+        &self,
+        request: Attributes<'_>,
+        entry: &ObjectEntry,
+    ) -> Result<(), Status> {
         let served = vec![Arc::clone(entry)];
         let served = conversion::as_served(self.registry, self.resource, served).await?;
         let old = served.first().unwrap_or(entry).object.value(self.resource);
@@ -288,7 +294,12 @@ impl Deletion<'_> {
         }
         if !options.dry_run {
             let mut written = self.resource.to_stored(object.clone());
-            lossy::restore_fields_if_lossy(self.resource, &["spec", "status"], &mut written, stored);
+            lossy::restore_fields_if_lossy(
+                self.resource,
+                &["spec", "status"],
+                &mut written,
+                stored,
+            );
             let updated = self.store.update(key, &written, raw.clone(), entry.modified).await?;
             metadata::set_resource_version(&mut object, updated.modified.0);
         }

@@ -33,7 +33,11 @@ impl LoggingPlugin {
         }
     }
 
-    fn log_and_reserve(&self, step: &str, object: &Value) -> Admitting<'_, Option<Box<dyn Reservation>>> {
+    fn log_and_reserve(
+        &self,
+        step: &str,
+        object: &Value,
+    ) -> Admitting<'_, Option<Box<dyn Reservation>>> {
         let called = self.call(step, object);
         Box::pin(async { called.map(|()| Some(Box::new(self.clone()) as _)) })
     }
@@ -187,7 +191,10 @@ async fn a_rejection_at_any_step_ends_the_write_and_cancels_the_reservations() {
     let (cluster, calls) = cluster_with_logging_plugins().await;
     let steps = format!("{BEFORE_VALIDATION} {BEFORE_COMMIT}");
     for step in steps.split(' ') {
-        assert_eq!(cluster.create(&config_map_with_label("reject", step)).await.unwrap_err().message, step);
+        assert_eq!(
+            cluster.create(&config_map_with_label("reject", step)).await.unwrap_err().message,
+            step
+        );
         let cancelled = match step {
             "b.reserve" => " a.cancel",
             "hook.allocate" => " b.cancel a.cancel",

@@ -51,7 +51,9 @@ pub(super) async fn serve(
     match head.status.as_u16() {
         200..=206 => {}
         300..=399 => return Err(failed("redirects forbidden".to_owned()).into()),
-        code => return Err(kubelet_error_status(code, &read_error_text(body).await, &call.name).into()),
+        code => {
+            return Err(kubelet_error_status(code, &read_error_text(body).await, &call.name).into());
+        }
     }
     Ok(reply(&mut call.request, slot.body(body)))
 }

@@ -348,7 +348,10 @@ mod tests {
         assert!(check_container(&one, "p", "").is_ok() && check_container(&one, "p", "a").is_ok());
         assert_eq!(container_error_message(&one, "b"), "container b is not valid for pod p");
         let none = json!({ "spec": {} });
-        assert_eq!(container_error_message(&none, ""), "a container name must be specified for pod p");
+        assert_eq!(
+            container_error_message(&none, ""),
+            "a container name must be specified for pod p"
+        );
     }
 
     #[test]

@@ -18,8 +18,8 @@ use validation::text::go_quote;
 
 use super::node::{CONNECT_MAX, KubeletAddress};
 use super::{
-    ConnectSubresource, NO_CONNECTIONS, ResourceRequest, kubelet_flags, simulated_target_error, object,
-    backend_request,
+    ConnectSubresource, NO_CONNECTIONS, ResourceRequest, backend_request, kubelet_flags, object,
+    simulated_target_error,
 };
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::response::{HandlerReply, RequestFailure};
@@ -237,7 +237,10 @@ async fn service_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> 
     ready.retain(|(address, _)| !is_simulated(call, address));
     fastrand::shuffle(&mut ready);
     let pod = |name: &str| served.object("", "pods", &call.namespace, name);
-    match ready.into_iter().find(|(address, _)| matches_target_pod_ip(address, &call.namespace, pod)) {
+    match ready
+        .into_iter()
+        .find(|(address, _)| matches_target_pod_ip(address, &call.namespace, pod))
+    {
         Some((address, port)) => target.backend(call, address.text("ip"), port),
         None => {
             let asked = go_quote(if subsets.is_empty() { name } else { &call.name });
@@ -248,7 +251,11 @@ async fn service_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> 
 
 /// Whether an endpoint has the address of the pod that it names, in its own namespace. Whoever may
 /// write Endpoints could otherwise reach any host.
-fn matches_target_pod_ip(endpoint: &Value, namespace: &str, pod: impl Fn(&str) -> Option<Value>) -> bool {
+fn matches_target_pod_ip(
+    endpoint: &Value,
+    namespace: &str,
+    pod: impl Fn(&str) -> Option<Value>,
+) -> bool {
     let target = endpoint.member("targetRef");
     let Ok(address) = endpoint.text("ip").parse::<IpAddr>() else { return false };
     let has_address = |pod: Value| {

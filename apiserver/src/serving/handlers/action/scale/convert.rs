@@ -14,7 +14,11 @@ use serde_json::{Value, json};
 const UNSET: i64 = i32::MIN as i64;
 
 /// Builds the object's current Scale, with managedFields, to which an update or patch is applied.
-pub(super) fn scale_before_write(resource: &Resource, object: &Value, managers: &ScaleParent) -> Value {
+pub(super) fn scale_before_write(
+    resource: &Resource,
+    object: &Value,
+    managers: &ScaleParent,
+) -> Value {
     let mut scale = scale_of(resource, object);
     if missing_replicas_path(resource, object).is_some() {
         scale["spec"] = spec(UNSET);

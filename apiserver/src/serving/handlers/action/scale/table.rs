@@ -5,7 +5,7 @@ use codec::accept::{MetaVersion, Transform};
 use kinds::table::{Column, age_of};
 use serde_json::{Value, json};
 
-use super::{kind, replicas, object_or_metadata};
+use super::{kind, object_or_metadata, replicas};
 use crate::serving::handlers::ResourceRequest;
 use crate::serving::handlers::present::IncludeObject;
 
