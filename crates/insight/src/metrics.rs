@@ -134,7 +134,7 @@ impl Metrics {
         match name {
             "resource_objects" => self.resource_stats_mut(group, resource).count = count,
             "resource_size_estimate_bytes" => {
-                self.resource_stats_mut(group, resource).bytes = value as u64
+                self.resource_stats_mut(group, resource).bytes = value as u64;
             }
             "storage_objects" => {
                 let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));

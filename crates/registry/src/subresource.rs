@@ -160,7 +160,7 @@ impl Subresource {
         match self.takes {
             WrittenPart::Object => {}
             WrittenPart::Field(path) => {
-                *object = copy_live_with_sent_field(path, object, live, self.metadata(&traits))
+                *object = copy_live_with_sent_field(path, object, live, self.metadata(&traits));
             }
             WrittenPart::Resources => {
                 let mut resized = kinds::defaults::resized(object, live);

@@ -141,7 +141,10 @@ impl<'a> SelectorParser<'a> {
             SelectorToken::GreaterThan => SelectorOperator::GreaterThan,
             SelectorToken::LessThan => SelectorOperator::LessThan,
             other => {
-                return Err(unexpected_token_error(other, "expected: in, notin, =, ==, !=, gt, lt"));
+                return Err(unexpected_token_error(
+                    other,
+                    "expected: in, notin, =, ==, !=, gt, lt",
+                ));
             }
         };
         let values = match token {

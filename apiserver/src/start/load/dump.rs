@@ -70,7 +70,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         }
         ("", "Secret") => update_service_account_uid(loader, &mut manifest),
         ("", "Service") => {
-            drop_unusable_ips_and_ports(loader, &mut manifest, stored.is_none()).await
+            drop_unusable_ips_and_ports(loader, &mut manifest, stored.is_none()).await;
         }
         // The server generates a Job's selector and its labels again.
         ("batch", "Job") if stored.is_none() && !manifest.object["spec"].flag("manualSelector") => {

@@ -151,7 +151,7 @@ impl fmt::Display for Finding {
             write_line(out, &format!("  witness: {}", witness.explain_command_arguments()))?;
             match witness.schema.as_ref().zip(witness.level.as_ref()) {
                 Some((schema, level)) => {
-                    write_line(out, &format!("  goes to: {schema}, level {level}"))?
+                    write_line(out, &format!("  goes to: {schema}, level {level}"))?;
                 }
                 None => write_line(out, "  goes to: no schema; it bypasses flow control")?,
             }

@@ -119,7 +119,7 @@ impl TimelineRecorder {
     pub(super) fn set_totals(&mut self, level: usize, now: u64, totals: &Totals) {
         let (seats, waiting) = (totals.seats_in_use as f64, totals.waiting as f64);
         self.update_level_state(level, now, |state| {
-            (state.seats, state.waiting) = (seats, waiting)
+            (state.seats, state.waiting) = (seats, waiting);
         });
     }
 

@@ -147,7 +147,7 @@ impl ResourceHook for ServiceNetwork {
 
     fn after_delete<'a>(&'a self, registry: &'a Registry, service: &'a Value) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            delete_ip_addresses(registry, &addresses(service), namespace_and_name(service)).await
+            delete_ip_addresses(registry, &addresses(service), namespace_and_name(service)).await;
         })
     }
 }

@@ -55,7 +55,7 @@ fn a_workload_comes_to_the_same_state_after_a_stop_at_any_write() {
         let mut model = ClusterModel::new(0);
         let id = resource.id("n", "a");
         model.assert_recovers_after_each_write("rollout", |it| {
-            drop(it.add_workload(resource, json!({})))
+            drop(it.add_workload(resource, json!({})));
         });
         model.assert_recovers_after_each_write("lost node", |it| {
             it.delete(&Resource::Node.id("", "node-0"), false);

@@ -283,7 +283,7 @@ fn concurrent_bindings_never_overfill_a_node() {
             json!({ "replicas": 10, "template": { "spec": { "containers": containers } } }),
         );
         model.settle(&|model| {
-            assert!(model.count_pods(|pod| pod.node() == "node-0") <= 2, "seed {seed}")
+            assert!(model.count_pods(|pod| pod.node() == "node-0") <= 2, "seed {seed}");
         });
         assert_eq!(model.ready_pods(), 8, "seed {seed}");
     }
