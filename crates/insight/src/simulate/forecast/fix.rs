@@ -16,7 +16,7 @@ use crate::text::count_with_noun;
 use crate::{Configuration, Objects};
 
 /// The name of the trial objects. It is invalid, so it cannot clash with a user's object.
-const NAME: &str = "%trial";
+const NAME: &str = "%trial-level";
 /// Kubernetes' default `queueLengthLimit`.
 const QUEUE_LENGTH_MIN: usize = 50;
 /// How many level sizes are tried. The shares double with each try.
