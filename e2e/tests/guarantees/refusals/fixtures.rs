@@ -8,20 +8,22 @@ use serde_json::{Value, json};
 use crate::support::{crd, crd_version, json_call, named, usual_call};
 
 /// In paths and bodies, this stands for the name of the row's own namespace.
-pub(super) const NAMESPACE: &str = "ROW";
-pub(super) const OWN_NAMESPACE: &str = "/api/v1/namespaces/ROW";
-pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/ROW/configmaps";
-pub(super) const PODS: &str = "/api/v1/namespaces/ROW/pods";
-pub(super) const SERVICES: &str = "/api/v1/namespaces/ROW/services";
-pub(super) const ACCOUNTS: &str = "/api/v1/namespaces/ROW/serviceaccounts";
-pub(super) const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/ROW/deployments";
-pub(super) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/ROW/leases";
-pub(super) const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/ROW/roles";
-pub(super) const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/ROW/rolebindings";
-pub(super) const WIDGETS: &str = "/apis/example.com/v1/namespaces/ROW/widgets";
+/// It has an underscore, so that it cannot occur in the base64 of a random key.
+pub(super) const NAMESPACE: &str = "ROW_NS";
+pub(super) const OWN_NAMESPACE: &str = "/api/v1/namespaces/ROW_NS";
+pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/ROW_NS/configmaps";
+pub(super) const PODS: &str = "/api/v1/namespaces/ROW_NS/pods";
+pub(super) const SERVICES: &str = "/api/v1/namespaces/ROW_NS/services";
+pub(super) const ACCOUNTS: &str = "/api/v1/namespaces/ROW_NS/serviceaccounts";
+pub(super) const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/ROW_NS/deployments";
+pub(super) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/ROW_NS/leases";
+pub(super) const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/ROW_NS/roles";
+pub(super) const BINDINGS: &str =
+    "/apis/rbac.authorization.k8s.io/v1/namespaces/ROW_NS/rolebindings";
+pub(super) const WIDGETS: &str = "/apis/example.com/v1/namespaces/ROW_NS/widgets";
 pub(super) const SIGNING_REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
-const QUOTAS: &str = "/api/v1/namespaces/ROW/resourcequotas";
-const BUDGETS: &str = "/apis/policy/v1/namespaces/ROW/poddisruptionbudgets";
+const QUOTAS: &str = "/api/v1/namespaces/ROW_NS/resourcequotas";
+const BUDGETS: &str = "/apis/policy/v1/namespaces/ROW_NS/poddisruptionbudgets";
 
 /// The objects that a failure can name. A change of any other shows in the store's revision.
 pub(super) const COLLECTIONS: [&str; 6] =
