@@ -157,8 +157,9 @@ pub struct Fence {
     pub seen: Revision,
 }
 
-/// A second key on which a change depends. Unlike a [`Fence`], that key is only compared, and not
-/// written.
+/// An extra precondition for a change: another key must not have been written since the caller read
+/// it. The commit only checks that key, whereas a commit with a [`Fence`] also writes the fence's
+/// key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Guard {
@@ -269,9 +270,9 @@ pub enum Error {
 pub struct Status {
     /// The current revision.
     pub revision: Revision,
-    /// The revision up to which history is compacted. If the old versions after it are too large,
-    /// the store drops some of them too, and [`Error::Compacted`] names the oldest revision that is
-    /// left.
+    /// The revision of the last compaction. Later revisions may be unreadable too, because the
+    /// store also drops old versions when they exceed its size limit. [`Error::Compacted`] then
+    /// reports the oldest readable revision.
     pub compacted: Revision,
     /// The number of keys.
     pub keys: usize,
@@ -357,7 +358,7 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         page: Page,
     ) -> BoxFuture<'a, Result<Snapshot<Vec<KeyValue>>, Error>>;
 
-    /// Counts the keys that start with `prefix` and are not before `from`.
+    /// Counts the keys under `prefix` at `revision`, starting at the key `from` (inclusive).
     #[doc(hidden)]
     fn count_keys<'a>(
         &'a self,
@@ -379,7 +380,8 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         None
     }
 
-    /// Whether a transaction of this size is within etcd's `--max-request-bytes`. Changes nothing.
+    /// Checks whether etcd would accept a request of this many bytes (see its
+    /// `--max-request-bytes`). The check does not modify any data.
     #[doc(hidden)]
     fn takes_request_of(&self, _bytes: usize) -> BoxFuture<'_, Result<bool, Error>> {
         Box::pin(std::future::ready(Ok(true)))
@@ -438,9 +440,9 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         self.commit(change)
     }
 
-    /// Like [`Self::commit_fenced`], but also fails with [`Error::Conflict`] on the guard's key if
-    /// the guard fails. Only a shared store checks it; within one process the caller must hold a
-    /// lock.
+    /// Like [`Self::commit_fenced`], but also fails with [`Error::Conflict`] if the guard's key was
+    /// written after `guard.seen`. Only a store shared between replicas checks the guard. To
+    /// exclude writers in the same process, the caller must hold a lock.
     fn commit_guarded(
         &self,
         change: Change,

@@ -10,8 +10,8 @@ use crate::backend::{At, Backend, Change, Error, Key, Revision};
 /// The default compaction interval, as in Kubernetes.
 pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// A key that is written each interval, so that the last revision of an idle store expires too.
-/// kube-apiserver uses the same name.
+/// A key that is written before each compaction. The write advances the revision, so that old
+/// resourceVersions expire even on an idle store. kube-apiserver uses the same key.
 const MARK_KEY: &str = "compact_rev_key";
 
 /// Each interval, compacts a store up to the revision that was current an interval before. A
@@ -40,8 +40,8 @@ pub fn compact_each(
 async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revision> {
     let backend = backend.upgrade()?;
     if let Err(error) = write_compaction_mark(&*backend, up_to).await {
-        // Carry on: a full store can still be compacted, and for a broken store `compact` fails
-        // below.
+        // Continue despite the error. A full store can still be compacted, and if the store is
+        // broken, the `compact` call below reports that.
         tracing::debug!(%error, "the compaction mark could not be written");
     }
     let current = backend.status().revision;
@@ -58,7 +58,7 @@ async fn compact(backend: &Weak<dyn Backend>, up_to: Revision) -> Option<Revisio
     }
 }
 
-/// Records the compacted revision in the store, which creates a new revision.
+/// Writes `up_to` to the key `compact_rev_key`, which advances the store's revision.
 pub(crate) async fn write_compaction_mark(
     backend: &dyn Backend,
     up_to: Revision,

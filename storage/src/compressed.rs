@@ -47,7 +47,7 @@ pub fn compress(value: &[u8]) -> Result<Bytes, Error> {
     Ok(stored.into())
 }
 
-/// The original of a compressed value. Any other value is returned as it is.
+/// Decompresses a stored value. A value that is not compressed is returned unchanged.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! The part that all backends share: the locked index and its watchers.
+//! The core that all backends share: the in-memory index of keys and values, and the watches on it.
 //!
 //! Every request needs the index's lock, so long operations work in steps and unlock it in between.
 //!
@@ -22,23 +22,25 @@ use crate::registry::Options;
 
 pub(crate) const RELOADING: &str = "its history has changed, and it is being read again";
 
-/// How far [`SpaceClass::Reserve`] may exceed the size limit of a store.
+/// The number of bytes by which writes of the class [`SpaceClass::Reserve`] may exceed the store's
+/// size limit.
 const RESERVE_BYTES: u64 = 64 << 20;
 
-/// The size limit of overwritten versions and deletions, however recent they are.
+/// The size limit for the history (overwritten versions and tombstones). Above it, the oldest
+/// versions are dropped without waiting for a compaction.
 const HISTORY_BYTES_MAX: u64 = 256 << 20;
-/// An oversized history is trimmed to `limit / TRIM_DIVISOR` below its limit, so that not every
-/// write trims it.
+/// When the history exceeds its limit, an extra `limit / TRIM_DIVISOR` bytes are dropped. This
+/// headroom avoids trimming again on every write.
 const TRIM_DIVISOR: u64 = 256;
 
 /// How many keys or changes are visited before the lock is released.
 const STEP: Tunable = Tunable::new(512);
 
-/// Which part of the store's space a change may use.
+/// Whether a write may use the space that the store reserves for deleting objects when it is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SpaceClass {
     Usual,
-    /// The usual space, and the reserve that a full store keeps for deletions.
+    /// The write may use the reserved space too, for example to remove a finalizer.
     Reserve,
 }
 
@@ -80,8 +82,9 @@ impl StoreWatcher {
 }
 
 impl StoreEngine {
-    /// An engine for a store that only this process writes to. Each write waits for the watch
-    /// caches, so their backlog is bounded by the requests in flight.
+    /// Creates an engine for a store that only this process writes to. Watch buffers need no byte
+    /// limit here: each write waits for the watch caches, so only in-flight requests can have
+    /// unread events.
     pub(crate) fn new(index: Index, options: Options) -> Self {
         Self {
             index: RwLock::new(index),
@@ -117,8 +120,8 @@ impl StoreEngine {
         while let Some(part) = rest {
             let index = self.index.read();
             rest = match index.range_step(prefix, &part, reads_per_lock(&index), &mut read) {
-                // The revision that was the latest when this read began has been compacted
-                // meanwhile.
+                // A compaction removed the revision while the index was unlocked between steps.
+                // Start over at the latest revision, this time holding the lock throughout.
                 Err(Error::Compacted { .. }) if at == At::Latest => {
                     return index.range(prefix, at, page);
                 }
@@ -338,9 +341,10 @@ impl StoreEngine {
         status.revision == revision && status.keys == entries.len() && entries.iter().all(is_known)
     }
 
-    /// Whether `entries` can be a later state of the index: every entry that was created by the
-    /// index's revision is either unchanged or modified after that revision. The caller must keep
-    /// the index from changing.
+    /// Whether ordinary writes could have turned the index's contents into `entries`. This is used
+    /// to detect a restore of etcd. Each entry created at or before the index's revision must exist
+    /// in the index, and be either identical or modified later. The caller must prevent concurrent
+    /// writes.
     pub(crate) fn could_evolve_into(&self, entries: &[KeyValue]) -> bool {
         let revision = self.revision();
         entries.iter().filter(|entry| entry.created <= revision).all(|entry| {

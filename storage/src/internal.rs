@@ -30,11 +30,13 @@ pub fn etcd_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, crate::Error
     Box::pin(crate::etcd::database_bytes(settings))
 }
 
-/// A change with this fence may use the space that a full store keeps for deletions. It is only a
-/// marker. Do not pass it to the etcd backend, which would treat it as a real fence.
+/// Pass this to `commit_fenced` to let a write use the space that a full store reserves for
+/// deletions. It is only a marker and locks nothing. Do not pass it to the etcd backend, which
+/// would treat it as a real `Fence`.
 pub const RESERVE: crate::Fence = crate::Fence { name: "reserve", seen: crate::Revision(0) };
 
-/// Whether opening the prefix would create a store in it. Writes nothing.
+/// Whether the etcd prefix has no keys, in which case opening it would create a new store. This
+/// check does not write to etcd.
 ///
 /// # Errors
 ///

@@ -35,7 +35,7 @@ impl KeyVersion {
 struct LoggedChange {
     revision: Revision,
     key: Key,
-    /// Whether compacting this change frees a version. Compacting a creation frees none.
+    /// Whether the change is an update or deletion, so that compacting it frees an old version.
     frees: bool,
 }
 
@@ -160,7 +160,7 @@ impl Index {
         ))
     }
 
-    /// Applies a change that etcd has committed at a later revision. A deletion has no value.
+    /// Applies a change at the revision that etcd assigned to it. `value` is `None` for a deletion.
     pub(crate) fn apply_at_revision(
         &mut self,
         revision: Revision,
@@ -238,8 +238,9 @@ impl Index {
         Ok(read)
     }
 
-    /// Visits up to `keys_max` keys, counting deleted keys too, and appends those that exist to
-    /// `read`. Returns the part of `page` that is still to be read, if any.
+    /// Performs one step of a range read: visits up to `keys_max` keys (including deleted keys),
+    /// and appends the existing entries to `read`. Returns the page to continue with, or `None`
+    /// when done.
     pub(crate) fn range_step(
         &self,
         prefix: &str,

@@ -49,13 +49,15 @@ impl<T> EventSender<T> {
         self.sender.max_capacity() - self.sender.capacity()
     }
 
-    /// How full the channel is, from 0 to 1, by events or by bytes.
+    /// Returns how full the channel is, from 0 to 1, relative to its event limit or its byte limit,
+    /// whichever is closer.
     pub(crate) fn fullness(&mut self) -> f64 {
         self.discount_received_events();
         self.fraction_of_capacity(self.unread(), self.large_bytes)
     }
 
-    /// The fraction of the channel that `events` events with a total of `bytes` fill.
+    /// Returns the fraction of the channel's capacity that this many `events`, totalling `bytes`,
+    /// would use.
     pub(crate) fn fraction_of_capacity(&self, events: usize, bytes: usize) -> f64 {
         let by_events = events as f64 / self.sender.max_capacity() as f64;
         by_events.max(bytes as f64 / self.bytes_max as f64).min(1.0)

@@ -1,5 +1,5 @@
-//! A [`Backend`] that stores values in another form, as encryption at rest does.
-//! Upstream: `value.Transformer`.
+//! A [`Backend`] wrapper that transforms values on write and read, for example to encrypt them at
+//! rest. Upstream: `value.Transformer`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(1 << 20);
 /// The interval at which a watch retries an unreadable value.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Converts between values and their stored form. Errors are one line that names the key.
+/// Converts values to and from their stored form. An error must be a one-line message that includes
+/// the key.
 pub trait Transformer: Send + Sync + fmt::Debug + 'static {
     /// Converts a value to its stored form.
     fn store(&self, key: &Key, value: &Bytes) -> Result<Bytes, String>;
@@ -124,8 +125,9 @@ impl Transformed {
             // Decode the conflicting value only if there is one. A conflict on a `Fence` or `Guard`
             // has none.
             Err(Error::Conflict(found)) if !found.value.is_empty() => {
-                // Another replica may have an encryption key that this one lacks. Report that as
-                // `ReadOnly`, because the caches' watch is about to stall on the same value.
+                // Decoding can fail if another replica used an encryption key that this replica
+                // lacks. Report that as `ReadOnly`, because the store becomes read-only as soon as
+                // the caches' watch reaches the same value.
                 let found =
                     self.reader.read(&found).map_err(|why| Error::ReadOnly(why.to_string()));
                 Err(Error::Conflict(found?.into()))
@@ -301,7 +303,8 @@ mod tests {
     use crate::conformance::create;
     use crate::memory::Memory;
 
-    /// Prefixes values with `+`. Reads other prefixes only once the flag is set.
+    /// A test transformer that prefixes values with `+`. Reading a value with any other prefix
+    /// fails until the flag is set.
     #[derive(Debug, Default)]
     struct PrefixTransformer(AtomicBool);
 

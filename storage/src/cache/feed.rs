@@ -1,8 +1,9 @@
-//! The task that feeds a backend's changes to all caches.
+//! The "feed": a background task that watches the backend and applies each change to the watch
+//! caches.
 //!
-//! Contention: one task feeds all caches. Without yielding, it decrypts and applies about 1 MiB of
-//! changes, or decodes one object that another replica wrote. After a restore of etcd it fills all
-//! caches again.
+//! Contention: all caches depend on this one task. Between two yields it decrypts and applies about
+//! 1 MiB of changes, or decodes one object that another replica wrote. After etcd is restored from
+//! a backup, the task reloads all caches.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -21,11 +22,12 @@ use super::timeline::RevisionTimeline;
 use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
 
-/// The maximum number of new caches that wait to join the feed.
+/// The capacity of the channel through which new caches register with the `Feed` task.
 const JOINS_MAX: Tunable = Tunable::new(16);
 /// The maximum number of waiting changes that are applied together.
 const GROUP_MAX: Tunable = Tunable::new(32);
-/// A group of changes is closed once it reaches this size. The feed then yields to other tasks.
+/// The size limit for one batch of changes. After a batch of this size, the `Feed` task yields to
+/// other tasks.
 const GROUP_BYTES_MAX: Tunable = Tunable::new(1 << 20);
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
@@ -42,7 +44,9 @@ trait AnyCache: Send + Sync {
     /// [`Self::replace`] is called.
     fn invalidate(&self);
     fn prune(&self, fresh_since: Revision);
+    /// Estimates the memory held by the cache's event history and list snapshots.
     fn past_bytes(&self) -> u64;
+    /// Drops old events and list snapshots until they use at most `bytes_max`.
     fn shrink_past(&self, bytes_max: u64);
     fn close(&self);
 }
@@ -59,8 +63,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // Decode before taking the lock, so that readers do not wait for the decoding.
         let changes = self.decode_changes(events);
         let mut state = self.state.lock();
-        // Count under the lock, so that a reader never sees a change without its count, nor the
-        // count before the change was sent to all watchers.
+        // Update the event counter while holding the lock. A reader that sees a change then also
+        // sees it counted, and a counted change has already been sent to all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
         let batch = state.history.next_batch_to_pack();
@@ -72,13 +76,13 @@ impl<D: Decoder> AnyCache for Cache<D> {
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {
         let state = CacheState::new(decode_all(&self.decoder, stored), revision);
-        // If the cache's initial fill is still running, this state supersedes it.
+        // Cancel the cache's initial load if it is still running, because `state` is newer.
         let mut deferred = self.deferred.lock();
         *deferred = None;
         let mut current = self.state.lock();
         self.resets.fetch_add(1, Ordering::Release);
-        // End the watches, which may have missed events. As in `apply`, do this under the same lock
-        // as the update of the counter.
+        // End the watches, which may have missed events. Do it under the lock that was held to
+        // increment `resets`, so that readers see both happen together.
         current.close();
         let old = std::mem::replace(&mut *current, state);
         self.is_invalid.store(false, Ordering::Release);
@@ -110,7 +114,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
     }
 }
 
-/// The caches of one backend, before their [`Feed`] runs.
+/// Creates the initial watch caches of a backend. It then turns into the [`Feed`] task, which keeps
+/// them up to date.
 pub struct CacheSet {
     backend: Arc<dyn Backend>,
     caches: RwLock<CachesByPrefix<dyn AnyCache>>,
@@ -118,7 +123,8 @@ pub struct CacheSet {
     timeline: Arc<Mutex<RevisionTimeline>>,
     /// The watch on the backend. It is `None` if it could not be started, as during a reload.
     changes: Option<Watch>,
-    /// Set if a cache could not be filled because its revision was compacted.
+    /// Set if a cache's initial load failed because the revision was compacted. The `Feed` task
+    /// then starts by reloading all caches.
     is_incomplete: AtomicBool,
 }
 
@@ -144,7 +150,7 @@ impl CacheSet {
         })
     }
 
-    /// Creates and fills the cache of a prefix.
+    /// Creates a cache for the keys under `prefix`, and loads it from the backend.
     ///
     /// # Errors
     ///
@@ -205,7 +211,7 @@ impl CacheSet {
     }
 }
 
-/// A request to add a new cache to the feed.
+/// Asks the running `Feed` task to start sending changes to a new cache.
 struct JoinRequest {
     cache: Arc<dyn AnyCache>,
     /// The feed replies here with its current revision. The cache receives every later change.
@@ -221,8 +227,9 @@ pub struct Caches {
 }
 
 impl Caches {
-    /// Creates and fills the cache of a prefix. It starts without history. The caller's task does
-    /// the work, so the other caches go on receiving changes.
+    /// Creates a cache for the keys under `prefix`, and loads it from the backend. Its event
+    /// history starts empty. Loading runs in the caller's task, so the other caches keep receiving
+    /// changes.
     ///
     /// # Errors
     ///
@@ -260,7 +267,7 @@ impl std::fmt::Debug for Caches {
     }
 }
 
-/// Feeds the caches of a [`CacheSet`].
+/// The task that watches the backend and applies its changes to the caches of a [`CacheSet`].
 pub struct Feed {
     backend: Weak<dyn Backend>,
     caches: CachesByPrefix<dyn AnyCache>,
@@ -340,8 +347,8 @@ impl Feed {
         let backend = self.backend.upgrade().ok_or(Error::Closed)?;
         let revision = backend.status().revision;
         let changes = backend.watch("", revision)?;
-        // Read every prefix before decoding any, because busy writers soon push the revision out of
-        // the store's history.
+        // Read the data for all caches first, and decode it afterwards. Decoding is slow, and under
+        // heavy writes the store could drop `revision` from its history in the meantime.
         let caches = self.caches.all().collect::<Vec<_>>();
         let mut stored = Vec::new();
         for cache in &caches {
@@ -370,8 +377,8 @@ impl Feed {
             caches.of(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
             self.publish_progress(run[run.len() - 1].revision());
         }
-        // Prune only when `fresh_since` has advanced. That happens at most once a second, and on an
-        // idle server once per compaction.
+        // Prune only when the cutoff for old events (`fresh_since`) has advanced. That happens at
+        // most once a second, and on an idle server once per compaction.
         if std::mem::replace(&mut self.pruned, fresh_since) != fresh_since {
             self.caches.all().for_each(|cache| cache.prune(fresh_since));
         }

@@ -1,4 +1,5 @@
-//! Decodes stored values for a cache, and fills a new cache without pausing the feed.
+//! Decodes stored values, and performs the initial load ("fill") of a new cache while the other
+//! caches keep receiving changes.
 //!
 //! Changes that arrive while a cache is being filled are buffered without a size limit.
 
@@ -46,8 +47,8 @@ pub(super) async fn read_page(
 }
 
 impl<D: Decoder> Cache<D> {
-    /// Decodes `events`. They must be the next changes to apply, because a deletion reuses the
-    /// object that is cached now.
+    /// Decodes the objects in `events`. All earlier events must already be applied to the cache,
+    /// because a delete event reuses the cached object instead of decoding it again.
     pub(super) fn decode_changes(&self, events: &[Arc<Event>]) -> Vec<(EventKind, SharedEntry<D>)> {
         let decode = |(index, event): (usize, &Arc<Event>)| {
             let stored = &event.current;
@@ -67,8 +68,8 @@ impl<D: Decoder> Cache<D> {
     /// were buffered meanwhile.
     pub(super) async fn fill(&self, joined: Revision) -> Result<(), Error> {
         let (revision, stored) = match read_all(&*self.backend, &self.prefix, joined).await {
-            // The feed is so far behind that `joined` is already compacted. Read the newest
-            // revision instead, and wait until the feed has caught up or refilled the cache.
+            // The `Feed` task lags so far behind that its revision, `joined`, is already compacted.
+            // Load the newest revision instead, and wait for the task to reach it.
             Err(Error::Compacted { .. }) => {
                 let newest = self.backend.status().revision;
                 let stored = read_all(&*self.backend, &self.prefix, newest).await?;
@@ -94,8 +95,8 @@ impl<D: Decoder> Cache<D> {
         Ok(())
     }
 
-    /// Runs `change`, unless the feed has refilled the cache meanwhile and so given it a newer
-    /// state.
+    /// Runs one step (`change`) of the initial load. Skips it if the `Feed` task has reloaded the
+    /// cache in the meantime, because the cache then has newer contents.
     fn run_unless_refilled(&self, change: impl FnOnce()) {
         let deferred = self.deferred.lock();
         if deferred.is_some() {
@@ -103,8 +104,8 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// Takes the changes that arrived during the fill. If there are none, the fill ends, and the
-    /// feed applies later changes directly.
+    /// Takes the changes that were buffered during the initial load. If there are none, returns
+    /// `None` and turns buffering off, so that later changes are applied directly.
     fn take_deferred_changes(&self) -> Option<Vec<Arc<Event>>> {
         let mut deferred = self.deferred.lock();
         let events = deferred.take().filter(|events| !events.is_empty())?;

@@ -1,4 +1,4 @@
-//! Filters on objects that the indexes can evaluate.
+//! Equality filters on fields and labels, which the cache can answer from its indexes.
 
 use super::Entry;
 
@@ -22,8 +22,8 @@ pub trait Attributes {
 pub struct Filter {
     /// The key prefix.
     pub prefix: String,
-    /// The values that must all match. Watchers are indexed by the first, so it should be the most
-    /// selective.
+    /// The conditions, as (field or label, required value). All must match. Put the most selective
+    /// condition first, because watchers are indexed by it.
     pub values: Vec<(Attribute, String)>,
 }
 

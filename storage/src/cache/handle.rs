@@ -28,7 +28,8 @@ pub struct Cache<D: Decoder> {
     pub(super) deferred: Mutex<Option<Vec<Arc<Event>>>>,
     pub(super) backend: Arc<dyn Backend>,
     pub(super) progress: watch::Receiver<Revision>,
-    /// The highest value of `progress` that a reader has seen. Reading it takes no lock.
+    /// The highest revision that `wait_for` has successfully waited for. It lets later calls return
+    /// without locking `progress`.
     pub(super) reached: AtomicU64,
     /// Set while the objects are invalid, as after a restore of etcd.
     pub(super) is_invalid: AtomicBool,
@@ -51,14 +52,15 @@ impl<D: Decoder> Cache<D> {
         *self.progress.borrow()
     }
 
-    /// How often the cache has dropped its history. A watch cannot be resumed across a reset.
+    /// Returns a counter that increases whenever the cache is invalidated or reloaded, which
+    /// discards its event history. A watch cannot be resumed if the counter has changed.
     #[must_use]
     pub fn resets(&self) -> u64 {
         self.resets.load(Ordering::Acquire)
     }
 
-    /// Whether a client's watch buffer was recently more than a quarter full. Each time that
-    /// happens, the next few calls return true.
+    /// Whether a client's watch has recently lagged, meaning that its buffer was more than a
+    /// quarter full. After each such lag, the next eight calls return true.
     #[doc(hidden)]
     pub fn has_lagging_watcher(&self) -> bool {
         self.state.lock().has_lagging_watcher()
@@ -168,8 +170,8 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().below(prefix).map(Arc::clone).collect()
     }
 
-    /// Like [`Self::peek_below`], at a revision that the cache has reached; `None` if its history
-    /// does not go back that far.
+    /// Like [`Self::peek_below`], but returns the objects as they were at `revision`, which must
+    /// not be ahead of the cache. Returns `None` if the event history does not go back that far.
     #[must_use]
     pub fn peek_below_at(
         &self,
@@ -191,9 +193,9 @@ impl<D: Decoder> Cache<D> {
         Ok(self.peek_list())
     }
 
-    /// Lists all objects at an exact revision. A revision is readable until it is compacted, and
-    /// for at least [`super::FRESH_FOR`] after the next one, unless the versions since then are too
-    /// large to keep.
+    /// Lists all objects as they were at `revision`. A revision stays readable until it is
+    /// compacted, and for at least [`super::FRESH_FOR`] after it stopped being current. It can
+    /// expire sooner if the history exceeds its size limit.
     ///
     /// # Errors
     ///
@@ -217,8 +219,8 @@ impl<D: Decoder> Cache<D> {
         if revision < oldest && revision < self.fresh_since() {
             return Err(ReadError::TooOld { requested: revision, oldest });
         }
-        // Try the cheap lookup first: a cached snapshot saves rebuilding old events from their
-        // diffs.
+        // First try without decoding old events. If a snapshot of this list is cached, that work is
+        // unnecessary.
         let mut lookup = self.state.lock().list_at(revision);
         if matches!(lookup, ListLookup::TooOld) {
             lookup = self.lock_with_events_decoded_since(revision).list_at(revision);
@@ -295,7 +297,8 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         })
     }
 
-    /// Returns the objects that match, and the result of calling `also` on the same locked state.
+    /// Lists the objects that match `filter`. Also runs the callback `also` under the same lock and
+    /// returns its result, so that a caller can list and add a watcher atomically.
     fn select<R>(
         &self,
         filter: &Filter,

@@ -1,5 +1,6 @@
-//! The recent changes of a cache. Each is either decoded, or [packed](super::packing): replaced by
-//! a reference to the store's copy, which is usually a small diff.
+//! A cache's history of recent events. To save memory, older events are [packed](super::packing):
+//! the decoded object is dropped, and only a reference to the store's copy (usually a small diff)
+//! is kept.
 //!
 //! Watches resume from their own cache's history only. So heavy writes to one resource do not cause
 //! 410 Gone for the watches of a quiet resource.
@@ -14,12 +15,13 @@ use super::Event;
 use crate::backend::Revision;
 use crate::internal::SharedChange;
 
-/// This many of the newest changes always stay decoded, because most watches and paginated lists
-/// start from a recent revision.
+/// The number of most recent events that are always kept decoded. Most watches and paginated lists
+/// start from a recent revision, and so need no decoding.
 pub(super) const DECODED_MIN: Tunable = Tunable::new(512);
-/// How many old changes are packed (replaced by references to the store's diffs) at a time.
+/// The number of old events that are replaced by references to the store's diffs in one batch.
 pub(super) const BATCH: Tunable = Tunable::new(64);
 
+/// How an event is held in the history: decoded, or as a reference to the store's copy.
 #[derive(Debug)]
 pub(super) enum EventForm<T> {
     Decoded(Arc<Event<T>>),

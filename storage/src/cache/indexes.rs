@@ -3,8 +3,8 @@
 //! An index is built when a list first needs it, so writes update only the indexes that lists have
 //! used.
 //!
-//! Contention: a request may wait while one index is built or one history is decoded. Writes and
-//! other lists go on meanwhile.
+//! Contention: a request may have to wait while another request builds an index or decodes old
+//! events of the same cache. Writes and other lists are not blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use super::Entry;
 use super::filter::{Attribute, AttributeReader, Filter};
 use crate::backend::Key;
 
-/// The maximum number of label indexes. It is limited because clients choose the label keys. A list
-/// by any further label scans the objects.
+/// The maximum number of label indexes per cache. A limit is needed because clients can select by
+/// any label key. Once it is reached, a list that selects by an unindexed label does a full scan.
 pub(super) const LABEL_INDEXES_MAX: Tunable = Tunable::new(16);
 
 static NO_KEYS: BTreeSet<Key> = BTreeSet::new();
@@ -44,7 +44,8 @@ impl<T> AttributeIndexes<T> {
         }
     }
 
-    /// The smallest indexed set of keys that contains every match; `None` if no index applies.
+    /// Looks up each of the filter's conditions in its index, and returns the smallest set of keys
+    /// found. Returns `None` if none of the conditions has an index.
     pub(super) fn candidates(&self, filter: &Filter) -> Option<&BTreeSet<Key>> {
         let sets = filter.values.iter().filter_map(|(attribute, value)| {
             Some(self.0.get(attribute)?.keys.get(value.as_str()).unwrap_or(&NO_KEYS))
@@ -52,7 +53,7 @@ impl<T> AttributeIndexes<T> {
         sets.min_by_key(|keys| keys.len())
     }
 
-    /// Whether an index can be added for an attribute: it has none, and the limit allows another.
+    /// Whether `attribute` has no index yet, and adding one would stay within `LABEL_INDEXES_MAX`.
     pub(super) fn can_add_index(&self, attribute: &Attribute) -> bool {
         let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
         !self.0.contains_key(attribute)

@@ -151,7 +151,8 @@ pub struct Subscription<T> {
     pub backlog: Vec<Arc<Event<T>>>,
     /// Live events. The channel closes if the watcher is too slow or the cache is closed.
     pub events: mpsc::Receiver<Arc<Event<T>>>,
-    /// The revision that `initial` and `backlog` are complete up to.
+    /// The revision at which the subscription started. `initial` and `backlog` cover everything up
+    /// to this revision, and `events` delivers the rest.
     pub revision: Revision,
 }
 

@@ -1,9 +1,9 @@
-//! Slows the deletion of many objects down to the speed of a watcher that has fallen behind.
+//! Throttles bulk deletions, so that a lagging watcher can keep up with their events.
 //!
-//! One small request can delete objects faster than any client reads the events. Socket buffers
-//! hide for seconds whether a client is still reading. So the pause depends only on how full the
-//! watcher's buffer is. A client that has stopped reading overflows that buffer after a few
-//! seconds.
+//! One small request can delete objects faster than any client reads the events. The server cannot
+//! tell quickly whether a client is still reading, because socket buffers absorb seconds of data.
+//! The delay therefore depends only on how full the watcher's event buffer is. If a client has
+//! stopped reading, that buffer still overflows after a few seconds.
 
 use std::time::Duration;
 
@@ -11,9 +11,10 @@ use tokio::time::Instant;
 
 /// Deletions are not delayed while at most this fraction of the watcher's buffer is in use.
 const UNPACED: f64 = 0.25;
-/// At the slowest pace, deletions take this long to fill a whole buffer.
+/// Sets the strongest throttling: one full watch buffer of delete events per this duration.
 const SLOWEST_FILL: Duration = Duration::from_secs(30);
-/// The limit on the total pause that one watcher can cause before it has caught up.
+/// The maximum total delay that one watcher can cause. The total is reset when the watcher has
+/// emptied its buffer.
 const PAUSES_MAX: Duration = Duration::from_secs(30);
 
 /// Schedules deletions at a rate that one watcher can keep up with. All deleting requests share the

@@ -27,7 +27,7 @@ impl<C: ?Sized> CachesByPrefix<C> {
         self.0.values().flatten().filter_map(Weak::upgrade)
     }
 
-    /// The caches whose prefix the key begins with.
+    /// Returns every cache whose prefix matches `key`.
     pub(super) fn of(&self, key: &str) -> impl Iterator<Item = Arc<C>> {
         let prefixes =
             std::iter::successors(self.longest_matching_prefix(key.as_bytes()), |(prefix, _)| {

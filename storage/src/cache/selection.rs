@@ -1,7 +1,8 @@
 //! Selects the objects that match a filter.
 //!
-//! Every write waits for the task that feeds the caches, and that task needs each cache's lock. So
-//! under the lock a selection only copies pointers. It scans them and builds indexes outside.
+//! A cache's lock must be held only briefly, because every write waits for the `Feed` task, which
+//! needs that lock. This module therefore only copies pointers under the lock. It filters objects
+//! and builds indexes after unlocking.
 
 use std::sync::Arc;
 
@@ -13,7 +14,8 @@ use super::indexes::AttributeIndex;
 use super::snapshots::SortedEntries;
 use super::state::CacheState;
 
-/// Returns the objects that match, and the result of calling `also` on the same locked state.
+/// Returns the objects that match `filter`. Also runs the callback `also` under the same lock and
+/// returns its result, so that a caller can list and add a watcher atomically.
 pub(super) fn select<T, R>(
     state: &Mutex<CacheState<T>>,
     filter: &Filter,

@@ -1,4 +1,4 @@
-//! Divides the memory for history between the caches.
+//! Enforces one memory limit on the event histories of all caches together.
 //!
 //! Separate limits bound the old versions in the store's index (`engine`) and in each watcher's
 //! buffer (`queue`). The index and the histories share an object's bytes, unless decryption or
@@ -14,9 +14,9 @@ pub(super) const CHECKED_BYTES: u64 = 4 << 20;
 /// The estimated memory of one change in a history, besides its object's stored bytes.
 pub(super) const EVENT_OVERHEAD_BYTES: u64 = 1 << 10;
 
-/// The size to which the largest histories must shrink so that all fit into `room`; `None` if they
-/// fit already. Histories below that size are left alone, so a busy resource cannot evict the
-/// history of a quiet resource.
+/// Returns the per-cache size cap that makes the histories with these `sizes` fit into `room`
+/// bytes, or `None` if they already fit. Only histories above the cap shrink, so a busy resource
+/// cannot evict the history of a quiet resource.
 pub(super) fn history_size_cap(mut sizes: Vec<u64>, mut room: u64) -> Option<u64> {
     sizes.sort_unstable();
     for (size, left) in sizes.iter().zip((1..=sizes.len() as u64).rev()) {

@@ -8,7 +8,8 @@ use tuning::Tunable;
 use super::{Entry, Event};
 use crate::backend::{Key, Revision};
 
-/// The number of cached snapshots. They share most objects with the cache.
+/// The maximum number of list snapshots per cache. They are cheap, because they share most objects
+/// with the cache.
 const LISTS_MAX: Tunable = Tunable::new(8);
 
 /// Objects in key order.
@@ -21,8 +22,8 @@ pub(super) struct ListSnapshot<T> {
     pub(super) from: Revision,
     /// The first revision at which the list was no longer current.
     pub(super) until: Revision,
-    /// The stored size of the objects that have changed since, whose old versions this snapshot
-    /// keeps in memory.
+    /// The total stored size of the old object versions that this snapshot keeps alive, because the
+    /// objects were updated or deleted after it was taken.
     pub(super) outdated_bytes: u64,
 }
 
@@ -67,7 +68,7 @@ impl<T> ListSnapshots<T> {
         self.0.pop_front();
     }
 
-    /// Drops the snapshots that ended at or before a revision.
+    /// Drops the snapshots that were already outdated at the revision `before`.
     pub(super) fn drop_expired(&mut self, before: Revision) {
         self.0.retain(|list| list.until > before);
     }
@@ -89,7 +90,8 @@ impl<T> ListRollback<T> {
     pub(super) fn list(self) -> ListSnapshot<T> {
         let mut before: BTreeMap<&Key, Option<&Arc<Entry<T>>>> = BTreeMap::new();
         for event in &self.undo {
-            // The first event of a key holds the object as it was before all the undone events.
+            // Keep only each key's earliest event: its `previous` is the object at the target
+            // revision.
             before.entry(&event.current.key).or_insert(event.previous.as_ref());
         }
         let outdated_bytes = before.values().flatten().map(|entry| entry.bytes as u64).sum();

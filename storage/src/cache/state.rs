@@ -22,7 +22,7 @@ use super::{Entry, Event, ReadError, Subscription};
 use crate::backend::{EventKind, Key, Revision};
 
 /// The number of events that are kept regardless of age, as in kube-apiserver. It is small because
-/// each event keeps the allocator from releasing its pages.
+/// each long-lived event prevents the allocator from returning memory pages to the OS.
 const HISTORY_EVENTS_KEPT: usize = 100;
 
 /// The maximum number of events in the history.
@@ -35,8 +35,9 @@ pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Up to this many objects are scanned without an index.
 const SCANNED_MAX: Tunable = Tunable::new(256).at_least(0);
-/// An index is used if it yields at most this many candidates, or at most `objects /
-/// LOOKUPS_DIVISOR`. More lookups would hold the lock longer than copying all objects for a scan.
+/// A list uses an index only if the index yields at most
+/// `max(LOOKUPS_MIN, objects / LOOKUPS_DIVISOR)` keys. Looking up more keys would hold the lock
+/// longer than copying all object pointers for a full scan.
 const LOOKUPS_MIN: Tunable = Tunable::new(1024);
 const LOOKUPS_DIVISOR: Tunable = Tunable::new(16);
 
@@ -96,8 +97,8 @@ pub(super) struct CacheState<T> {
     listed: Option<SortedEntries<T>>,
     snapshots: ListSnapshots<T>,
     indexes: AttributeIndexes<T>,
-    /// Held while an index is built or old events are decoded from their diffs. Both happen outside
-    /// the lock of this state. While it is held, decoded events stay decoded.
+    /// Serializes two slow jobs that run without the cache's main lock: building an index, and
+    /// decoding old events. While this lock is held, no event is replaced by its diff.
     pub(super) building: Arc<Mutex<()>>,
     watchers: WatcherIndex<T>,
 }
@@ -219,7 +220,8 @@ impl<T> CacheState<T> {
         List { entries: self.entries(), revision: self.revision(progress) }
     }
 
-    /// Returns the revision to report for the current objects. `progress` is the feed's revision.
+    /// Returns the revision to report for the current objects. `progress` is the revision up to
+    /// which all caches have been updated.
     pub(super) fn revision(&self, progress: Revision) -> Revision {
         // `newest` can be ahead, because the feed applies a change before it advances `progress`.
         progress.max(self.newest)
@@ -231,8 +233,9 @@ impl<T> CacheState<T> {
         from.map(|(_, entry)| entry).take_while(move |entry| entry.key.as_str().starts_with(prefix))
     }
 
-    /// The objects below `prefix` and the events to undo to reach `revision`; `None` if the history
-    /// does not reach back that far.
+    /// Returns the data needed to rebuild the list under `prefix` at `revision`: the current
+    /// objects, and the events to undo. Returns `None` if the decoded history does not go back that
+    /// far.
     pub(super) fn rollback_for_prefix(
         &self,
         prefix: &str,
@@ -281,8 +284,9 @@ impl<T> CacheState<T> {
         Some(List { entries: self.objects.values().cloned().collect(), revision: self.newest })
     }
 
-    /// Brings an index from an earlier revision up to date, and adds it. If the history no longer
-    /// reaches back to that revision, the next list builds another.
+    /// Adds an index that was built at revision `from`, after replaying the later events into it.
+    /// If those events are no longer available, discards the index, and a later list builds it
+    /// again.
     pub(super) fn add_index(
         &mut self,
         attribute: &Attribute,

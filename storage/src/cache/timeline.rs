@@ -16,7 +16,8 @@ const BUCKET: Duration = Duration::from_secs(1);
 pub(super) struct RevisionTimeline {
     /// The newest revision that is older than [`FRESH_FOR`].
     stale: Revision,
-    /// The start of each second in which something changed, and the last revision in it.
+    /// One entry for each second in which the store changed: the start of that second, and the last
+    /// revision written in it.
     buckets: VecDeque<(Instant, Revision)>,
 }
 
@@ -37,7 +38,8 @@ impl RevisionTimeline {
         self.fresh_since(now);
     }
 
-    /// The oldest revision that may still have been the current one [`FRESH_FOR`] ago.
+    /// Returns the revision that was current [`FRESH_FOR`] ago, rounded down to a whole bucket.
+    /// History older than this revision may be discarded.
     pub(super) fn fresh_since(&mut self, now: Instant) -> Revision {
         while let Some((start, last)) = self.buckets.front()
             && now.saturating_duration_since(*start) >= FRESH_FOR + BUCKET

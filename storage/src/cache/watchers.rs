@@ -25,7 +25,7 @@ pub(super) struct WatcherIndex<T> {
     /// The watchers that filter by fields or labels, indexed by the first condition of their
     /// filter.
     by_attribute: BTreeMap<Attribute, WatchersByValue<T>>,
-    /// How many more watchers may be added before closed watchers are removed again.
+    /// Counts down with each added watcher. At zero, closed watchers are removed.
     until_sweep: usize,
     pub(super) slow: SlowClients,
 }
@@ -40,8 +40,8 @@ pub(super) struct SlowClients {
 }
 
 impl SlowClients {
-    /// How many calls of `take_lag_warning` return true after a watcher has lagged. There are
-    /// enough for each controller that writes to notice the lag.
+    /// The number of `take_lag_warning` calls that return true after a watcher has lagged. It is
+    /// more than one so that every writing controller gets to see the warning.
     const WARNINGS: u8 = 8;
 
     pub(super) fn take_lag_warning(&mut self) -> bool {
@@ -151,8 +151,8 @@ impl<T> WatcherIndex<T> {
         }
     }
 
-    /// The time until which to delay this object's deletion for clients that watch it; `None` if
-    /// they keep up.
+    /// Returns the time until which the deletion of `entry` should wait, so that lagging watch
+    /// clients can catch up. Returns `None` if no delay is needed.
     pub(super) fn deletion_slot(&mut self, entry: &Entry<T>, now: Instant) -> Option<Instant> {
         let by_value = self.by_attribute.iter_mut().filter_map(|(attribute, by_value)| {
             by_value.watchers.get_mut((by_value.read)(&entry.object, attribute)?)

@@ -1,8 +1,8 @@
 //! Timeouts for etcd calls that leave out delays caused by this server itself.
 //!
-//! A request's future can go unpolled for long, and a thread or the whole process can stall. Time
-//! is therefore counted in short steps, and a step that ends late counts only for its planned
-//! length.
+//! A future may not be polled for a long time, and a thread or the whole process can stall. To
+//! exclude such delays, a timeout is split into short sleeps, and each sleep is charged at most its
+//! planned duration.
 
 use std::pin::pin;
 use std::time::Duration;

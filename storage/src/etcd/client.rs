@@ -76,7 +76,8 @@ impl EtcdClient {
         let mut tried = 0;
         loop {
             let member = &self.members[self.turn.fetch_add(1, Ordering::Relaxed) % count];
-            // Time-outs at all members suggest a slow link, so each round doubles the timeout.
+            // If every member has timed out, the network is probably slow. Double the timeout after
+            // each full pass over the members.
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
             let connected = async {
                 let patience = SILENCE_MIN * (1 << rounds.min(3));
@@ -107,7 +108,7 @@ pub(super) struct EtcdConnection {
     transport: GrpcTransport,
     /// When bytes last arrived.
     heard: Arc<Mutex<Instant>>,
-    /// The idle timeout for small reads, adapted to the duration of the last one.
+    /// The idle timeout for small reads: twice the duration of the previous read, within limits.
     patience: Mutex<Duration>,
     /// The failure that made the connection unusable, if any.
     abandoned: watch::Sender<Option<CallError>>,
@@ -152,7 +153,7 @@ impl EtcdConnection {
         Ok(response)
     }
 
-    /// Reads many keys. A response of more than `bytes_max` is dropped unread.
+    /// Reads a page of keys. Fails without decoding the response if it exceeds `bytes_max`.
     pub(super) async fn page(
         &self,
         request: RangeRequest,
@@ -218,9 +219,9 @@ impl EtcdConnection {
             .max_decoding_message_size(bytes_max)
     }
 
-    /// Returns a timeout status once no byte has arrived for `patience`. Like [`TimeoutBudget`], it
-    /// counts time in steps, so that etcd is not blamed while this server is stalled and can
-    /// neither send nor receive.
+    /// Completes with a timeout status once no data has arrived for `patience`. Like
+    /// [`TimeoutBudget`], it counts short sleeps instead of wall-clock time, so that a stall of
+    /// this server is not mistaken for an etcd timeout.
     pub(super) async fn wait_for_idle_timeout(&self, patience: Duration) -> Status {
         let mut silence = Duration::ZERO;
         while silence < patience {
@@ -231,7 +232,8 @@ impl EtcdConnection {
         no_response(patience)
     }
 
-    /// Wraps a call's error, and abandons the connection if another member might succeed.
+    /// Converts `status` to a `CallError`. If another etcd member might succeed, also marks this
+    /// connection as abandoned, which triggers a failover.
     pub(super) fn handle_call_failure(&self, status: Status) -> CallError {
         let failed = CallError::new(&self.member, status);
         if failed.is_member_specific() {

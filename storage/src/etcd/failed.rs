@@ -16,8 +16,9 @@ pub const ETCD_REQUEST_BYTES_MAX: usize = 1536 * 1024;
 /// The suffix of the error message for a change that failed in an outage and is safe to retry.
 pub(super) const NOT_MADE: &str = "; the change was not made";
 
-/// Whether a change failed only because etcd was unavailable, and certainly was not made. This is
-/// read from the message, because a new variant of [`Error`] would break the public API.
+/// Whether a failed write is safe to retry: etcd was unavailable, and the write was definitely not
+/// applied. This checks the error's message, because adding a variant to [`Error`] would break the
+/// public API.
 #[must_use]
 pub fn may_be_sent_again(error: &Error) -> bool {
     matches!(error, Error::ReadOnly(why) if why.ends_with(NOT_MADE))
@@ -53,8 +54,9 @@ impl CallError {
         Self { member: member.to_string(), status: Box::new(status) }
     }
 
-    /// Whether the failure is specific to this member. A learner responds with `FailedPrecondition`
-    /// from etcd 3.6 on, and a member with damaged data with `DataLoss`.
+    /// Whether the call might succeed on another etcd member. Besides connection errors, this
+    /// covers `FailedPrecondition`, which a learner returns since etcd 3.6, and `DataLoss`, which a
+    /// member with corrupt data returns.
     pub(super) fn is_member_specific(&self) -> bool {
         use Code::{Cancelled, DataLoss, DeadlineExceeded, FailedPrecondition};
         use Code::{Internal, Unavailable, Unknown};

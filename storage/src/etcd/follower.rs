@@ -6,8 +6,8 @@
 //! Contention: a single task watches etcd. Without yielding, it applies one watch response of about
 //! 1.5 MiB.
 //!
-//! After a restore of etcd, all revisions are raised above the old ones, so no other crate sees a
-//! revision go back. The caches are filled again, and end their watches.
+//! After etcd is restored from a backup, an offset is added to all revisions, so that the rest of
+//! the server never sees the revision decrease. The watch caches then reload and end their watches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,10 +27,12 @@ use crate::engine::RELOADING;
 use crate::mvcc::Index;
 
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
-/// The retry interval while the prefix holds no usable store.
+/// The retry interval while the data in etcd is unusable, for example because the prefix was
+/// deleted.
 const UNUSABLE_PAUSE: Duration = Duration::from_secs(1);
-/// How far revisions are raised after a restore. It is large because other replicas may have seen
-/// more of the lost history, and would otherwise have to raise them again.
+/// The amount added to all revisions after etcd is restored from a backup. Other replicas may have
+/// seen higher revisions before the restore than this one, and a large jump saves them from adding
+/// a second offset.
 const RAISED_BY: u64 = 1_000_000_000;
 const EMPTIED: &str = "was emptied: restore etcd, import a store or restart a server";
 
@@ -46,11 +48,14 @@ enum HistoryMatch {
     Other,
 }
 
+/// The task that watches etcd and applies its changes to the in-memory copy.
 pub(super) struct EtcdFollower<'a> {
     mirror: &'a EtcdMirror,
-    /// The worst divergence seen since the last load.
+    /// The worst result of comparing etcd's history with the in-memory copy since the copy was
+    /// loaded. Anything but `Same` causes a reload.
     history: HistoryMatch,
-    /// The member whose connection has failed, and why, until the next connection is made.
+    /// The etcd member whose connection failed last, and the error. It is kept to log the failover
+    /// after reconnecting.
     left: Option<(String, String)>,
 }
 
@@ -226,7 +231,8 @@ impl<'a> EtcdFollower<'a> {
         position.revision = events[0].kv.mod_revision;
         let mut data =
             events.iter_mut().filter_map(|event| Some((layout.stored_key(&event.kv.key)?, event)));
-        // Each change increments the version of `head`, so a jump reveals a missed change.
+        // Every write also updates the etcd key `head`. If that key's version has grown by more
+        // than one, a write was missed.
         let is_next = |event: &Event| {
             head.map_or(event.is_delete, |head| head.version == position.head.version + 1)
         };

@@ -12,8 +12,9 @@
 //! store, and the revision of the export in an imported store. A replica that detects a restore of
 //! etcd raises BASE, so that no resourceVersion is ever reused.
 //!
-//! A full etcd rejects every transaction that contains a put. A deletion then leaves `head` as it
-//! is and deletes `head:whole`, which the next change puts again.
+//! When etcd is out of space, it rejects every transaction that contains a put. A deletion then
+//! cannot update `head`, so it deletes `head:whole` to signal that `head` is out of date. The next
+//! normal write recreates `head:whole`.
 
 use super::wire;
 use crate::backend::{Error, Key, KeyValue, Revision};
@@ -43,11 +44,12 @@ impl KeyLayout {
         self.key("head", "")
     }
 
+    /// Returns the marker key `head:whole`, which exists as long as `head` reflects every change.
     pub(super) fn head_whole_key(&self) -> Vec<u8> {
         self.key("head:", "whole")
     }
 
-    /// The range of `head` and `head:whole`.
+    /// Returns the key range that covers the two bookkeeping keys `head` and `head:whole`.
     pub(super) fn head_bounds(&self) -> (Vec<u8>, Vec<u8>) {
         (self.head(), self.key("head:", "whole\0"))
     }
@@ -83,7 +85,8 @@ impl KeyLayout {
         super::OpenError::Foreign(super::ForeignData { prefix: self.0.clone() })
     }
 
-    /// Parses the value of `format`.
+    /// Parses the revision mapping from the etcd key `format`. Fails if the format is unknown or an
+    /// import is incomplete.
     pub(super) fn read_revision_mapping(
         &self,
         format: &wire::KeyValue,
@@ -110,12 +113,13 @@ pub(super) fn format_value(base: Revision, is_importing: bool) -> bytes::Bytes {
 pub(super) struct RevisionMapping {
     origin: u64,
     base: u64,
-    /// etcd's revision of the last put of `format`.
+    /// The `mod_revision` of the etcd key `format`, which stores this mapping.
     pub(super) formatted: u64,
 }
 
 impl RevisionMapping {
-    /// Whether this mapping starts above `revision`, so that it cannot reuse any revision up to it.
+    /// Whether the mapping's base is greater than `revision`, so that no revision up to `revision`
+    /// is handed out again.
     pub(super) fn starts_above(self, revision: Revision) -> bool {
         self.base > revision.0
     }
@@ -124,7 +128,8 @@ impl RevisionMapping {
         Revision((etcd + self.base).saturating_sub(self.origin))
     }
 
-    /// Converts to etcd's revision. Never 0, which means a missing key in a comparison.
+    /// Converts a store revision to an etcd revision. The result is at least 1, because in an etcd
+    /// comparison 0 means that the key does not exist.
     pub(super) fn to_etcd(self, ours: Revision) -> u64 {
         ours.0.saturating_add(self.origin).saturating_sub(self.base).max(1)
     }
@@ -141,7 +146,7 @@ impl RevisionMapping {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct HeadState {
     pub(super) revision: u64,
-    /// How often `head` was written, which counts the store's changes.
+    /// etcd's version counter for the key `head`. It increases by one with each write to the key.
     pub(super) version: u64,
     token: [u8; 16],
 }

@@ -14,9 +14,9 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
-/// The entry of [`super::Settings::members`] for a unix socket; `None` for an empty or overlong
-/// path. As with etcd's own client, the TLS certificate must match the socket's file name without
-/// any `:port` suffix.
+/// Builds the URL of a unix socket for use in [`super::Settings::members`]. Returns `None` if the
+/// path is empty or too long. As with etcd's own client, the TLS certificate must match the
+/// socket's file name without any `:port` suffix.
 #[must_use]
 pub fn socket_member(path: &str, is_tls: bool) -> Option<Uri> {
     if path.is_empty() {
@@ -89,6 +89,7 @@ impl std::fmt::Display for EtcdMember {
     }
 }
 
+/// A socket that records when data last arrived, for the idle timeout.
 struct TimedSocket {
     socket: Box<dyn Socket>,
     heard: Arc<Mutex<Instant>>,

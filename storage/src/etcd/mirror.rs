@@ -1,7 +1,8 @@
-//! The in-memory copy of a prefix, and consistent reads of it.
+//! The "mirror": an in-memory copy of the store's data in etcd, which can serve consistent reads.
 //!
-//! Every change also puts the key `head`. One linearizable read of it therefore gives the revision
-//! that the copy must reach, without the progress notifications that etcd 3.4 lacks.
+//! Every write also updates the etcd key `head`. For a consistent read, the server fetches that key
+//! with a linearizable read, and waits until the copy has reached its revision. Watch progress
+//! notifications cannot be used for this, because etcd 3.4 lacks them.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,8 +27,8 @@ use crate::engine::{RELOADING, StoreEngine};
 use crate::mvcc::Index;
 use crate::sled::tools::Contents;
 
-/// A health check of etcd runs when no request has confirmed the in-memory copy as current for this
-/// long.
+/// The interval between etcd health checks. A successful consistent read or write postpones the
+/// next check.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the in-memory copy may lag behind etcd before reads fail.
 const LAG_MAX: Duration = Duration::from_secs(5);
@@ -50,8 +51,9 @@ pub(super) struct VerifiedConnection {
 pub(super) struct CatchUpTarget {
     numbering: RevisionMapping,
     revision: u64,
-    /// Set if keys may have been deleted after `revision` without updating `head`, as in a full
-    /// etcd. Holds a revision after those deletions, and the number of keys at that revision.
+    /// When etcd is out of space, deletions cannot update the key `head`, so `revision` may not
+    /// cover them. In that case this holds etcd's current revision and the number of keys at that
+    /// revision. The copy has caught up once it reaches either.
     deletions: Option<(u64, u64)>,
 }
 
@@ -74,12 +76,12 @@ pub(super) struct EtcdMirror {
     pub(super) position: watch::Sender<MirrorPosition>,
     /// The current connection to etcd, or the reason why there is none.
     pub(super) link: watch::Sender<Result<VerifiedConnection, String>>,
-    /// Tells whether operations should wait out an outage: it is alive while a [`super::Waiting`]
-    /// guard exists.
+    /// A weak reference to the [`super::Waiting`] guard. While the guard exists, operations retry
+    /// during an etcd outage instead of failing.
     pub(super) waiting: Mutex<Weak<()>>,
     pub(super) calls: EtcdCalls,
     pub(super) failovers: FailoverLog,
-    /// The number of reads of `head` that have begun.
+    /// The number of reads that `serve_catch_up_reads` has started, used as their sequence number.
     reads_begun: AtomicU64,
     /// The sequence number and result of the last finished read.
     last_read: watch::Sender<(u64, Result<CatchUpTarget, Error>)>,
@@ -165,7 +167,8 @@ impl EtcdMirror {
     }
 
     /// Waits up to `LAG_MAX` for the in-memory copy to reach `target`, then records that the copy
-    /// was current at `asked`. `asked` must precede the etcd call that produced `target`.
+    /// was up to date at the time `asked`. The caller must take that timestamp before the etcd call
+    /// that produced `target`.
     pub(super) async fn catch_up_to(
         &self,
         target: CatchUpTarget,
@@ -279,8 +282,8 @@ impl EtcdMirror {
         }
     }
 
-    /// The error for a check that timed out. The check may have waited behind another read, so the
-    /// connection's failure is reported if there is one.
+    /// Returns the error to report when catching up with etcd times out. Prefers the connection's
+    /// error, if any, because the caller may only have been queued behind another read that failed.
     fn timeout_cause(&self) -> Error {
         self.link.borrow().as_ref().err().cloned().map_or_else(lag_timeout_error, Error::ReadOnly)
     }
@@ -293,9 +296,9 @@ impl EtcdMirror {
         }
     }
 
-    /// Waits without a deadline for the in-memory copy to catch up. A connection that is idle for
-    /// `patience` is abandoned. `patience` then doubles, because etcd may need long to collect a
-    /// backlog of events.
+    /// Checks etcd's health by waiting, without a deadline, for the in-memory copy to catch up. If
+    /// no data arrives for `patience`, switches to a new connection and doubles that timeout,
+    /// because etcd can be slow to collect a large backlog of events.
     async fn check(&self, patience: &mut Duration) -> Result<(), Error> {
         let target = self.request_catch_up_target().await?;
         loop {
@@ -328,7 +331,8 @@ impl EtcdMirror {
         }
     }
 
-    /// Frees the history that etcd has compacted, but none after `at_most`.
+    /// Finds the revision up to which etcd is compacted, and compacts the in-memory copy to match,
+    /// but no further than `at_most`.
     pub(super) async fn trim(&self, at_most: Revision) -> Result<(), Error> {
         let VerifiedConnection { etcd, numbering } = self.verified_connection().await?;
         let mut oldest = self.engine.status().compacted;

@@ -118,9 +118,9 @@ impl Etcd {
         Ok(store)
     }
 
-    /// Makes a dummy write to advance the store's revision to etcd's. The revisions in between may
-    /// have been given to clients before a restore of etcd, so a watch from any of them must fail
-    /// as too old.
+    /// Makes a dummy write, so that the store's revision catches up with etcd's cluster-wide
+    /// revision. If etcd was restored from a backup, clients may still hold resourceVersions from
+    /// the skipped range, and their watches must fail as too old.
     async fn skip_foreign_revisions(&self) -> Result<(), Error> {
         match crate::compaction::write_compaction_mark(self, self.status().compacted).await {
             Err(error @ Error::ReadOnly(_)) => Err(error),
@@ -242,7 +242,8 @@ impl Backend for Etcd {
         self.mirror.engine.watch(prefix, after)
     }
 
-    /// Compacts all of etcd, as kube-apiserver does. If that fails, the next compaction covers it.
+    /// Compacts the whole etcd cluster, not only this prefix, as kube-apiserver does. An etcd error
+    /// is only logged, because the next compaction covers the same revisions.
     fn compact(&self, up_to: Revision) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.mirror.engine.compact(up_to).await?;

@@ -1,9 +1,9 @@
 //! Plans the range requests that read a prefix in pages.
 //!
-//! etcd counts all keys of a requested range, regardless of the limit, so pages that all extend to
-//! the end of the prefix would cost quadratic time. Each request therefore ends at a guess: its
-//! first key, truncated at the byte where the previous page's keys differed, with that byte
-//! increased. A wrong guess costs time but never misses a key.
+//! etcd counts all keys in a requested range, regardless of the limit. If every request extended to
+//! the end of the prefix, a full scan would take quadratic time. Each request therefore uses a
+//! guessed end key, extrapolated from the previous page. For example, after a page from `pod-10` to
+//! `pod-39`, the next request ends at `pod-5`. A wrong guess costs time but never skips a key.
 
 use tuning::Tunable;
 
@@ -12,7 +12,7 @@ use super::wire::{RangeRequest, RangeResponse};
 /// The target size of a page. etcd limits pages only by key count, so the count is derived from the
 /// sizes of the values in the previous page.
 const BYTES_WANTED: u64 = 4 << 20;
-/// A larger page is dropped unread, and requested again with fewer keys.
+/// The size limit for a response. A larger page is discarded and requested again with fewer keys.
 pub(super) const BYTES_MAX: usize = 16 << 20;
 const KEYS_FIRST: u64 = 8;
 /// The maximum number of keys per page. It bounds the response when large values come after small
@@ -25,8 +25,9 @@ const PAGES_UNGUESSED: Tunable = Tunable::new(4);
 #[derive(Debug)]
 pub(super) struct RangePager {
     from: Vec<u8>,
-    /// A stack of the nested ranges that contain `from`, innermost last. Each entry is the range's
-    /// end key and the number of unread keys before that end.
+    /// The end keys of the ranges that are only partly read, each with the number of unread keys
+    /// before it. The first entry is the end of the whole scan, and the later entries are ever
+    /// nearer guesses.
     ends: Vec<(Vec<u8>, u64)>,
     /// How many leading bytes of `from` are used to guess the end key of the next page.
     depth: usize,
@@ -86,8 +87,9 @@ impl RangePager {
                 self.depth = self.from.len();
                 self.step = 1;
             } else if read == 0 {
-                // The guessed range was empty. Guess with one byte less, which covers the rest of
-                // the current key prefix and the next prefix too.
+                // The guessed range was empty, so widen the next guess. Using one byte less of the
+                // key, with a step of 2, covers the rest of the current key prefix and all of the
+                // next.
                 self.depth = self.depth.saturating_sub(1);
                 self.step = 2;
             } else if read < self.limit / 2 {

@@ -19,7 +19,7 @@ use crate::sled::tools::Contents;
 /// The number of concurrent writes of an import, so that they share a disk sync in etcd.
 const IMPORTED_TOGETHER: Tunable = Tunable::new(64);
 
-/// How far a prefix has been read, in etcd's revisions.
+/// The point in etcd's history that the in-memory copy has reached. All revisions here are etcd's.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MirrorPosition {
     pub(super) cluster_id: u64,
@@ -29,14 +29,14 @@ pub(super) struct MirrorPosition {
     pub(super) is_whole: bool,
     /// All changes up to this revision are known.
     pub(super) revision: u64,
-    /// A revision at or after the last change. It can be newer than `head`, because deletions in a
-    /// full etcd do not update `head`.
+    /// An upper bound on the revision of the store's last change. It can exceed `head.revision`,
+    /// because deletions do not update the key `head` while etcd is out of space.
     pub(super) changed: u64,
     /// The number of `data:` keys.
     pub(super) keys: u64,
 }
 
-/// The result of one read of `head` and `head:whole`.
+/// The result of reading the etcd keys `head` and `head:whole`, which track the store's last write.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HeadRead {
     /// The state of the key `head`, or `HeadState::default()` if the key is missing.
@@ -45,6 +45,7 @@ pub(super) struct HeadRead {
     pub(super) header: ResponseHeader,
 }
 
+/// An etcd client together with the key prefix under which the store lives.
 #[derive(Debug)]
 pub(super) struct EtcdPrefix {
     client: EtcdClient,
@@ -89,7 +90,8 @@ impl EtcdPrefix {
     }
 
     async fn is_empty(&self, etcd: &EtcdConnection) -> Result<bool, Error> {
-        // Check this first, because the next read makes etcd count all keys.
+        // Look for the key `format` first. That is cheap, whereas the read below makes etcd count
+        // all keys.
         if !etcd.read(RangeRequest::of(self.layout.format())).await?.kvs.is_empty() {
             return Ok(false);
         }
@@ -107,7 +109,9 @@ impl EtcdPrefix {
         Ok(self.is_empty(etcd).await? && self.format(etcd, 0, format).await?)
     }
 
-    /// Puts `format` if it was last modified at `expected`, and returns whether it did.
+    /// Writes the bookkeeping keys `format`, `head` and `head:whole`, provided that the
+    /// `mod_revision` of `format` is `expected` (0 if it must not exist). Returns whether they were
+    /// written.
     pub(super) async fn format(
         &self,
         etcd: &EtcdConnection,
@@ -154,8 +158,8 @@ impl EtcdPrefix {
             .into_iter()
             .filter_map(|found| Some(numbering.entry(layout.stored_key(&found.key)?, found)))
             .collect();
-        // Prefer the revision of `head`. Writes to other prefixes also advance `revision`, so other
-        // replicas may never reach it.
+        // Use the revision of the store's last write (`head`) if it is reliable. The cluster-wide
+        // `revision` also counts writes to other prefixes, so other replicas may never reach it.
         let last = numbering.to_store(if is_whole { head.revision } else { revision });
         let last = entries.iter().map(|entry| entry.modified).fold(last, Revision::max);
         let cluster_id = header.cluster_id;

@@ -91,7 +91,9 @@ impl RangeScan<'_> {
         Ok(())
     }
 
-    /// Updates a page to the scan's revision, or returns a pager to read it again.
+    /// Brings an already read page up to the scan's revision by fetching only the changed keys. If
+    /// keys were deleted or the response is too large, returns a pager to read the whole page
+    /// again.
     async fn refresh(&mut self, page: &mut ScannedPage) -> Result<Option<RangePager>, CallError> {
         let all = RangeRequest::between(page.bounds.clone());
         let changed =

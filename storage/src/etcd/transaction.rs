@@ -53,7 +53,8 @@ impl ConditionalChange {
         let fence = self.fence.map(|fence| (layout.fence(fence.name), fence.seen));
         let guard = self.guard.as_ref().map(|guard| (layout.data(&guard.key), guard.seen));
         for (key, seen) in fence.iter().cloned().chain(guard) {
-            // The comparison on `format` fails if `seen` predates a restore.
+            // Also require that the key `format` is unchanged since `seen`. It is rewritten after a
+            // restore of etcd, so this rejects writes based on data from before the restore.
             let unmodified = |key| Compare::unmodified_since(key, numbering.to_etcd(seen));
             compare.extend([key, layout.format()].map(unmodified));
         }
@@ -74,7 +75,8 @@ impl ConditionalChange {
         TxnRequest { compare, success, failure }
     }
 
-    /// Why the transaction failed; `None` if etcd's history has diverged.
+    /// Works out which precondition made the transaction fail. Returns `None` if the cause is that
+    /// etcd was restored or replaced.
     pub(super) fn rejection_cause(
         &self,
         known: &MirrorPosition,
@@ -98,7 +100,8 @@ impl ConditionalChange {
                 Error::Conflict(stored)
             }
             (_, _, Some(guard)) => conflict(guard.key.clone()),
-            // Only the fence has failed.
+            // The key's own precondition holds and there is no guard, so the `Fence` caused the
+            // conflict.
             (_, stored, None) => stored.map_or_else(|| conflict(key), Error::Conflict),
         })
     }

@@ -42,8 +42,9 @@ fn not_received(cause: &h2::Error) -> Error {
     Box::new(status)
 }
 
-/// Classifies the error of a response. An etcd that shuts down sends GOAWAY with the last call that
-/// it has accepted, and h2 fails only later calls with that frame, so etcd has not received them.
+/// Converts an HTTP/2 error, and marks it as `NotReceived` if etcd never processed the call. That
+/// is the case for a refused stream, and for a graceful GOAWAY: the frame names the last stream
+/// that etcd accepted, and h2 reports it only to later streams.
 fn response_error(error: h2::Error) -> Error {
     let is_after_last = error.is_go_away() && error.reason() == Some(Reason::NO_ERROR);
     let is_refused = error.is_reset() && error.reason() == Some(Reason::REFUSED_STREAM);

@@ -29,8 +29,8 @@ pub(super) struct VersionValue(Arc<AssertUnwindSafe<Mutex<ValueForm>>>);
 enum ValueForm {
     Whole {
         value: Bytes,
-        /// How many versions stored as diffs directly precede this one. Compacted versions count,
-        /// since a watch history may hold them.
+        /// The length of the chain of diffs that ends at this version. It includes compacted
+        /// versions, because a watch cache may still refer to them.
         packed_before: u8,
     },
     /// A diff: the value compressed with the key's `next` version as the dictionary.

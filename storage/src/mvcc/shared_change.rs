@@ -1,4 +1,4 @@
-//! A change that shares its versions with the index.
+//! A handle to a past change, which refers to the index's values instead of copying them.
 
 use super::KeyVersion;
 use crate::backend::{Event, EventKind, Key, KeyValue};

@@ -1,4 +1,5 @@
-//! Tests of stores that were copied over other stores.
+//! Tests for opening a store whose files are damaged, or were copied on top of another store's
+//! files.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -76,8 +77,8 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     subject.write(0, Some(100));
     let copy = copy_of(path);
     assert!(opens_without_trial_copy(copy.path()));
-    // Empty the tip file: after a power failure it may be too old to reveal that the log was
-    // truncated.
+    // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
+    // can be stale, so recovery must not rely on it to detect a truncated log.
     fs::write(copy.path().join("tip"), "").unwrap();
     subject.assert_opens_in(copy.path());
 }
@@ -118,8 +119,8 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
     // Opening the store also makes sled write a snapshot of the new log.
     let expected = DiskJournal::open(path).unwrap().1.entries;
     let log = fs::read(path.join("db")).unwrap();
-    // The stride is smaller than a sled leaf, and than the data inserted between two leaf splits,
-    // so the damage hits both.
+    // Use a small step, so that the corruption hits both kinds of log data: whole B-tree leaves,
+    // and the single inserts between two leaf splits.
     for offset in (800_000..SEGMENT_BYTES).step_by(150_000) {
         let mut damaged = log.clone();
         damaged[offset] ^= 0xff;

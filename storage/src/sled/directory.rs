@@ -1,7 +1,8 @@
 //! Manages a store's files: locks them, swaps in a rewritten log, and cleans up after a crash.
 //!
-//! sled's log is the file `db`, and a swap renames a complete and synced log to that name. The
-//! directory itself stays, so it can be a mount point or a link, and can have other files in it.
+//! sled's log is the file `db`. To replace it ("swap"), a complete and synced new log is renamed to
+//! `db`. The directory itself is never replaced, so it can be a mount point or a symlink, and can
+//! contain unrelated files.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
@@ -22,8 +23,8 @@ const SETTINGS: &str = "conf";
 /// sled ignores a snapshot with this extension.
 const HIDDEN: &str = "in___motion";
 
-/// Locking is retried this often, because a store that is being closed can hold its locks for a
-/// moment.
+/// The number of retries when a file is locked. A store that is being closed can hold its locks for
+/// a moment.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
@@ -82,8 +83,9 @@ impl StoreDirectory {
         Ok(Some(log))
     }
 
-    /// Arranges the files so that sled recovers from `source`, by renaming all other snapshots out
-    /// of its sight. Also removes leftover temporary copies. The log must be closed.
+    /// Prepares the directory so that sled recovers from `source`: all other snapshots get an
+    /// extension that sled ignores. Also removes leftover temporary directories. The log must be
+    /// closed.
     pub(super) fn prepare_opening(&self, source: &RecoverySource) -> io::Result<()> {
         self.check_directory_not_moved()?;
         let log = self.lock_log()?;
@@ -94,8 +96,9 @@ impl StoreDirectory {
             }
         }
         if self.is_log_empty() {
-            // Remove the settings file, which a crash may have left half written: sled writes it in
-            // two steps, before it begins the log.
+            // The log is empty, so a crash during the store's creation may have left sled's
+            // settings file half written (sled writes it in two steps). Remove it, and sled creates
+            // it again.
             remove(&self.path.join(SETTINGS))?;
             // Create the log with mode 0600, because a directory that the user made may be readable
             // by others.
@@ -140,7 +143,8 @@ impl StoreDirectory {
         self.sync()
     }
 
-    /// Creates a directory for sled, on the log's file system.
+    /// Creates a temporary directory for a second sled database, on the same file system as the
+    /// log.
     pub(super) fn create_workspace(&self, workspace: Workspace) -> io::Result<PathBuf> {
         self.check_directory_not_moved()?;
         // Ignore a failed removal: leftover files are reported when the store is opened.
@@ -149,8 +153,8 @@ impl StoreDirectory {
         let path = paths.iter().find(|path| !path.exists()).unwrap_or(&paths[0]);
         for folder in [path, &path.join(BLOBS)] {
             DirBuilder::new().mode(0o700).create(folder).map_err(with_path_context(folder))?;
-            // Give the folder to the log's owner, who must be able to remove it if a run under
-            // `sudo` is interrupted.
+            // Make the log's owner the owner of the directory, so that they can remove it if a
+            // command run with `sudo` is interrupted.
             drop(self.chown_to_log_owner(folder));
         }
         Ok(path.clone())
@@ -205,13 +209,14 @@ impl StoreDirectory {
             fs::set_permissions(&new, old.permissions()).map_err(with_path_context(&new))?;
         }
         match fs::rename(&new, &self.log) {
-            // NFS can report a failure for a rename that it has made.
+            // On NFS, a rename can return an error even though it succeeded, so check the inode.
             Err(_) if self.log.metadata().is_ok_and(|log| log.ino() == made.ino()) => Ok(()),
             renamed => renamed.map_err(with_path_context(&self.log)),
         }
     }
 
-    /// Makes a swap durable, and removes the other files of the old log.
+    /// Syncs the directory to make `swap` durable, then removes the old log's snapshots and blob
+    /// files.
     pub(super) fn finish_swap(&self) -> io::Result<()> {
         self.sync()?;
         for files in [self.snapshots(), blob_files(&self.path)] {
@@ -312,8 +317,8 @@ impl StoreDirectory {
         self.handle.sync_all()
     }
 
-    /// The snapshot files, lowest position first. Includes unfinished and hidden snapshots, and the
-    /// backups that `cp -b` makes.
+    /// Lists sled's snapshot files (`snap.*`), sorted by the log position in their names. Includes
+    /// unfinished snapshots, those renamed by `prepare_opening`, and backups made by `cp -b`.
     pub(super) fn snapshots(&self) -> io::Result<Vec<PathBuf>> {
         files_in(&self.path, |name| {
             let position = name.strip_prefix(b"snap.").and_then(|rest| rest.get(..16));

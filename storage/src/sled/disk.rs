@@ -33,9 +33,10 @@ pub(super) struct DiskJournal {
     log: Option<SledLog>,
     live: LiveRecords,
     rewrite: Option<LogRewrite>,
-    /// When the last rewrite failed, and how long the next one waits.
+    /// The time of the last failed log rewrite, and the backoff before the next attempt.
     failed: Option<(Instant, Duration)>,
-    /// The spare disk space at the time when a rewrite last ran out of space.
+    /// The value of `space::spare_bytes` when a log rewrite last failed on a full disk. A retry
+    /// waits until more space than that is available.
     insufficient_bytes: u64,
     /// The thread that closes a replaced log, which takes long if the file is large.
     closing: Option<JoinHandle<()>>,
@@ -108,8 +109,8 @@ impl DiskJournal {
             || log.has_blobs()
             || usage.is_too_large(upkeep == MaintenanceCause::Compacted)
             || usage.is_short_of_room(disk);
-        // After a rewrite ran out of space, retry only with a quarter more space, or it would fail
-        // again.
+        // If the last rewrite ran out of disk space, wait for 25% more spare space before retrying.
+        // Otherwise it would fail again.
         let bytes_for_a_retry = self.insufficient_bytes + self.insufficient_bytes / 4;
         is_wanted && space::spare_bytes(disk, self.live.bytes) > bytes_for_a_retry
     }
@@ -172,8 +173,9 @@ impl DiskJournal {
         let Err(error) = self.rewrite_step() else { return Ok(()) };
         if error.kind() == io::ErrorKind::StorageFull {
             let spare_bytes = space::spare_bytes(self.directory.space(), self.live.bytes);
-            // Cap the recorded value: with more than half the live data's size to spare, the cause
-            // was something else, such as a lack of inodes.
+            // Record how much spare space was not enough, but at most half the size of the live
+            // data. If more than that was spare, the failure had another cause, such as running out
+            // of inodes.
             self.insufficient_bytes = spare_bytes.min(self.live.bytes / 2);
         }
         let pause = self.failed.map_or(RETRY_PAUSE_MIN, |(_, pause)| 2 * pause);

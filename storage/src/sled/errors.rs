@@ -12,7 +12,8 @@ thread_local! {
     static IS_CATCHING_DAMAGE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether a panic of this thread would be reported as a damaged store.
+/// Whether this thread is inside `catch_panic_as_corruption`, where a panic in sled is caught and
+/// reported as a corrupt store.
 #[must_use]
 pub fn is_catching_damage() -> bool {
     IS_CATCHING_DAMAGE.get()

@@ -1,4 +1,4 @@
-//! The writer's recovery from a failed or full disk, by periodic checks.
+//! Lets the writer thread recover from a failed or full disk, by checking the disk periodically.
 
 use std::time::Duration;
 
@@ -68,7 +68,8 @@ impl<J: Journal> JournalWriter<J> {
         }
     }
 
-    /// Resumes from the state on disk, unless it lacks an acknowledged change.
+    /// Makes the store writable again after the log was reopened. If `recovered` lacks an
+    /// acknowledged write, the store stays read-only permanently.
     fn resume(&mut self, recovered: &Contents) {
         let uncertain = std::mem::take(&mut self.disk_failure.uncertain);
         // These changes were reported as failed. Apply the ones that reached the disk, as a restart

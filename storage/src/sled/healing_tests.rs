@@ -160,7 +160,7 @@ async fn a_corrupt_disk_is_read_only_until_it_recovers() {
     store.commit(create("/a", "1")).await.unwrap();
     faults.set(Some(Fault::CorruptPage));
     assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
-    // A second attempt shows that the first has ended without healing the store.
+    // Wait for a second reopen attempt, which proves that the first one finished and failed.
     wait_for_count("two attempts to reopen the disk", &monitor.reopens, 2).await;
     assert!(store.status().failure.is_some());
     assert_eq!(value(&store, "/a").await.unwrap(), "1");

@@ -51,7 +51,7 @@ pub(super) trait Journal: Send + 'static {
         Ok(false)
     }
 
-    /// How many bytes the files may grow before the disk counts as full.
+    /// Returns how many more bytes writes of this class may use before the disk counts as full.
     fn room(&self, room: SpaceClass) -> u64;
 
     /// Reopens the log after a failure, verifies that it is writable, and reads its state.

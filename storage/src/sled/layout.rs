@@ -9,9 +9,10 @@ use sled::IVec;
 
 use crate::backend::{Error, Key, Revision};
 
-/// The maximum size of a chunk. sled moves a leaf larger than a quarter of a segment to a blob
-/// file. A leaf has at most seventeen values as long as none is removed, which would make leaves
-/// merge.
+/// The maximum size of a chunk, chosen so that sled never creates blob files, which it does not
+/// sync. sled moves a B-tree leaf to a blob file when the leaf exceeds a quarter of a log segment.
+/// A leaf holds at most 17 values, provided that no value is ever removed (removals make leaves
+/// merge).
 pub(super) const CHUNK_BYTES_MAX: usize = 28_000;
 
 /// One change in the log.
@@ -22,8 +23,8 @@ pub(super) struct LogRecord {
     pub(super) key: Key,
     /// The new value, or `None` for a deletion.
     pub(super) value: Option<Bytes>,
-    /// The encoded record. `value` is a slice of it and sled's cache shares it, which matters
-    /// because that cache holds hundreds of pages regardless of its capacity.
+    /// The encoded record. `value` and sled's page cache both share this buffer. A copy would be
+    /// costly, because sled caches hundreds of pages regardless of its configured capacity.
     encoded: IVec,
 }
 

@@ -1,4 +1,5 @@
-//! The newest record of each key that exists, which is all that the disk must keep.
+//! Tracks the "live" records: the newest record of each existing key. A log rewrite keeps only
+//! these.
 
 use std::collections::BTreeMap;
 

@@ -28,14 +28,17 @@ pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
 
 pub(super) const SEGMENT_BYTES: usize = 2 << 20;
-/// The size of sled's page cache. It is small, because records are read only at startup. sled still
-/// caches a few pages per shard (256).
+/// The size of sled's page cache. It is small, because records are read only at startup. Regardless
+/// of this limit, sled keeps a few pages in each of its 256 cache shards.
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// The largest group that is written without a sled batch. Outside a batch, sled assumes that a
-/// segment is durable once written, even before [`SledLog::sync`], and its recovery does not look
-/// for gaps there. So an unbatched group, with the leaves that it splits or moves, must fit into
-/// two segments, or a power failure can ruin the log.
+/// The maximum number of records that one commit writes as plain inserts instead of a
+/// `sled::Batch`.
+///
+/// For plain inserts, sled assumes that a log segment is durable as soon as it is written, even
+/// before [`SledLog::sync`], and does not check it for gaps during recovery. The inserts, plus any
+/// B-tree leaves that they split or move, must therefore fit into two segments. Otherwise a power
+/// failure can corrupt the log.
 const UNBATCHED_RECORDS_MAX: Tunable = Tunable::new(16);
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
@@ -58,9 +61,9 @@ pub(super) struct SledLog {
     blobs: Option<BlobFiles>,
 }
 
-/// Syncs sled's blob files, which sled itself does not do. They occur in logs from versions of this
-/// server up to 0.1.6, which removed records. In such logs sled merges leaves, even during a read,
-/// and writes large leaves to blob files.
+/// Syncs the blob files in which sled stores oversized B-tree leaves, because sled does not sync
+/// them. Only stores written by this server up to version 0.1.6 get such files. Those versions
+/// removed records, which makes sled merge leaves into larger ones, even during a read.
 struct BlobFiles {
     directory: File,
     /// The handle for listing the directory. It stays open, because client connections may have
@@ -219,7 +222,8 @@ impl SledLog {
         })
     }
 
-    /// Every chunk. Ends after an error of sled, whose iterator would repeat it forever.
+    /// Iterates over the chunks of all records, in order. Stops after the first error from sled,
+    /// because sled's iterator would return that error forever.
     fn chunks(&self) -> impl Iterator<Item = Result<(Revision, sled::IVec), Error>> {
         let mut entries = Some(self.records.iter());
         let mut last_read = sled::IVec::default();
@@ -237,10 +241,11 @@ impl SledLog {
         })
     }
 
-    /// Checks that `last_read` is really the last key. sled silently skips the rest of a damaged
-    /// segment, and a leaf whose split was recorded there then looks like the last leaf. After a
-    /// rewrite, comparing revisions with the tip file does not reveal that loss, because the log's
-    /// revision then comes from `floor` and not from the lost records.
+    /// Fails if the tree has a key after `last_read`, which means that iteration ended early.
+    ///
+    /// sled silently skips the rest of a damaged log segment. If that part recorded the split of a
+    /// B-tree leaf, iteration stops at that leaf. `TipFile::check` misses this loss in a rewritten
+    /// log, whose revision comes from `floor` and not from the lost records.
     fn check_ends_at(&self, last_read: &sled::IVec) -> Result<(), Error> {
         let last = self.records.last().map_err(|error| Error::Corrupt(error.to_string()))?;
         if last.is_some_and(|(key, _)| key > *last_read) {
@@ -257,8 +262,8 @@ impl SledLog {
         self.blobs.as_ref().is_some_and(|blobs| !blobs.synced.is_empty())
     }
 
-    /// Adds records to a log that is not yet in use. A crash before
-    /// [`Self::store_revision_and_sync`] can ruin it.
+    /// Bulk-loads records into a new log that is not in use yet. This is not crash-safe: the log is
+    /// valid only after [`Self::store_revision_and_sync`].
     pub(super) fn fill(&mut self, records: &[LogRecord]) -> io::Result<()> {
         for (key, chunk) in records.iter().flat_map(LogRecord::chunks) {
             self.record_bytes += chunk.len() as u64;
@@ -269,8 +274,8 @@ impl SledLog {
         Ok(())
     }
 
-    /// Syncs a filled log. Stores the revision separately, because no record has it if the last
-    /// change was a deletion.
+    /// Saves the store's revision in the metadata tree, and syncs the log. The revision cannot
+    /// always be derived from the records, because a rewrite drops deletions.
     pub(super) fn store_revision_and_sync(&mut self, revision: Revision) -> io::Result<()> {
         self.meta.insert(REVISION_KEY, revision.0.to_be_bytes().as_slice())?;
         self.floor = revision;
@@ -335,11 +340,14 @@ pub(super) fn open_db(directory: &Path) -> sled::Result<sled::Db> {
     config(directory).open()
 }
 
-/// Opens sled so that flushes do not wait for the disk. sled waits for the disk in every flush
-/// unless the database is "temporary". It removes such a database when the last clone of the
-/// `Config` is dropped, so one clone is leaked. That clone is a few hundred bytes, and holds no
-/// file or lock. [`CACHE_BYTES`] must stay below any memory limit: to lower it, sled would make an
-/// independent copy of the `Config`, which removes the database.
+/// Opens sled so that a flush does not wait for the disk.
+///
+/// sled skips that wait only for a "temporary" database, which it deletes when the last clone of
+/// its `Config` is dropped. To prevent the deletion, this function leaks one clone (a few hundred
+/// bytes, with no open file or lock).
+///
+/// [`CACHE_BYTES`] must stay below the process's memory limit. Otherwise sled lowers the cache size
+/// in a separate copy of the `Config`, and dropping that copy deletes the database.
 fn open_unsynced_db(directory: &Path) -> sled::Result<sled::Db> {
     std::mem::ManuallyDrop::new(config(directory).temporary(true)).open()
 }

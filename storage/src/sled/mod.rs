@@ -70,7 +70,7 @@ pub struct Sled {
     writer: Option<std::thread::JoinHandle<()>>,
     starting: Weak<StartupReserve>,
     progress: Arc<StallDetector>,
-    /// Dropping it ends the thread that looks for stalls.
+    /// Dropping this sender stops the `StallDetector`'s thread.
     _observer: std::sync::mpsc::SyncSender<()>,
 }
 
@@ -91,8 +91,9 @@ impl Sled {
         tracing_span_for(directory).in_scope(|| Self::start(disk, recovered, options))
     }
 
-    /// Like [`Self::open`], for a test's server: writes survive a kill, but not a power failure.
-    /// Reopening uses up a revision, so that a resumed watch expires as after a restart of
+    /// Like [`Self::open`], but does not sync writes, so they survive a killed process but not a
+    /// power failure. It is meant for test servers. Reopening a non-empty store advances the
+    /// revision by one, so that resumed watches expire as they do after a restart of
     /// kube-apiserver.
     ///
     /// # Errors

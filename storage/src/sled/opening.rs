@@ -1,5 +1,6 @@
-//! Opens a store without harming it. Whenever sled opens a log it erases what it cannot parse, so a
-//! private copy is opened first. If there is no room for a copy, only an undamaged store is opened.
+//! Opens a store without making existing corruption worse. When sled opens a log, it erases any
+//! data that it cannot parse, so a temporary copy is opened first as a test. If there is no disk
+//! space for a copy, the store is opened only if a scan finds no damage.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
@@ -65,9 +66,12 @@ fn read_in_place<T>(
     Ok(result)
 }
 
-/// Tries `read` on a temporary copy of each recovery source. Returns the first source whose result
-/// passes `is_whole`, or else the outcome for the likeliest source. If no copy can be made, returns
-/// the likeliest source unread, or an error if the store may be damaged.
+/// Finds a set of files (`RecoverySource`) from which the store can be read, by calling `read` on a
+/// temporary copy of each candidate.
+///
+/// Returns the first source whose result passes `is_whole`. If none passes, returns the result or
+/// error of the first candidate. If no copy can be made, returns the first candidate with `None`,
+/// or an error if the store may be damaged.
 fn try_sources<T>(
     directory: &StoreDirectory,
     elsewhere: &[PathBuf],

@@ -1,4 +1,4 @@
-//! Explains why the server may not use a store's directory.
+//! Adds file ownership details to "permission denied" errors for a store's directory.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -17,9 +17,9 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
     format!("; the server runs as user id {user}{}", owner.unwrap_or_default())
 }
 
-/// Finds the path that probably caused a permission error, and its owner. That is the directory or
-/// its nearest visible ancestor. If `user` owns the directory, looks inside for another user's
-/// file, such as a start with sudo leaves.
+/// Returns the path that probably caused a permission error, and its owner. This is the directory
+/// itself, or its nearest accessible ancestor. If `user` owns the directory, prefers a file in it
+/// that another user owns, for example after the server was once run with `sudo`.
 fn blocking_owner(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
     let with_owner = |path: PathBuf| Some((path.clone(), path.metadata().ok()?.uid()));
     let directory = std::path::absolute(directory).ok()?;

@@ -1,8 +1,8 @@
 //! Frees disk space by copying the newest record of each key into a new log. It works in steps, and
 //! the store accepts writes in between.
 //!
-//! Records are copied in the order of their revisions. A key that changes gets a later revision, so
-//! a later step copies it again. Only deletions must be remembered.
+//! Records are copied in revision order. If a key is updated after it was copied, its new record
+//! has a higher revision, so a later step picks it up. Only deletions need separate tracking.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,13 +19,13 @@ use crate::backend::Revision;
 /// The minimum number of bytes that one step of a rewrite copies. A write may have to wait for one
 /// step.
 const STEP_BYTES: Tunable = Tunable::new(512 << 10);
-/// For each byte written since the previous step, a step copies this many extra bytes, up to
-/// `PACED_BYTES_MAX`. That cap never lowers the factor below two, so a rewrite finishes at any
-/// write rate.
+/// Lets a rewrite outpace incoming writes: each step also copies this multiple of the bytes written
+/// since the previous step. The extra amount is capped at `PACED_BYTES_MAX` or twice the bytes
+/// written, whichever is larger, so a rewrite finishes at any write rate.
 const PACE: u64 = 8;
 const PACED_BYTES_MAX: u64 = 8 << 20;
 
-/// An unfinished new log.
+/// A log rewrite in progress: the new log, and how much has been copied into it.
 pub(super) struct LogRewrite {
     pub(super) log: SledLog,
     pub(super) workspace: PathBuf,
@@ -55,8 +55,9 @@ impl LogRewrite {
         }
     }
 
-    /// Copies some records, unless they could take more than `free_bytes`. Returns whether the new
-    /// log is now complete and synced.
+    /// Copies the next batch of records into the new log, and returns whether that log is now
+    /// complete and synced. Fails with `StorageFull` if the batch might need more than
+    /// `free_bytes`.
     pub(super) fn step(&mut self, live: &LiveRecords, free_bytes: u64) -> io::Result<bool> {
         let written = std::mem::take(&mut self.written_bytes);
         let paced = (PACE * written).min(PACED_BYTES_MAX).max(2 * written);

@@ -1,5 +1,9 @@
-//! Looks for damage in a log without changing it, which sled cannot do. Reads the format of sled
-//! 0.34.
+//! A read-only corruption check for sled 0.34's log file. sled itself cannot open a log without
+//! modifying it.
+//!
+//! The file consists of fixed-size segments, each holding a header and a sequence of checksummed
+//! messages. The "tip" is the last acknowledged revision, which this server keeps in a separate
+//! file.
 //!
 //! A "position" is a logical offset into everything ever written to the log. It differs from the
 //! offset in the file, because sled reuses the file's segments.
@@ -18,9 +22,11 @@ use crate::backend::Revision;
 
 const SEGMENT: u64 = SEGMENT_BYTES as u64;
 const SEGMENT_HEADER_BYTES: usize = 20;
-/// sled pads a finished segment until at most this much is left.
+/// The maximum number of unused bytes at the end of a completed segment. sled fills larger gaps
+/// with padding.
 const UNUSED_BYTES_MAX: u64 = 32;
-/// The kind of the message that begins a batch. Its body is the position of the batch's last byte.
+/// sled's type tag for the log message that starts a batch. The message's body is the log position
+/// of the batch's last byte.
 const BATCH_KIND: u8 = 3;
 /// sled's type tags for a log message that holds a whole tree node, and for one that holds a change
 /// to a node.
@@ -38,8 +44,8 @@ pub(super) struct LogScan {
     batches: Vec<Range<u64>>,
     /// The position of the first segment that sled does not know to be durable.
     tail: u64,
-    /// The position just after the first message whose revision is at least the revision in the tip
-    /// file.
+    /// The log position up to which sled must recover so that no acknowledged write is lost. It is
+    /// the end of the first message whose revision is at least the last acknowledged revision.
     tip_reached_at: Option<u64>,
     has_damaged_header: bool,
     /// Whether a message refers to a blob file that does not exist. That need not be damage,
@@ -78,11 +84,12 @@ impl LogScan {
         while let Some(message) = LogMessage::parse(&bytes[valid_bytes..], header.position) {
             let start = header.position + valid_bytes as u64;
             let end = start + message.bytes as u64;
-            // sled cuts the log off at a damaged blob file, as at a damaged message.
+            // Stop at a corrupt blob file, because sled truncates the log there, as it does at a
+            // corrupt message.
             let Ok(revision) = self.read_revision(&message, blobs) else { break };
             self.batches.extend(message.batch_end().map(|batch_end| start..batch_end));
-            // Accept newer revisions too: after a power failure, the tip file can name a revision
-            // whose record a rewrite has since dropped.
+            // Compare with `>=`, because the record at revision `tip` may no longer exist. After a
+            // power failure `tip` can be stale, and a log rewrite may have dropped that record.
             if revision >= Some(tip) {
                 self.tip_reached_at = Some(end.min(self.tip_reached_at.unwrap_or(end)));
             }
@@ -92,7 +99,7 @@ impl LogScan {
         self.segments.insert(header.position, LogSegment { valid_bytes: valid_bytes as u64 });
     }
 
-    /// The revision in a message, or in the blob file that it names.
+    /// Returns the store revision that a log message contains, reading its blob file if it has one.
     fn read_revision(
         &mut self,
         message: &LogMessage<'_>,
@@ -118,25 +125,27 @@ impl LogScan {
         self.has_damaged_header || earlier.any(|(_, segment)| !segment.is_finished())
     }
 
-    /// Whether a segment is missing between `tail` and `position`. sled truncates the log at such a
-    /// gap, which is correct after a power failure. But sled also erases unused segments at
-    /// startup, and can then get past the gap only with the snapshot from that startup.
+    /// Whether a segment is missing between `self.tail` and `position`. Without a snapshot, sled
+    /// assumes that a power failure caused the gap, and truncates the log there. But gaps also
+    /// appear when sled erases unused segments at startup. Recovery then needs the snapshot written
+    /// at that startup.
     pub(super) fn has_gap_before(&self, position: u64) -> bool {
         let mut expected = (self.tail..position).step_by(SEGMENT_BYTES);
         expected.any(|start| !self.segments.contains_key(&start))
     }
 
-    /// Whether sled would recover up to the tip file's revision without meeting damage, given a
-    /// snapshot that covers the log up to `covered`. If so, anything that sled truncates was never
-    /// acknowledged.
+    /// Whether sled can recover every acknowledged write without running into corruption, given a
+    /// snapshot that covers the log up to the position `covered`. If so, sled can only truncate
+    /// writes that were never acknowledged.
     pub(super) fn is_intact(&self, covered: u64) -> bool {
         let end = self.recovered_end(covered);
         let reaches_tip = self.tip_reached_at.is_some_and(|position| position <= end);
         reaches_tip && covered <= end && !self.has_damage_before(end)
     }
 
-    /// Where sled will cut the log off: at the tail's first missing message, or before the batch
-    /// that the message belongs to.
+    /// Returns the position at which sled's recovery will truncate the log. That is the first
+    /// missing or corrupt message after the part known to be durable. If that message is in a
+    /// batch, it is the start of the batch.
     fn recovered_end(&self, covered: u64) -> u64 {
         let mut end = self.tail.max(segment_start(covered));
         while self.segments.get(&end).is_some_and(LogSegment::is_finished) {
@@ -172,7 +181,7 @@ fn segment_start(position: u64) -> u64 {
 
 struct SegmentHeader {
     position: u64,
-    /// How far the log was durable when this segment was begun.
+    /// The log position up to which data was durable when sled started this segment.
     durable: u64,
 }
 
@@ -231,20 +240,21 @@ impl<'a> LogMessage<'a> {
         }
     }
 
-    /// Returns the revision of this message's last entry, if that entry is a record's chunk or the
-    /// stored `REVISION_KEY`. sled strips common prefixes from keys, but not in the last leaf,
-    /// which has the newest revision.
+    /// Extracts the store revision from the last key-value pair in this message. Returns `None`
+    /// unless that pair is a record chunk or the `REVISION_KEY` entry. sled's key prefix
+    /// compression can be ignored, because it does not apply to the last B-tree leaf, which holds
+    /// the newest revision.
     fn revision(&self) -> Option<Revision> {
         let mut rest = self.body;
         if self.kind == NODE_KIND {
-            // Two page numbers, a flag and the length of the keys' prefix precede the node's
-            // bounds.
+            // Skip the node's header: two page IDs, a flag, the key prefix length, and the lower
+            // and upper key bounds.
             take_varint(&mut rest)?;
             take_varint(&mut rest)?;
             rest = rest.get(2..)?;
             take_last_byte_string(&mut rest, 2)?;
         }
-        // A zero marks a node as a leaf, and a change as an insertion.
+        // Next comes a type tag. For a node, 0 means a leaf. For a change, 0 means an insert.
         let entries = match (self.kind, take_varint(&mut rest)?) {
             (NODE_KIND, 0) => take_varint(&mut rest)?,
             (CHANGE_KIND, 0) => 1,
@@ -259,7 +269,7 @@ impl<'a> LogMessage<'a> {
     }
 }
 
-/// Reads `count` byte strings, each after its length, and returns the last one.
+/// Consumes `count` length-prefixed byte strings, and returns the last one.
 fn take_last_byte_string<'a>(bytes: &mut &'a [u8], count: u64) -> Option<&'a [u8]> {
     let mut last = None;
     for _ in 0..count {

@@ -1,9 +1,9 @@
 //! Chooses the files from which sled recovers a store.
 //!
-//! At each start sled writes a snapshot (`snap.*`), which is an index of the log. It trusts the
+//! At each startup sled writes a snapshot (`snap.*`), which is an index of the log. It trusts the
 //! snapshot whose name sorts last, and erases the parts of the log that this snapshot does not
-//! refer to. But a store that was copied over another one has the snapshots of both. So the log is
-//! read without a snapshot wherever that is possible.
+//! refer to. If a backup was copied on top of an existing store, that snapshot may belong to the
+//! wrong log, and data would be lost. Recovery therefore avoids snapshots whenever possible.
 
 use std::fs::File;
 use std::io;
@@ -29,7 +29,8 @@ pub(super) struct RecoverySources {
     pub(super) likeliest: RecoverySource,
     /// The sources to try if `likeliest` cannot be read.
     pub(super) others: Vec<RecoverySource>,
-    /// Whether the files have no sign of damage, and leave no doubt about the likeliest source.
+    /// Whether `likeliest` is safe to open without testing a copy first: the scan found no damage,
+    /// and no other source could be the right one.
     pub(super) is_certain: bool,
 }
 
@@ -53,14 +54,14 @@ impl RecoverySources {
             }
         }
         let has_rewritten = directory.legacy_rewritten_log_path().exists();
-        // After an interrupted log swap, the old log is still usable unless its blob files were
-        // already removed.
+        // Version 0.1.7 was interrupted while replacing its log if `db.rewritten` exists. That file
+        // is needed only if the old log's blob files were already removed.
         let may_need_rewritten = has_rewritten && scan.has_missing_blob;
         let is_certain =
             tip.is_some() && scan.is_intact(covered) && sources.len() <= 1 && !may_need_rewritten;
         sources.push(RecoverySource::LogAlone);
-        // Keep the remaining snapshots as fallbacks. The log's own snapshot lets sled skip damage
-        // that no checksum shows, such as a lost file.
+        // Keep the remaining snapshots as fallbacks. With the matching snapshot, sled can get past
+        // damage that checksums do not reveal, such as a missing file.
         sources.extend(needless);
         if has_rewritten {
             sources.push(RecoverySource::Rewritten);

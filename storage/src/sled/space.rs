@@ -1,4 +1,5 @@
-//! Decides from sizes alone when the log is rewritten, and how much of the disk writes may take.
+//! The disk space policy: when to rewrite the log, and how much space writes may use. It does no
+//! I/O.
 //!
 //! Some disk space is held in reserve. Writes to an object that is being deleted may use it, so
 //! that even on a full disk grace periods can begin, finalizers can be removed, and namespaces and
@@ -9,14 +10,16 @@ use tuning::Tunable;
 use crate::engine::SpaceClass;
 use crate::os::DiskSpace;
 
-/// The least free space that is kept for deletions and rewrites; at most a third of the disk.
+/// The minimum free space that is reserved for deletions and log rewrites. On a small disk it is
+/// capped at a third of the disk's size.
 pub(super) const RESERVE_BYTES: u64 = 64 << 20;
 /// The part of the reserved space that no create or update may use. It is capped at a twelfth of
 /// the disk.
 const LAST_RESERVE_BYTES: u64 = 8 << 20;
 
-/// sled writes a record again whenever it splits the record's leaf, and reuses some of that space
-/// later. So a write can grow the file by this many times its size.
+/// The worst-case write amplification: a write can grow the log file by this multiple of its size.
+/// sled writes a record again whenever it splits the record's B-tree leaf, and reuses some of that
+/// space only later.
 pub(super) const GROWTH_FACTOR: u64 = 4;
 /// A new log takes about twice the size of its records. With less space a rewrite is not tried.
 const COPY_FACTOR: u64 = 2;
@@ -27,10 +30,11 @@ const RESERVED_COPY_FACTOR: u64 = 3;
 /// The log is rewritten when it exceeds 4.5 times the size of the live records plus this many
 /// bytes. sled's cache holds the latest records of a log, so a larger value would cost memory too.
 const SLACK_BYTES: Tunable = Tunable::new(20 << 20).at_least(1 << 20);
-/// Replaces [`SLACK_BYTES`] at a compaction, so that a store shrinks when it has become quiet.
+/// A lower threshold that is used instead of [`SLACK_BYTES`] right after a compaction, so that the
+/// log of an idle store shrinks too.
 const COMPACTION_SLACK_BYTES: Tunable = Tunable::new(4 << 20);
-/// A rewrite is worthwhile only if it frees at least this many bytes, and at least an eighth of the
-/// live data's size.
+/// Obsolete records justify a log rewrite once they total at least this many bytes, and at least an
+/// eighth of the live data's size.
 const DEAD_BYTES_MIN: u64 = 256 << 10;
 
 /// The sizes that decide whether the log should be rewritten.
@@ -47,7 +51,7 @@ pub(super) struct DiskUsage {
 }
 
 impl DiskUsage {
-    /// Whether a rewrite frees enough for its cost.
+    /// Whether rewriting the log would free enough disk space to be worth the work.
     pub(super) fn is_worth_rewriting(self) -> bool {
         let explained = GROWTH_FACTOR * (self.live_bytes + self.dead_bytes) + LAST_RESERVE_BYTES;
         self.dead_bytes >= DEAD_BYTES_MIN.max(self.live_bytes / 8)
@@ -59,7 +63,8 @@ impl DiskUsage {
         self.log_bytes > self.live_bytes * 9 / 2 + slack.get() as u64
     }
 
-    /// Whether a rewrite must begin now to end before writes run out of room.
+    /// Whether disk space is so low that a log rewrite must start now in order to finish before
+    /// writes are rejected.
     pub(super) fn is_short_of_room(self, disk: DiskSpace) -> bool {
         room(SpaceClass::Usual, disk, self.live_bytes, 0) <= self.live_bytes / 2
     }

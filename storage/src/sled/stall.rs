@@ -1,4 +1,5 @@
-//! Notices that writes wait while the writer makes no progress, as in a deadlock or on a dead disk.
+//! Detects a stalled writer thread: writes are pending but none completes, for example because of a
+//! deadlock or a hung disk.
 
 use std::io;
 use std::sync::Arc;

@@ -30,6 +30,8 @@ impl StartupReserve {
         starting
     }
 
+    /// Counts `change` towards `START_BYTES_MAX`, and returns whether the total is still within
+    /// that limit.
     pub(super) fn try_charge(&self, change: &Change) -> bool {
         let bytes = stored_bytes(change.key(), change.value());
         self.written_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= START_BYTES_MAX

@@ -285,8 +285,8 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
         };
         revisions.map(Revision).map(record).collect()
     };
-    // These are the sizes of the earlier records. All but the first make the following small group
-    // cross a segment boundary.
+    // Each case starts with the size of the records written beforehand. With every size except
+    // 1000, the small commit that follows crosses a boundary between two log segments.
     let small = [1000, 15_000, 17_000, 19_000].into_iter().map(|earlier| (earlier, 16, 16_000));
     for (earlier, count, bytes) in small.chain([(1000, 256, 26_000)]) {
         let directory = tempfile::tempdir().unwrap();

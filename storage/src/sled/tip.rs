@@ -16,6 +16,7 @@ use crate::backend::{Error, Revision};
 /// The name of the file in the store's directory.
 pub(super) const NAME: &str = "tip";
 
+/// The file `tip`, which stores the last acknowledged revision in order to detect a truncated log.
 pub(super) struct TipFile {
     file: File,
     /// The file's path as shown in error messages.
@@ -32,8 +33,9 @@ impl TipFile {
         Ok(Self { file, path })
     }
 
-    /// Reads the revision from the tip file in `directory`, without creating the file. Returns
-    /// `None` if it is unreadable or damaged.
+    /// Reads the last acknowledged revision from the file `tip` in `directory`, without creating
+    /// the file. Returns `Revision::FIRST` if the file is missing, and `None` if it is unreadable
+    /// or corrupt.
     pub(super) fn read_in(directory: &Path) -> Option<Revision> {
         let path = directory.join(NAME);
         match ignore_not_found(File::open(&path)).ok()? {

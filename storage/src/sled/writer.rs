@@ -1,8 +1,10 @@
-//! The thread that owns the log: group commit, the steps of rewrites, and disk failures.
+//! The writer thread, which owns the log. It commits queued writes in groups, runs log rewrites
+//! step by step, and handles disk failures.
 //!
-//! Contention: a write waits for one group of up to 256 changes with its sync, and then for one
-//! step of a rewrite, which copies 0.5 MiB plus two to eight times the group's size. On a nearly
-//! full disk it waits for a whole rewrite. The memory store is locked for one change.
+//! Contention: a write may wait for one group commit (up to 256 changes and a sync), and then for
+//! one step of a log rewrite. A step copies 0.5 MiB plus two to eight times the group's size. On a
+//! nearly full disk, a write waits for the whole rewrite. The in-memory store is locked for one
+//! change at a time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -90,8 +92,8 @@ impl<J: Journal> JournalWriter<J> {
         }
     }
 
-    /// Receives requests, blocking only if there is no background work. False once the queue is
-    /// closed.
+    /// Moves queued requests into `waiting`. Blocks only if there is no background work (a log
+    /// rewrite or disk recovery). Returns false once the queue is closed and empty.
     fn receive(
         &self,
         requests: &mut mpsc::Receiver<WriterRequest>,
@@ -188,8 +190,9 @@ impl<J: Journal> JournalWriter<J> {
         let before = GROWTH_FACTOR * group.bytes;
         let after = before + GROWTH_FACTOR * stored_bytes(change.key(), Some(value));
         let usual = *group.room.get_or_insert_with(|| self.journal.room(SpaceClass::Usual));
-        // The change that crosses the limit may spill into the reserve. The disk then counts as
-        // full for small and large changes alike.
+        // Let the write that crosses the limit overflow into the reserved space. After that, all
+        // normal writes are rejected. Otherwise large writes would fail while small ones still
+        // succeed.
         let may_use_reserve = room == SpaceClass::Reserve || before < usual;
         after <= usual || (may_use_reserve && after <= self.journal.room(SpaceClass::Reserve))
     }
@@ -240,7 +243,8 @@ struct CommitGroup {
     changes: Vec<(Change, ReplySender<Committed>)>,
     /// The number of bytes that these changes add to the store.
     bytes: u64,
-    /// The disk's free space, queried once per group.
+    /// The disk space available to normal writes, excluding the reserve. It is queried once per
+    /// group.
     room: Option<u64>,
 }
 

@@ -10,7 +10,7 @@ use crate::cache::Attribute;
 use crate::cache::indexes::LABEL_INDEXES_MAX;
 use crate::cache::selection::select;
 
-/// A test object. Every field selector sees the first value, and every label selector the second.
+/// A test object, as (value of any field, value of any label).
 type Object = (String, Option<String>);
 
 thread_local!(static READS: Cell<usize> = const { Cell::new(0) });

@@ -101,7 +101,7 @@ impl EtcdProcess {
         self.root_prefix().connect().await.unwrap().txn(request).await.unwrap().header.revision
     }
 
-    /// Makes a revision outside all prefixes, and compacts up to it.
+    /// Advances etcd's revision by writing an unrelated key, then compacts up to that revision.
     async fn compact(&self) {
         let revision =
             self.write_directly(RequestOp::put(b"elsewhere".to_vec(), Bytes::new())).await;

@@ -27,7 +27,8 @@ impl EtcdProcess {
     }
 }
 
-/// A disconnected replica with the keys `/kept`, which is in the backup, and `/lost`, which is not.
+/// A replica that is disconnected from etcd. It has two keys: `/kept` was written before the
+/// backup, and `/lost` after it.
 struct RestoreFixture {
     member: EtcdProcess,
     relay: ThrottlingProxy,
