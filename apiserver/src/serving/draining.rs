@@ -26,7 +26,7 @@ const RETRY_AFTER_503_SECONDS: u64 = 1;
 /// The minimum rate at which watches are closed.
 const WATCHES_PER_SECOND_MIN: f64 = 200.0;
 /// How long a shutdown waits for large responses whose clients have stopped reading. The whole
-/// shutdown must stay below 20 s, after which envtest reports that the server did not stop.
+/// shutdown must take less than 20 s, or envtest reports that the server did not stop.
 const UNREAD_MAX: Duration = Duration::from_secs(10);
 /// Probes, metric scrapes and other API servers are served until the listener closes.
 const SERVED_PATHS: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
@@ -40,11 +40,13 @@ pub struct ShutdownDrain {
     /// The request timeout, which also bounds the wait for running requests.
     request_timeout: Duration,
     running: TaskTracker,
-    /// The large responses that are being sent, and when one of them last made progress.
+    /// Tracks the large responses that are still being sent. `last_sent` is the last time that any
+    /// of them made progress.
     sending: TaskTracker,
     last_sent: Arc<Mutex<Instant>>,
     watches: TaskTracker,
-    /// A lock-free copy of `shutdown.refusing`.
+    /// Whether new requests are rejected. This mirrors `shutdown.refusing`, but can be read without
+    /// a lock.
     refusing: AtomicBool,
     /// The number of watches that have been scheduled to close.
     closing_watches: AtomicU32,
@@ -184,7 +186,8 @@ impl ShutdownDrain {
         let _in_time = tokio::join!(requests, watches);
     }
 
-    /// Waits until the large responses are sent, or none has been read for [`UNREAD_MAX`].
+    /// Waits until all large responses are sent. Gives up if no client has read any data for
+    /// [`UNREAD_MAX`].
     async fn wait_for_large_responses(&self, drain_start: Instant) {
         loop {
             let end = drain_start.max(*self.last_sent.lock()) + UNREAD_MAX;

@@ -129,8 +129,8 @@ impl FlowControl {
         }
     }
 
-    /// Records the high watermarks of concurrent requests every second. The waiting phase exists
-    /// only with Priority and Fairness.
+    /// Records the peak number of executing requests every second. With Priority and Fairness, also
+    /// records the peak number of queued requests.
     pub async fn keep_noting_watermarks(&self, metrics: &Metrics) {
         let phases: &[Phase] = match &self.limiter {
             ConcurrencyLimiter::Levels(_) => &[Phase::Executing, Phase::Waiting],
@@ -169,8 +169,8 @@ impl FlowControl {
         }
     }
 
-    /// Waits until a removed priority level becomes idle. The configuration must then be digested
-    /// again, although no object changed.
+    /// Waits until a deleted priority level has no requests left. The caller must then call
+    /// `digest` again, even though the configuration has not changed.
     #[doc(hidden)]
     #[deprecated(
         since = "0.1.5",
@@ -262,8 +262,8 @@ impl FlowControl {
         }
     }
 
-    /// Classifies a request without giving it seats, so that a 429 which a Fault injects also has
-    /// the headers of Priority and Fairness.
+    /// Classifies a request without acquiring seats. This lets an injected 429 carry the same
+    /// Priority and Fairness headers as a real 429.
     pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &RequestContext) {
         let digest =
             RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };
@@ -297,8 +297,9 @@ impl FlowControl {
         }
     }
 
-    /// A debug dump: `dump_priority_levels`, `dump_queues` or `dump_requests`.
-    /// `None` if there is no such dump.
+    /// Returns the debug dump `dump_priority_levels`, `dump_queues` or `dump_requests`. Returns
+    /// `None` for any other name, or if Priority and Fairness is disabled. `first_argument` tells
+    /// whether the named query parameter is enabled.
     #[must_use]
     pub fn dump(&self, name: &str, first_argument: impl Fn(&str) -> bool) -> Option<String> {
         let ConcurrencyLimiter::Levels(controller) = &self.limiter else { return None };

@@ -1,4 +1,5 @@
-//! Rejects the requests that a manifest of `--load` would restrict, until that manifest is applied.
+//! Blocks requests while a `--load` manifest that would restrict them, such as a webhook
+//! configuration, has not been applied yet.
 
 use std::sync::Arc;
 
@@ -28,6 +29,7 @@ impl HeldRequests {
         matches!(self, Self::Writes { rule, .. } if rule_field_matches(rule, "operations", operation))
     }
 
+    /// Whether this set covers writes to the given resource in `namespace`.
     pub(crate) fn has_resource(
         &self,
         namespace: &str,
@@ -61,7 +63,7 @@ impl HeldRequests {
             // A PUT cannot create a Secret, so a rule for CREATE does not block it. A webhook may
             // need to update a Secret to renew its certificate.
             ("update", _) if resource == "secrets" => &["UPDATE"],
-            // These verbs can create an object too.
+            // An update or patch can also create an object, so rules for CREATE apply too.
             ("update" | "patch", _) => &["CREATE", "UPDATE"],
             ("delete" | "deletecollection", _) => &["DELETE"],
             _ => &[],
@@ -90,6 +92,7 @@ impl ManifestHolds {
         self.0.store(Arc::new(holds));
     }
 
+    /// Whether an unapplied manifest has a rule that blocks DELETE requests.
     pub(crate) fn has_deletions(&self) -> bool {
         self.0.load().iter().any(|(held, _)| held.matches_operation("DELETE"))
     }

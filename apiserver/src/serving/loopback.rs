@@ -1,5 +1,5 @@
-//! Serves the calls to webhooks behind the Service `default/kubernetes`, without a socket. They
-//! pass all filters, as the user `system:apiserver`.
+//! Serves webhook calls that target the API server's own Service, `default/kubernetes`, in process.
+//! These calls go through the whole filter chain as the user `system:apiserver`.
 
 use std::sync::{Arc, Weak};
 
@@ -17,11 +17,11 @@ use super::filters::FilterChain;
 use super::server::Server;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler as _};
 
-/// The `User-Agent` of these calls. Its prefix lets them pass during a shutdown, when running
-/// writes still need their webhooks.
+/// The `User-Agent` of loopback calls. Requests with the `kube-apiserver/` prefix are still served
+/// during shutdown, when in-flight writes may need their webhooks.
 const AGENT: &str = "kube-apiserver/loopback";
 
-/// Lets the server's webhook calls reach the server itself.
+/// Registers the handler for webhook calls that target this server itself.
 pub(crate) fn connect(server: &Arc<Server>) {
     let mut user = User::new("system:apiserver").with_groups([MASTERS_GROUP, AUTHENTICATED_GROUP]);
     user.uid = uuid::Uuid::new_v4().to_string();
@@ -31,7 +31,7 @@ pub(crate) fn connect(server: &Arc<Server>) {
 
 #[derive(Debug)]
 struct LoopbackServer {
-    /// Weak, because the server owns the catalog that holds this.
+    /// A weak reference avoids a cycle: the server owns the catalog, which owns this struct.
     server: Weak<Server>,
     user: Arc<User>,
 }

@@ -34,7 +34,7 @@ pub(crate) struct RelaySlot {
     metrics: StreamMetrics,
 }
 
-/// A request for an upgrade, on a connection that can be upgraded.
+/// A client's protocol upgrade request that has not been answered yet.
 pub(crate) struct PendingUpgrade {
     pub(crate) upgrade: Upgrade,
     client: OnUpgrade,
@@ -69,7 +69,8 @@ impl PendingUpgrade {
 }
 
 impl RelaySlot {
-    /// A body that fails at shutdown, so that the client can tell that it is truncated.
+    /// Streams `chunks` as a response body. At shutdown the body ends with an error, so that the
+    /// client can tell that it is truncated.
     pub(crate) fn body(self, chunks: Chunks) -> Body {
         Body::from_stream(stream::try_unfold((self, chunks), |(slot, mut chunks)| async move {
             let next = slot.stop.run_until_cancelled(chunks.next()).await.ok_or(AbortResponse)?;
@@ -81,8 +82,8 @@ impl RelaySlot {
         HandlerReply::Raw(Box::new(response.map(|chunks| self.body(chunks))))
     }
 
-    /// Sends `outgoing` to the backend. If that switches protocols, so does the client's
-    /// connection.
+    /// Sends the upgrade request `outgoing` to the backend. If the backend accepts it, the client's
+    /// connection is upgraded too.
     pub(crate) async fn upgrade(
         self,
         request: &mut AuthorizedRequest,

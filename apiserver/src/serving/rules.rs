@@ -1,13 +1,13 @@
-//! Makes a request wait until the stored RBAC, admission and flow control rules that concern it are
-//! in force, so that no request is decided by an outdated rule.
+//! Makes a request wait until recent changes to RBAC, admission and flow control objects have taken
+//! effect, so that outdated rules are never applied to it.
 //!
 //! There is no wait for LimitRanges, quotas or the parameters of admission policies, because
 //! admission reads them directly from the watch caches.
 //!
-//! All requests wait for RBAC, except most reads of `system:masters`. All wait for flow control,
-//! except health checks and `system:masters`. Writes and requests for subresources wait for
-//! admission. Access reviews and kubelets wait for the Node authorizer's graph, but a kubelet's
-//! requests for its Lease, Node, Events or the status of pods do not.
+//! Every request waits for RBAC changes, except most reads by `system:masters`. Every request waits
+//! for flow control changes, except health checks and requests by `system:masters`. Writes and
+//! subresource requests wait for admission changes. Access reviews and kubelets wait for the Node
+//! authorizer's graph, except when a kubelet accesses its Lease, its Node, Events or pod status.
 
 use std::time::Duration;
 
@@ -21,11 +21,12 @@ use tokio::time::Instant;
 
 use super::holds::ManifestHolds;
 
-/// How long a request waits for all changed rules together before it gets a 429.
+/// The maximum total time that a request waits for rule changes to take effect. It then gets a 429.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// When a request stops waiting for changed rules. That is after at most half of the time until its
-/// deadline, because clients retry after a 429, but not after a timeout.
+/// Returns the time at which a request stops waiting for rule changes and gets a 429. The wait uses
+/// at most half of the request's remaining time, because clients retry after a 429 but not after a
+/// timeout.
 pub(crate) fn end_of_wait(deadline: Option<Instant>) -> Instant {
     let now = Instant::now();
     now + deadline.map_or(WAIT_MAX, |deadline| WAIT_MAX.min((deadline - now) / 2))
@@ -43,7 +44,8 @@ pub(crate) struct RulesInForce {
 }
 
 impl RulesInForce {
-    /// Waits for all rules that concern a request. The request holds no seats meanwhile.
+    /// Waits until all rule changes that affect the request have taken effect. The request holds no
+    /// seats while it waits.
     pub(crate) async fn wait(
         &self,
         user: &User,

@@ -33,7 +33,7 @@ use registry::hooks::services::ServiceNetwork;
 pub struct Server {
     /// Creates, updates and deletes objects.
     pub registry: Arc<registry::Registry>,
-    /// The kinds that are served, their objects and documents.
+    /// The served resources, with their object stores and their discovery and OpenAPI documents.
     pub catalog: Arc<Catalog>,
     /// Authentication and authorization.
     pub access: Access,
@@ -63,7 +63,7 @@ pub struct Server {
     pub rules_observer: ValidationObserver,
     /// How long a request may take.
     pub request_timeout: Duration,
-    /// The minimum timeout of a watch that sets none.
+    /// The minimum timeout for watches that do not set `timeoutSeconds`.
     pub min_request_timeout: Duration,
     /// The state of the health checks.
     pub health: HealthChecks,
@@ -79,7 +79,7 @@ pub struct Server {
     pub stop: CancellationToken,
     /// Decides on which thread, and when, a request does its work.
     pub(crate) cpu: Arc<CpuScheduler>,
-    /// Whether the stored RBAC, admission and flow control rules are in force.
+    /// Tracks whether the latest RBAC, admission and flow control changes have taken effect.
     pub(crate) rules: RulesInForce,
     /// The state of fault injection; `None` without `--enable-rehearsal`.
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
@@ -91,7 +91,7 @@ pub struct Server {
     pub(crate) backend: Arc<dyn Backend>,
     /// The `Strict-Transport-Security` header of all responses.
     pub(crate) strict_transport_security: Option<http::HeaderValue>,
-    /// What the server was started with.
+    /// The settings that the server was started with.
     pub(crate) settings: Settings,
     /// Warns of version skew; set in cluster mode without `--emulated-version`.
     pub(crate) skew: Option<SkewWarning>,

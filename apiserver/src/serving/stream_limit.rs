@@ -1,18 +1,20 @@
-//! Limits the open connections to backends, so that a few users cannot take all.
+//! Limits the number of open streams to backends such as kubelets, and keeps a few users from using
+//! them all up.
 
 use crate::connections::tally::{self, PermitCounter};
 
-/// The most open streams. Flow control does not limit streams, and one HTTP/2 connection can ask
-/// for hundreds.
+/// The maximum number of open streams. Flow control does not limit them, and a single HTTP/2
+/// connection can open hundreds.
 const STREAMS_MAX: usize = 4096;
-/// A user gets another stream only while holding fewer than this many times the number of free
-/// streams. A single user can thus take at most three quarters of `STREAMS_MAX`.
+/// A user may open another stream only while `held < HELD_PER_FREE * free`, where `held` is the
+/// user's open streams and `free` is the remaining capacity. So one user can take at most three
+/// quarters of `STREAMS_MAX`.
 const HELD_PER_FREE: usize = 3;
 
 #[derive(Default)]
 pub(super) struct StreamLimit(PermitCounter<String>);
 
-/// The right to one stream, released on drop.
+/// A permit for one open stream, released on drop.
 pub(super) type StreamPermit = tally::CountedPermit<String>;
 
 impl StreamLimit {

@@ -34,7 +34,8 @@ pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
     Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap().0
 }
 
-/// A request with a JSON body, or none for `null`. A PATCH is an apply.
+/// Builds a request with `body` as JSON, or without a body if `body` is `null`. A PATCH is sent as
+/// a server-side apply.
 pub(crate) fn request(user: &str, method: &str, path: &str, body: &Value) -> Request<IncomingBody> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let media_type = match method {

@@ -1,9 +1,9 @@
-//! Finds the users whose requests were estimated to be cheap but use much CPU time.
+//! Detects users whose requests were estimated to be cheap but turn out to use a lot of CPU time.
 //!
-//! Sizes cannot predict every cost: a small object can have costly defaults, and a short selector
-//! can be tried on many objects. So each step (one poll of a request's future) is timed as well. A
-//! user whose slow steps take more than a fifth of a thread's time is *busy*. For a while, all
-//! requests of that user must then queue for CPU time slices.
+//! Size does not predict every cost: a small object can have expensive defaults, and a short
+//! selector can be matched against many objects. So each poll of a request's future is timed as
+//! well. If a user's slow polls take more than 20% of one thread's time, the user is marked as
+//! *busy*. For a while, all of that user's requests must then queue for a CPU permit.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -16,10 +16,11 @@ use tokio::time::Instant;
 
 use super::UserLane;
 
-/// A step (one poll of a request's future) is charged to its user only if it takes this long.
+/// A poll of a request's future is charged to the user only if it takes at least this long.
 const SLOW_STEP_MIN: Duration = Duration::from_millis(1);
-/// A slow poll adds its CPU time, multiplied by this factor, to the user's CPU debt. The debt
-/// shrinks by one second per second.
+/// Each slow poll adds its CPU time, multiplied by this factor, to the user's CPU debt. The debt
+/// drains in real time, like a leaky bucket. So with a factor of 5, it grows only if the user takes
+/// more than 20% of a thread.
 const PAYOFF_FACTOR: u32 = 5;
 /// A user whose CPU debt exceeds this is busy, and must queue for CPU time. About 20 ms of
 /// consecutive slow polls build up this much debt.
@@ -28,6 +29,8 @@ const BUSY_DEBT_MIN: Duration = Duration::from_millis(100);
 /// poll.
 const DEBT_MAX: Duration = Duration::from_secs(2);
 
+/// Tracks which users have recently used so much CPU time that even their small requests must
+/// queue.
 #[derive(Default)]
 pub(super) struct BusyUsers {
     /// For each user, the time at which the CPU debt from slow polls will have shrunk to zero.
@@ -88,7 +91,7 @@ pub(super) struct PollTimer {
 /// The elapsed time and the CPU time of a poll that took at least `SLOW_STEP_MIN`.
 pub(super) struct SlowPoll {
     pub(super) elapsed: Duration,
-    /// A lower bound of the step's CPU time.
+    /// A lower bound on the CPU time that the poll used.
     pub(super) cpu_time: Duration,
 }
 

@@ -9,7 +9,7 @@ use auth::request_info::RequestInfo;
 use super::UserLane;
 use crate::serving::request::{AuthorizedRequest, RequestContext};
 
-/// The client chooses the path, so a log line shows only this much of it.
+/// Request paths are truncated to this length in the log, because a client can send very long ones.
 const PATH_BYTES_MAX: usize = 256;
 
 /// Work that the CPU scheduler runs: serving a request, or encoding its response body.
@@ -21,8 +21,9 @@ pub(crate) trait CpuJob {
     /// Whether the job is a write that holds reservations, such as quota or a ClusterIP.
     fn is_committing(&self) -> bool;
 
-    /// Whether the job consists of many writes, like a `deletecollection`. Such a job gets no
-    /// precedence over its user's other requests, which would otherwise wait until it ends.
+    /// Whether the job consists of many writes, like a `deletecollection`. A started job normally
+    /// runs before the same user's new requests. This kind of job does not, because it would block
+    /// them for too long.
     fn is_many_writes(&self) -> bool {
         false
     }
@@ -51,8 +52,8 @@ impl CpuJob for RequestContext {
     }
 }
 
-/// A response body that is encoded while it is sent. It holds only a small part of the request,
-/// because a watch is long-lived.
+/// The CPU job that encodes a streamed response body. It keeps only the parts of the request that
+/// the scheduler needs, to save memory during long-lived watches.
 pub(crate) struct StreamJob {
     lane: Option<UserLane>,
     info: Arc<RequestInfo>,

@@ -1,17 +1,18 @@
-//! Shares the CPU between requests. API Priority and Fairness gives a request seats; this module
-//! gives it time on a thread. A *step* is one poll of a request's future, and a *turn* is a CPU
-//! time slice for one long step. [`registry::internal::work`] has the details.
+//! Shares CPU time fairly between requests. API Priority and Fairness decides which requests may
+//! run, and this module decides when they get time on a thread. Each CPU-heavy poll of a request's
+//! future needs a `CpuPermit`. [`registry::internal::work`] has the details; it calls a poll a
+//! *step*, and a permit a *turn*.
 //!
-//! A list, a `deletecollection` and a watch's initial events give up their turn between objects.
-//! Neither the work on one object nor the search for a selector's matches is interrupted. Responses
-//! are encoded in turns of their own, so they wait only for other responses. When a client leaves,
-//! its request gets no further turn unless it is committing a write. Without Priority and Fairness,
-//! all users form one level.
+//! A list, a `deletecollection` and a watch's initial events release their permit between objects.
+//! Processing a single object, or searching for a selector's matches, is never interrupted.
+//! Response encoding has a separate pool of permits, so it waits only for other responses. After a
+//! client disconnects, its request stops running unless it is committing a write. If Priority and
+//! Fairness is disabled, all users count as one priority level.
 //!
-//! Limiting the concurrent turns (CPU time slices) also limits how many large writes have their
-//! object in memory. There is an exception: a write keeps its object but has no turn while it waits
-//! for a webhook or etcd, and between slow admission policies. Only flow control's seats limit the
-//! number of such waiting writes.
+//! The number of permits also limits how many large writes have their object in memory. There is an
+//! exception: a write keeps its object but holds no permit while it waits for a webhook or etcd,
+//! and between slow admission policies. Only flow control's seats limit the number of such waiting
+//! writes.
 
 mod busy_users;
 mod jobs;
@@ -37,19 +38,18 @@ use self::queue::{UserLane, WorkProgress};
 use self::turns::CpuPermitPool;
 use crate::telemetry::metrics::StallCounter;
 
-/// The most cores that run long work at once. More would mostly raise the memory use of large
-/// writes.
+/// The maximum number of cores used for CPU-heavy work. A higher limit would mainly increase the
+/// memory used by concurrent large writes.
 const CORES_MAX: Tunable = Tunable::new(8);
 /// A poll that blocks a connection's thread for this long is reported as a stall.
 const STALL_MIN: Duration = Duration::from_millis(100);
 
-/// Decides when, and on which thread, requests do CPU-heavy work. A *step* is one poll of a
-/// request's future, and a *turn* is the permission to run one long step.
+/// Decides when, and on which thread, requests do CPU-heavy work.
 pub(crate) struct CpuScheduler {
-    /// The queue of CPU time slices for filters and handlers.
+    /// The CPU permits for running filters and handlers.
     request_turns: CpuPermitPool,
-    /// The queue of CPU time slices for encoding and compressing responses. It is separate because
-    /// a list or watch needs a short slice for each chunk, and would otherwise wait behind a large
+    /// The CPU permits for encoding and compressing responses. This pool is separate because a list
+    /// or watch briefly needs a permit for each chunk, and would otherwise wait behind a large
     /// write each time.
     response_turns: CpuPermitPool,
     busy_users: BusyUsers,
@@ -88,8 +88,8 @@ impl CpuScheduler {
     }
 
     /// Polls `future` to completion, at first on the connection's thread. Once the future has
-    /// announced CPU-heavy work, each poll waits for a time slice from `turns`. Dropping the
-    /// returned future stops the work before its next poll.
+    /// declared that it does CPU-heavy work, each poll first waits for a permit from `pool`.
+    /// Dropping the returned future stops the work before its next poll.
     async fn run_with_permits<F: Future>(
         &self,
         turns: &CpuPermitPool,
@@ -111,9 +111,9 @@ impl CpuScheduler {
             }
             ticket = None;
             let place = if is_long { RunsOn::Turn } else { RunsOn::Connection };
-            // A turn (CPU time slice) lasts for one poll of the future. If the poll returns
-            // `Pending`, `step` gives up the turn and waits until the future is woken. The loop
-            // then takes a new turn.
+            // A CPU permit covers a single poll of the future. If that poll returns `Pending`,
+            // `step` releases the permit and waits until the future is woken. The next iteration of
+            // the loop then acquires a new permit.
             let mut has_polled = false;
             let step = poll_fn(|context| {
                 if std::mem::replace(&mut has_polled, true) {
@@ -125,9 +125,9 @@ impl CpuScheduler {
                 needs_turns = step.needs_turns;
                 if let Some((turn, before)) = timed_turn {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
-                    // `Begun` work gets precedence, because it may hold parsed objects. A request
-                    // that is waiting for its body (`needs_turns` is false) has parsed nothing yet,
-                    // so it stays `New`.
+                    // Jobs marked `Begun` are scheduled first, so that they free their parsed
+                    // objects soon. A request that is still waiting for its body (`needs_turns` is
+                    // false) has parsed nothing, so it stays `New`.
                     let has_begun = needs_turns && !job.is_many_writes();
                     progress = if has_begun { WorkProgress::Begun } else { WorkProgress::New };
                     let goes_on = step.has_yielded && polled.is_pending();

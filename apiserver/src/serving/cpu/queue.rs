@@ -1,11 +1,11 @@
-//! Decides which waiter gets the next turn (CPU time slice). The logic is pure: the module `turns`
-//! owns the lock and the clock.
+//! Decides which waiting job gets the next CPU permit. This module has no lock and reads no clock;
+//! the `turns` module provides both.
 //!
-//! 1. Among priority levels, and then among the users of that level, the one with the fewest running turns
-//!    goes first. Among equals, the one that has lately used the least CPU time does.
-//! 2. A user's work that has begun goes before that user's new work. Otherwise the order is that of arrival.
+//! 1. Pick the priority level with the fewest running jobs. In a tie, pick the level that has used
+//!    the least CPU time recently. Then pick a user within that level in the same way.
+//! 2. Run that user's started jobs before any new jobs, and otherwise in order of arrival.
 //!
-//! Rule 2 does not apply to a `deletecollection`, which always queues as new work.
+//! A `deletecollection` always queues as a new job, even after it has started.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -15,12 +15,12 @@ use tokio::time::Instant;
 
 use super::usage::RecentCpuUsage;
 
-/// How many extra turns (CPU time slices), beyond one per core, may run for priority levels that
-/// have nothing running. A poll cannot be interrupted, so such a level would otherwise wait for
+/// The number of extra CPU permits, beyond one per core, reserved for priority levels with no
+/// running job. A poll cannot be preempted, so such a level would otherwise have to wait for
 /// another level's long poll.
 const SPARE_TURNS_OF_LEVELS: usize = 4;
-/// How many extra turns (CPU time slices) may run for users who have nothing running, while other
-/// users of the same priority level hold all turns.
+/// The number of extra CPU permits for users with no running job. They let such a user run even if
+/// other users of the same priority level hold all regular permits.
 const SPARE_TURNS_OF_USERS: usize = 1;
 /// How often the queue removes idle users and priority levels whose recent CPU usage has decayed to
 /// zero.

@@ -1,5 +1,5 @@
-//! Tests CPU isolation without measuring time. While a test holds all turns (CPU time slices),
-//! expensive requests must wait and cheap requests must still be served.
+//! Tests CPU isolation without measuring time. While a test holds all CPU permits, expensive
+//! requests must wait and cheap requests must still be served.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -48,8 +48,8 @@ async fn store_large_object(ready: &Ready, resource: &Resource) -> String {
     format!("/{root}/{}{scope}/{}", resource.api_version(), resource.described.plural)
 }
 
-/// Whether a request gets the first part of its body. Time is paused, so the timeout passes only
-/// when no task can go on.
+/// Sends the request, and returns whether the first chunk of the response body arrives. Tokio's
+/// clock is paused, so the timeout fires only if every task is blocked.
 async fn is_served(ready: &Ready, request: Request<IncomingBody>) -> bool {
     let first_part = async { send(ready, request).await.into_body().frame().await };
     timeout(Duration::from_secs(1), first_part).await.is_ok()
@@ -152,7 +152,7 @@ async fn large_requests_wait_for_a_cpu_permit_but_lease_renewals_do_not() {
     }
     assert_short_requests_pass(&ready, "a").await;
 
-    // The clients of the requests above have left, so nothing was deleted.
+    // The DELETE requests above were cancelled while they were queued, so the pod still exists.
     let get = request("user", "GET", "/api/v1/namespaces/default/pods/large", &Value::Null);
     let mut waiting = pin!(succeed(&ready, get));
     assert!(timeout(Duration::from_secs(1), &mut waiting).await.is_err());
@@ -289,7 +289,7 @@ async fn only_a_long_step_on_the_connections_thread_counts_as_a_stall() {
     let ready = start("", Shutdown::default()).await;
     let cpu = &ready.server.cpu;
     let metrics = &ready.server.metrics;
-    // `advance` moves the paused clock within the step, before it yields.
+    // `advance` moves the paused clock forward before it yields, which makes this poll look slow.
     let in_turn = async {
         registry::internal::work::announce(registry::internal::work::CpuCost::LONG).await;
         tokio::time::advance(STALL_MIN).await;

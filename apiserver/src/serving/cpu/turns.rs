@@ -1,7 +1,7 @@
-//! Hands out turns (CPU time slices), in the order that the module `queue` decides.
+//! Hands out CPU permits, in the order that the `queue` module decides.
 //!
-//! The queue's lock is held for at most one pass over the users who have had a time slice in the
-//! last few minutes.
+//! The queue's lock is held only briefly: at worst, for one iteration over the users who have held
+//! a permit in the last few minutes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +21,7 @@ const OFFER_MAX: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub(super) struct CpuPermitPool(Arc<Mutex<FairCpuQueue<oneshot::Sender<OfferedPermit>>>>);
 
-/// A turn (CPU time slice): the permission to run one long poll of a future. Dropping it lets the
-/// next waiter run.
+/// The permission to run one CPU-heavy poll of a future. Dropping it lets the next waiter run.
 pub(super) struct CpuPermit {
     turns: CpuPermitPool,
     lane: UserLane,
@@ -93,11 +92,11 @@ impl CpuPermitPool {
 }
 
 impl CpuPermit {
-    /// Ends the time slice, and charges `cpu_time` to its user.
+    /// Releases the permit, and charges `cpu_time` to its user.
     ///
-    /// `goes_on` is `Some` if the job needs another slice at once. The job then rejoins the queue
-    /// before this permit is released. Otherwise any waiter would always go first, however little
-    /// CPU time this job's user has had.
+    /// Pass `requeue_as` if the job needs another permit immediately. The job then rejoins the
+    /// queue before this permit is released, so that it can compete for it. Otherwise the permit
+    /// would always go to another waiter, even if that waiter has used more CPU time.
     pub(super) fn end(
         mut self,
         cpu_time: Duration,

@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The half-life with which recorded CPU usage decays. It is longer than the longest polls take.
+/// Recorded CPU usage halves after this time. The value is longer than even the slowest poll.
 const HALF_LIFE: Duration = Duration::from_secs(10);
-/// The floor of the decay: less CPU time than this counts as none.
+/// Usage that has decayed below this threshold is treated as zero.
 const USED_MIN: Duration = Duration::from_micros(100);
 
 /// CPU time that decays exponentially as it ages. Lower usage sorts first.
 ///
-/// It is kept as the time at which it will have decayed to [`USED_MIN`]. All usage decays at the
-/// same rate, so these times compare as the amounts do, and need no update while time passes.
+/// Instead of the amount, this stores the instant at which the amount will have decayed to
+/// [`USED_MIN`]. All usage decays at the same rate, so a later instant always means higher usage,
+/// and the value needs no periodic update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RecentCpuUsage {
     forgotten_at: Instant,

@@ -106,8 +106,8 @@ fn token_annotations_with_warning(
     annotations
 }
 
-/// Records the authentication metrics: the outcome, the duration, and the remaining lifetime of the
-/// client certificate, unless it is a front proxy's.
+/// Records the outcome and duration of authentication in the metrics. Also records the remaining
+/// lifetime of the client certificate, unless the client is a front proxy.
 fn record_metrics(
     server: &Server,
     received: &ReceivedRequest,
@@ -127,7 +127,8 @@ fn record_metrics(
     received.record.audit.took(Part::Authentication, took);
 }
 
-/// Audits a request with wrong credentials, and returns its failure, which is usually a 401.
+/// Writes the audit events for a request with invalid credentials, and returns the error to send,
+/// which is usually a 401.
 fn reject_unauthenticated(
     server: &Server,
     request: &RequestWithDeadline,
@@ -148,9 +149,9 @@ fn reject_unauthenticated(
     }
 }
 
-/// Whether the request names a user in front proxy headers, with a certificate that kube-apiserver
-/// would trust for that but this server does not. The named user must not get the rights of the
-/// proxy's own certificate or token.
+/// Detects a request that a front proxy sends on behalf of a user, where kube-apiserver would trust
+/// the proxy's certificate but this server does not. Such a request must not be authenticated as
+/// the proxy itself, or the user would get the proxy's permissions.
 fn is_from_untrusted_front_proxy(server: &Server, received: &ReceivedRequest, now: i64) -> bool {
     let names_user =
         |name: &String| received.parts.headers.get(name).is_some_and(|user| !user.is_empty());

@@ -1,4 +1,4 @@
-//! Lets a write finish its commit after the request timed out or the client left.
+//! Lets a write finish its commit even if the request times out or the client disconnects.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use tokio::runtime::Handle;
 
 use crate::serving::request::RequestContext;
 
-/// How long a write may continue after its request has ended. If it is cut off, the controllers
-/// repair the reservations that it leaked.
+/// How long a write may keep running after its request was cancelled. After that the write is
+/// aborted, and controllers clean up any quota or ClusterIP that it had reserved.
 const ABANDONED_MAX: Duration = Duration::from_secs(30);
 
 /// Owns a running write handler. If the guard is dropped while the write is committing, it moves
@@ -49,7 +49,8 @@ impl<T> Drop for CommitGuard<T> {
         }
         let Some(mut handler) = self.handler.take() else { return };
         let Ok(runtime) = Handle::try_current() else { return };
-        // The task keeps the seats, so flow control bounds the number of abandoned writes.
+        // The background task keeps the request's seats, so that flow control also limits the
+        // writes whose requests were cancelled.
         let seats = self.record.take_seats();
         let record = Arc::clone(&self.record);
         // The handler runs only until its commit is over, because nobody reads its response.

@@ -1,4 +1,5 @@
-//! Completes a request once its response is built: seats, metrics and the audit log.
+//! The last stage of a request: encodes the response, releases the flow control seats, and records
+//! the metrics and the audit event.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -30,7 +31,8 @@ pub(super) async fn complete(
     outcome: std::thread::Result<Result<HandlerReply, RequestFailure>>,
     trail: Option<Trail>,
 ) -> Response<Body> {
-    // Encoding consumes the outcome, so what the audit log and the metrics need is taken first.
+    // Extract the data for the audit log and the metrics first, because encoding consumes
+    // `outcome`.
     let ending = trail.is_some().then(|| match &outcome {
         Ok(outcome) => Ending::of(outcome, &record.audit),
         Err(panic) => Ending::of_panic(&**panic),
@@ -53,8 +55,8 @@ pub(super) async fn complete(
     response
 }
 
-/// Releases the seats now or, for a large or unfinished response, when the client has read it or at
-/// `deadline`: the seats of a list account for its memory and its encoding.
+/// Releases the request's flow control seats. A large or streamed response keeps them until the
+/// client has read it, or until `deadline`, because it still uses memory and CPU time.
 fn release_seats(seats: HeldSeats, deadline: Instant, response: &mut Response<Body>) {
     if may_exceed_send_buffer(response) {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
@@ -92,8 +94,8 @@ async fn audit_response(
     *response.body_mut() = response::with_guard(body, trail);
 }
 
-/// Guards a request that has no response yet. Dropping it means that the client left, which
-/// kube-apiserver counts as a timeout.
+/// Records the request as timed out if the client disconnects before the response is ready, as
+/// kube-apiserver does. A disconnect drops the request's future, and this guard with it.
 pub(super) struct ClientLeftGuard<'a> {
     server: &'a Server,
     record: Option<&'a RequestContext>,
@@ -105,7 +107,7 @@ impl<'a> ClientLeftGuard<'a> {
         Self { server, record: Some(record), since }
     }
 
-    /// Disarms the guard: the request is counted with its response instead.
+    /// Disarms the guard once there is a response, which is then recorded in the metrics as usual.
     pub(super) fn end(mut self) {
         self.record = None;
     }
@@ -115,7 +117,7 @@ impl Drop for ClientLeftGuard<'_> {
     fn drop(&mut self) {
         let Some(record) = self.record else { return };
         let Some(endpoint) = record.endpoint.get() else { return };
-        // A client that leaves a watch is the usual end of that watch, not a timeout.
+        // Watches normally end with the client disconnecting, so that is not counted as a timeout.
         if endpoint.is_watch() {
             return;
         }
@@ -126,9 +128,9 @@ impl Drop for ClientLeftGuard<'_> {
     }
 }
 
-/// Records the request's metrics; for a stream, when it ends. `is_terminated` means that the server
-/// ended the request itself, with a 429 or at its deadline, or that the client left before the
-/// deadline.
+/// Records the request's metrics. For a streamed response, that happens when the stream ends.
+/// `is_terminated` is true if flow control rejected the request with a 429, if it timed out, or if
+/// the client disconnected early.
 fn record_metrics(
     server: &Server,
     record: &RequestContext,

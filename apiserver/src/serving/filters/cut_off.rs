@@ -1,4 +1,4 @@
-//! Counts a streamed list that is cut off, by its deadline or because its client left.
+//! Counts a streamed list as terminated in the metrics if it times out or its client disconnects.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,6 +10,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::telemetry::metrics::{Endpoint, Metrics};
 
+/// Counts a response as terminated, at most once, unless it was marked as complete first.
 struct CutOffCounter {
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,

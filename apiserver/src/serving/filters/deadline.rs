@@ -1,4 +1,4 @@
-//! The first filter: it finds out what a request asks for, and sets its deadline.
+//! The first filter: parses the request's verb and resource, and sets its deadline.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,8 +85,8 @@ fn deadline_of(
     }
 }
 
-/// The request's `timeout` parameter, capped at the server's limit. A parameter that is absent,
-/// zero or negative means the limit.
+/// Returns the request's `timeout` parameter, capped at `limit`. Returns `limit` if the parameter
+/// is absent, zero or negative.
 fn timeout(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
     let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return Ok(limit) };
     let nanos = parse_go_duration(asked).map_err(|why| {

@@ -81,7 +81,8 @@ async fn call_handler(
             if !is_write_verb(&request.info.verb) {
                 return serve_objects(server, request, resource_route).await;
             }
-            // A write may have to outlive its request, so its future owns all that it uses.
+            // A write may continue after its request is cancelled, so its future must not borrow
+            // anything.
             let server = Arc::clone(server);
             let record = Arc::clone(&request.record);
             let write =
@@ -117,8 +118,8 @@ fn record_long_running_start(
     }
 }
 
-/// Runs the handler of a resource request inside the request's audit context, so that the registry
-/// can record there what the request waits for.
+/// Runs the handler of a resource request inside the request's audit context. The registry uses
+/// that context to record which operation the request is currently blocked on.
 async fn serve_objects(
     server: &Arc<Server>,
     request: AuthorizedRequest,

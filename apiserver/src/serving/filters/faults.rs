@@ -52,7 +52,7 @@ pub(super) async fn around_handler<
         return served;
     };
     request.record.annotate(FAULT_ANNOTATION, verdict.fault);
-    // A Fault that only delays has no response of its own.
+    // If the Fault only adds a delay, the handler's normal response is used.
     let Some(injected) = response_for_effect(verdict.effect).transpose() else {
         return serve(request).await;
     };
@@ -63,7 +63,7 @@ pub(super) async fn around_handler<
     injected
 }
 
-/// The response for a Fault's effect; `None` if the request proceeds.
+/// Returns the response that a Fault injects, or `None` if the request should be served normally.
 fn response_for_effect(effect: Effect) -> Result<Option<HandlerReply>, RequestFailure> {
     match effect {
         Effect::Proceed => Ok(None),

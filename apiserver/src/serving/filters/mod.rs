@@ -127,13 +127,14 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         *response.body_mut() = Body::empty();
     }
     if record.is_body_cut_off.load(Ordering::Relaxed) {
-        // The request's body broke off, so the connection sends no response.
+        // The connection failed while the request body was being read, so no response is sent.
         response.extensions_mut().insert(AbortResponse);
     }
     response
 }
 
-/// `--goaway-chance`: closes some HTTP/2 connections, so that clients spread over all servers.
+/// Implements `--goaway-chance`: randomly closes HTTP/2 connections, so that clients reconnect and
+/// spread over all servers.
 fn maybe_goaway(server: &Server, received: &ReceivedRequest) {
     let chance = server.goaway_chance;
     if chance > 0.0 && received.parts.version == Version::HTTP_2 && fastrand::f64() < chance {
@@ -151,8 +152,8 @@ async fn process(
     span: &Span,
     running: &mut Option<InFlightToken>,
 ) -> Result<HandlerReply, RequestFailure> {
-    // The messages of early rejections are truncated. They can echo any client's input, and stay in
-    // memory for as long as that client does not read them.
+    // Truncate the error message. It can echo the input of an unauthenticated client, and it stays
+    // in memory until that client reads it.
     let (request, guard) = set_deadline(server, received).map_err(RequestFailure::truncated)?;
     *running = guard;
     span.record("verb", request.info.verb.as_str());
@@ -248,8 +249,8 @@ async fn run_filters(
     }
 }
 
-/// Waits until the changed RBAC, admission and flow control objects and CRDs that concern the
-/// request have taken effect. The request holds no seats meanwhile.
+/// Waits until recent changes to CRDs and to the RBAC, admission and flow control configuration
+/// have taken effect, if they affect this request. The request holds no seats while it waits.
 async fn wait_for_rule_and_crd_changes(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
@@ -262,9 +263,9 @@ async fn wait_for_rule_and_crd_changes(
     server.rules.wait(user, &request.info, give_up).await
 }
 
-/// Rejects the request if it could be decided by outdated rules. That is the case if this replica
-/// is out of sync with etcd, or if a `--load` manifest that concerns the request is not applied
-/// yet.
+/// Rejects the request if the server's authorization or admission rules may be out of date. That
+/// happens when this replica is out of sync with etcd, or when a `--load` manifest that affects the
+/// request has not been applied yet.
 fn check_up_to_date(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
@@ -308,7 +309,8 @@ impl PhaseTimer {
 fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> RequestRoute {
     let served = server.catalog.peek();
     let mut route = route(&served.resources, path);
-    // Like the controllers, `--load` can write to a disabled core group, for example a namespace.
+    // Requests from `--load` skip this check. Like the controllers, they may write objects such as
+    // namespaces even if the core group is disabled.
     if !connection.is_loader {
         route = unless_disabled(&served.resources, path, route);
     }
@@ -334,8 +336,8 @@ fn route_and_endpoint(
     (route, Arc::new(endpoint))
 }
 
-/// Sets the request's metric labels. A response without labels is not counted. kube-apiserver's
-/// metrics omit some rejections, so this is not called for those rejections.
+/// Sets the request's metric labels. A request without labels is left out of the metrics, so
+/// callers skip this for the rejections that kube-apiserver does not count either.
 fn set_metric_labels(record: &RequestContext, endpoint: &Arc<Endpoint>) {
     // A second call changes nothing, because it passes the same endpoint.
     let _first = record.endpoint.set(Arc::clone(endpoint));

@@ -1,7 +1,7 @@
-//! Makes a request for a custom resource wait until a change of its CRD has taken effect.
+//! Makes a request for a custom resource wait until a change to its CRD has taken effect.
 //!
-//! A request that got its seats before the change keeps them for a second. It then waits without
-//! them, and passes flow control again.
+//! If the request already holds flow control seats, it keeps them for up to one second. After that
+//! it releases them, and queues for seats again when the wait is over.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +22,8 @@ use crate::serving::server::Server;
 /// How long a request may wait for its CRD while it holds seats, which other requests need.
 const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
-/// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's
-/// new version.
+/// Whether the request may be for a custom resource. This includes unknown resource paths, because
+/// they may belong to a CRD version that is about to be served.
 pub(crate) fn may_have_crd(info: &RequestInfo, route: &RequestRoute) -> bool {
     match route {
         RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
@@ -37,8 +37,8 @@ pub(crate) fn is_single_write(info: &RequestInfo) -> bool {
     matches!(&*info.verb, "create" | "update" | "patch" | "delete")
 }
 
-/// Waits until the CRD's latest change has taken effect. A write of one object waits only for the
-/// CRD's rules for writes, unless it asks for a Table.
+/// Waits until the CRD's latest change has taken effect. A single-object write waits only for the
+/// parts of the CRD that writes depend on, unless it asks for a Table response.
 pub(crate) async fn wait(
     server: &Server,
     info: &RequestInfo,

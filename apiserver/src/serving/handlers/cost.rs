@@ -1,5 +1,6 @@
-//! Decides which requests may run on a connection's thread. Any request that is not listed here as
-//! short runs on another thread, so a new route is safe by default.
+//! Estimates the CPU cost of requests. Only cheap requests run on their connection's thread.
+//! Anything not listed here is assumed to be expensive, so a new route cannot block that thread by
+//! accident.
 
 use http::Method;
 use registry::catalog::Served;
@@ -15,8 +16,8 @@ use crate::serving::request::AuthorizedRequest;
 /// Paths whose responses are small and need no stored object.
 const SHORT_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 
-/// Groups whose writes can be slow however small the object is. They compile patterns and
-/// expressions, or compare a role with all permissions of its author.
+/// API groups in which even a write of a small object can be slow. Such writes compile regular
+/// expressions and CEL, or check an RBAC role for privilege escalation.
 const SLOW_GROUPS: [&str; 3] =
     ["apiextensions.k8s.io", "admissionregistration.k8s.io", "rbac.authorization.k8s.io"];
 
@@ -80,7 +81,8 @@ fn is_short_path(path: &str) -> bool {
     path.split('/').nth(1).is_some_and(|first| SHORT_PATHS.contains(&first))
 }
 
-/// In the worst case, each term of the selectors is tried on each object of the resource.
+/// Estimates the CPU cost of evaluating the request's selectors. It assumes the worst case, in
+/// which every term is matched against every object of the resource.
 fn selection_cost(store: &ObjectStore, request: &AuthorizedRequest) -> CpuCost {
     let (objects, _) = store.cache.size();
     let selectors = ["labelSelector", "fieldSelector"].map(|name| request.query.text(name).len());
@@ -89,7 +91,8 @@ fn selection_cost(store: &ObjectStore, request: &AuthorizedRequest) -> CpuCost {
 }
 
 fn has_slow_writes(resource: &Resource, kind: PathKind) -> bool {
-    // A changed Pod Security level is checked against all pods of the namespace.
+    // Updating a Namespace can be slow, because a new Pod Security level is checked against all of
+    // its pods.
     let updates_namespace =
         kind == PathKind::Object && resource.key_prefix() == "/registry/namespaces/";
     updates_namespace

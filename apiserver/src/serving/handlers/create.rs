@@ -21,7 +21,7 @@ use registry::write::WriteOptions;
 
 /// The decoded body of a POST or PUT.
 pub(super) struct SentObject {
-    /// The object with its defaults.
+    /// The object, with defaults applied.
     pub(super) object: Value,
     /// The exact text of its `RawExtension` fields.
     pub(super) raw: RawTexts,
@@ -38,7 +38,7 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
         call.request.record.warn(warning);
     }
     let write_recorder = call.write_recorder(metadata::text(&object, "name"), options.dry_run);
-    // The URL of a POST has no name.
+    // The name is empty here, because the URL of a POST does not contain one.
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
     let written = context.create_with(object, labels).await?;
     if let Some(write_recorder) = write_recorder {
@@ -49,8 +49,8 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
 }
 
 impl ResourceRequest<'_> {
-    /// Records a created object in the `--log-creates` file, and warns if it is a workload that
-    /// will get no pods.
+    /// Records a created object in the `--log-creates` file. Also logs a warning if the object is a
+    /// workload and no controller is running to create its pods.
     pub(super) fn log_create(&self, options: &WriteQuery) {
         if options.dry_run {
             return;

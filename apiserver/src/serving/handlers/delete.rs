@@ -96,7 +96,8 @@ pub(super) async fn delete_collection(
     let mut page = call.page(&list_options).await?;
     page.meta.shard_selector = call.reported_shard_selector(&list_options, accepted.transform);
     if !page.entries.is_empty() {
-        // A path without a namespace lists all namespaces, but cannot delete their objects.
+        // The list above can span all namespaces, but deleting namespaced objects requires a
+        // namespace in the path.
         call.check_namespace_given()?;
     }
     call.warn_of_orphans(&options);
@@ -110,7 +111,8 @@ pub(super) async fn delete_collection(
         if call.resource.strategy.deletion_refusal(name).is_some() {
             continue;
         }
-        // This lets a request whose client has left be dropped between two deletions.
+        // Yield between deletions, so that the request can be cancelled if its client has
+        // disconnected.
         tokio::task::yield_now().await;
         let allowed = pauses.remaining_pause(done, page.entries.len());
         if !options.dry_run && !allowed.is_zero() {
@@ -127,8 +129,9 @@ pub(super) async fn delete_collection(
     Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
 }
 
-/// Deletes one object of a collection. After a change of the CRD only this step is repeated,
-/// because a new list could have objects that the request has not selected.
+/// Deletes one of the objects that a `deletecollection` has listed. If the CRD changes meanwhile,
+/// only this deletion is retried. Retrying the whole request would list again, and could delete
+/// objects that were not in the original list.
 async fn delete_listed(
     call: &mut ResourceRequest<'_>,
     entry: &ObjectEntry,
@@ -180,8 +183,9 @@ impl PauseBudget {
         Self { start: Instant::now(), available, sum: Duration::ZERO }
     }
 
-    /// How much longer the request may pause. The time for all deletions is extrapolated from the
-    /// first `done`. Pauses may use half of the time that would then be left before the deadline.
+    /// Returns how much longer the request may pause for slow watchers. It estimates the time
+    /// needed for all `total` deletions from the `done` completed so far. All pauses together may
+    /// use half of the slack between that estimate and the deadline.
     fn remaining_pause(&self, done: usize, total: usize) -> Duration {
         let worked = self.start.elapsed().saturating_sub(self.sum);
         let all_work = worked.mul_f64(total as f64 / done.max(1) as f64);
@@ -229,7 +233,7 @@ impl ResourceRequest<'_> {
         }
     }
 
-    /// The options in the body or, if there is none, in the query.
+    /// Reads the DeleteOptions from the request body, or from the query if the body is empty.
     async fn delete_options(&mut self) -> Result<DeleteOptions, Status> {
         let text = read_body(&mut self.request.body).await?;
         if text.is_empty() {

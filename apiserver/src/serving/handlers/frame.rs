@@ -51,7 +51,7 @@ pub(super) fn push_line(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce
     out.extend_from_slice(b"}\n");
 }
 
-/// Appends an event for an object's protobuf message.
+/// Appends a protobuf watch event that wraps `message`, the encoded object.
 pub(super) fn push_message(
     out: &mut Vec<u8>,
     framing: EventFraming,

@@ -1,4 +1,5 @@
-//! Logs once that a workload gets no pods, because no controller for workloads runs.
+//! Warns once if a workload, such as a Deployment, is created while no controller is running to
+//! create its pods.
 
 use std::sync::Once;
 
@@ -26,7 +27,7 @@ pub(super) fn warn(call: &ResourceRequest<'_>) {
     let gets_pods = enabled.simulates()
         || settings.cluster_mode.is_some()
         || has_controller_manager(&call.server.registry);
-    // Nobody expects pods from a server without any controller, as under envtest.
+    // Do not warn if all controllers are disabled, as under envtest: nobody expects pods then.
     if !gets_pods && has_any_controller(enabled) {
         LOGGED.call_once(|| {
             tracing::warn!(

@@ -206,7 +206,7 @@ impl ResourceRequest<'_> {
         Status::not_supported(self.resource.group_resource(), verb)
     }
 
-    /// Rejects an empty name, which a path with two adjacent slashes can have.
+    /// Rejects an empty object name, which results from a `//` in the path.
     fn check_name_given(&self) -> Result<(), Status> {
         if self.name.is_empty() {
             return Err(Status::bad_request("name must be provided"));
@@ -279,7 +279,7 @@ pub(crate) fn check_accept(request: &AuthorizedRequest, produces: &[&str]) -> Re
     })
 }
 
-/// The media type of a body.
+/// Returns the media type of the request body, from its `Content-Type` header.
 pub(crate) fn body_type(headers: &HeaderMap) -> Result<MediaType, Status> {
     let content_type = https::header_text(headers, &CONTENT_TYPE);
     if content_type.is_empty() {

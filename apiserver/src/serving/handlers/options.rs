@@ -156,7 +156,7 @@ pub(crate) struct ListOptions {
 }
 
 impl ListOptions {
-    /// Whether any cached state is acceptable.
+    /// Whether the client accepts arbitrarily stale data, which `resourceVersion=0` requests.
     #[must_use]
     pub(crate) fn takes_any_version(&self) -> bool {
         self.resource_version == "0"

@@ -122,7 +122,8 @@ fn may_respell_quantities(resource: &Resource, patch: &[u8]) -> bool {
     if !resource.is_typed() {
         return false;
     }
-    // In these kinds, a quantity can count as changed although the patch does not contain it.
+    // For these kinds, managedFields can treat a quantity as changed even if the patch does not
+    // mention it, so scanning the patch is not enough.
     if matches!(&*resource.kind.kind, "HorizontalPodAutoscaler" | "ResourceSlice") {
         return true;
     }

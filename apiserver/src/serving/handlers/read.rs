@@ -89,7 +89,7 @@ pub(super) struct ListPage {
     pub(super) meta: ListMeta,
 }
 
-/// The objects of a page. Clones share them.
+/// The objects in one page of a list. Cloning this does not copy the objects.
 #[derive(Clone)]
 pub(super) enum PageEntries {
     /// A range of a cached list, without copying.
@@ -110,7 +110,7 @@ impl Deref for PageEntries {
 }
 
 impl ResourceRequest<'_> {
-    /// The object that the request names.
+    /// Gets the object named in the request, converted to the requested version.
     pub(super) async fn entry(&self, freshness: Freshness) -> Result<ObjectEntry, Status> {
         let key = self.resource.key(&self.namespace, &self.name);
         let found = self.store.cache.get(&key, freshness).await;
@@ -137,7 +137,8 @@ impl ResourceRequest<'_> {
         object: &Object,
         accepted: Accepted,
     ) -> Result<HandlerReply, Status> {
-        // A subresource also shows the stored fields that a read of the main resource hides.
+        // Some kinds hide stored fields when the main resource is read. A subresource's response
+        // includes those fields.
         let whole =
             if self.subresource.is_none() { None } else { object.undecorated(&self.resource) };
         let whole = whole.map(|value| Object::unstored(value, self.resource.layout));
@@ -277,14 +278,15 @@ impl ResourceRequest<'_> {
         if filter.values.is_empty() || list.entries.len() < page_size(options) {
             return Ok(list);
         }
-        // A full page gets a continue token if any object follows it, even one that does not match.
-        // The index cannot tell that, so all objects of the namespace are candidates.
+        // The page may be full. It then needs a continue token if any object comes after it, even
+        // an object that does not match the selectors. The filtered list cannot show that, so list
+        // the whole namespace instead.
         let prefix = self.resource.key_prefix_in(&self.namespace);
         cache.list_matching(&Filter { prefix, values: Vec::new() }, freshness).await
     }
 
-    /// The part of the list that the options ask for, in the state that `continue`,
-    /// `resourceVersion` and `resourceVersionMatch` select.
+    /// Reads one page of the list. The options `continue`, `resourceVersion` and
+    /// `resourceVersionMatch` determine the revision to read at.
     pub(super) async fn page(&self, options: &ListOptions) -> Result<ListPage, Status> {
         let version = options.resource_version.as_str();
         if !options.continue_token.is_empty() {
@@ -330,7 +332,7 @@ impl ResourceRequest<'_> {
         }
     }
 
-    /// The page that a continue token names.
+    /// Reads the next page of a list, starting at a continue token.
     async fn continued_page(
         &self,
         token: ContinueToken,
@@ -359,8 +361,9 @@ impl ResourceRequest<'_> {
     }
 }
 
-/// If the revision of a continued list is compacted, the 410 carries a new token, with which the
-/// client can go on from the same key in the current state.
+/// Converts a list's read error to a Status. If the revision in the continue token has been
+/// compacted, the 410 includes a new token. The client can use it to resume from the same key at
+/// the latest revision.
 fn list_failure(error: &ReadError, start: Option<&str>) -> Status {
     let (ReadError::TooOld { .. }, Some(start)) = (error, start) else {
         return errors::read(error);
@@ -380,7 +383,7 @@ fn is_unfiltered(options: &ListOptions) -> bool {
     options.labels.is_empty() && options.fields.is_empty() && options.shards.is_none()
 }
 
-/// The most objects that a page may have.
+/// The maximum number of objects in a page.
 fn page_size(options: &ListOptions) -> usize {
     options.limit.unwrap_or(usize::MAX)
 }

@@ -28,7 +28,7 @@ pub(crate) enum RequestRoute {
     Other,
 }
 
-/// The target of a resource path.
+/// What a resource path refers to: stored objects, a review or a ComponentStatus.
 #[derive(Debug)]
 pub(crate) enum ResourceRoute {
     /// Stored objects.
@@ -94,7 +94,7 @@ impl ResourceRoute {
     }
 }
 
-/// Whether the group has resources that no CRD defines.
+/// Whether the API group contains any built-in resources.
 fn is_built_in_group(resources: &Resources, group: &str) -> bool {
     ReviewKind::has_group(group) || resources.is_typed_group(group)
 }

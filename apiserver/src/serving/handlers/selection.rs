@@ -21,7 +21,7 @@ const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
 impl ResourceRequest<'_> {
-    /// Rejects the selectors that cannot be honoured, and adds the shard selector to the options.
+    /// Validates the field selector, and parses the `shardSelector` parameter into `options`.
     pub(super) async fn complete_selectors(&self, options: &mut ListOptions) -> Result<(), Status> {
         self.check_field_selector(options)?;
         let text = self.request.query.text("shardSelector");
@@ -54,8 +54,8 @@ impl ResourceRequest<'_> {
         is_shown.then(|| shards.as_str().to_owned())
     }
 
-    /// Rejects a field selector that the resource does not support, or that does not require the
-    /// name in the path.
+    /// Rejects a field selector that the resource does not support. If the path names an object, a
+    /// non-empty selector must also select that same `metadata.name`.
     fn check_field_selector(&self, options: &ListOptions) -> Result<(), Status> {
         check_supported(options, &self.resource)?;
         let ListOptions { fields, .. } = options;
@@ -65,8 +65,8 @@ impl ResourceRequest<'_> {
         Err(Status::bad_request("fieldSelector metadata.name doesn't match requested name"))
     }
 
-    /// The watch cache filter for the path and selectors. It may match more objects than they do,
-    /// but never fewer.
+    /// Builds the filter that the watch cache uses to narrow down the objects. It is only a
+    /// pre-filter: it can let through objects that the path and selectors do not match.
     pub(super) fn filter(&self, options: &ListOptions) -> Filter {
         let name = Some(self.name.as_str()).filter(|name| !name.is_empty());
         let name = name.or_else(|| options.fields.required(NAME));
@@ -100,13 +100,15 @@ impl ResourceRequest<'_> {
         filter
     }
 
-    /// Whether a name identifies one object, which is not so in a request across all namespaces.
+    /// Whether a name is enough to identify an object. It is not when a request spans all
+    /// namespaces.
     pub(super) fn names_are_unique(&self) -> bool {
         !self.resource.described.namespaced || !self.namespace.is_empty()
     }
 }
 
-/// The most fields and labels that the cache compares under its lock. [`selects`] checks the rest.
+/// The maximum number of field and label values in a cache filter, which is evaluated under the
+/// cache's lock. [`selects`] checks the remaining conditions later.
 const VALUES_MAX: Tunable = Tunable::new(4);
 
 fn field(name: &str, value: &str) -> (Attribute, String) {

@@ -27,8 +27,9 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
     context.check_name(&object)?;
     call.check_name()?;
-    // Decoding normalises quantities, such as `0.5` to `500m`. Inside atomic lists,
-    // kube-apiserver's managedFields compare them as they were sent.
+    // Decoding normalises quantities, such as `0.5` to `500m`. But when kube-apiserver computes
+    // managedFields, it compares quantities in atomic lists by their original spelling, so keep
+    // that spelling too.
     let mut as_sent = None;
     if call.resource.is_typed() {
         as_sent =
@@ -110,8 +111,8 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
         let uid_before =
             context.store.cache.peek(&key).map(|entry| entry.object.metadata.uid.clone());
         let updated = context.update(&propose).await;
-        // NotFound can also be about another object, such as the namespace or a binding's role. So
-        // `live` must confirm that this one is gone, or that another client has created it again.
+        // A NotFound error can also refer to another object, such as the namespace or a
+        // RoleBinding's role. So retry only if the object itself was deleted or recreated.
         let is_new = |live: ObjectEntry| Some(&live.object.metadata.uid) != uid_before.as_ref();
         let was_deleted_meanwhile = create.is_some()
             && matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }))

@@ -1,12 +1,12 @@
 //! Detects when this replica is out of sync with the shared etcd (a *stall*), and decides which
 //! requests it may still serve then.
 //!
-//! Roles, bindings, service accounts and bootstrap tokens are read from the caches. A replica that
-//! misses changes cannot know that another one has revoked them.
+//! Roles, bindings, service accounts and bootstrap tokens are read from the caches. So a replica
+//! that misses changes could grant access that has been revoked through another replica.
 //!
 //! During a stall, unknown credentials get 503 instead of 401, because their service account may be
-//! new. A replica that lacks an encryption key serves neither objects nor metrics, even to
-//! `system:masters`.
+//! new. A replica that lacks an encryption key serves no objects, even to `system:masters`, and
+//! serves metrics only to `system:masters`.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, SystemTime};
@@ -26,16 +26,17 @@ use tokio::time::Instant;
 /// The time between status polls while the replica is in sync. A failure of the storage backend
 /// triggers a poll at once.
 const HEALTHY_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The time between polls during a stall, and while the caches are behind.
+/// The time between status polls while the replica is out of sync or its caches are catching up.
 const STALLED_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a watch continues after a stall begins. After a restore of etcd, this lets the cache
-/// end the watch with a 410 first.
+/// How long a watch stays open after the replica falls out of sync. If etcd was restored from a
+/// backup, this gives the cache time to end the watch with a 410 instead.
 const WATCH_GRACE: Duration = Duration::from_millis(100);
 /// How long the watch caches may lag behind the storage backend before the replica counts as out of
 /// sync.
 const LAG_MAX: Duration = Duration::from_secs(5);
-/// How many healthy polls end a stall: one learns the store's revision, one sees the caches reach
-/// it, and one gives the authorizers time to apply the changes.
+/// The number of successful polls after which the replica counts as in sync again. The first reads
+/// etcd's revision, the second confirms that the caches have reached it, and the third gives the
+/// authorizers time to apply the changes.
 const CURRENT_POLLS_MIN: u32 = 3;
 /// The paths, with their subpaths, that are served even while the replica is out of sync. They
 /// reveal no stored data, and load balancers need them.
@@ -52,7 +53,9 @@ enum ReplicaStall {
 }
 
 impl ReplicaStall {
-    /// The stall that the backend reports, if any. `raw` is `backend` without its encryption.
+    /// Returns the failure that the storage backend reports, if any. `raw` is the same backend
+    /// below the encryption layer, so a failure that only `backend` reports is a decryption
+    /// failure.
     fn of(raw: &dyn Backend, backend: &dyn Backend) -> Option<Self> {
         // `raw` is asked before and after `backend`. An outage that begins or ends in between would
         // otherwise look like a decryption failure.
@@ -66,8 +69,8 @@ impl ReplicaStall {
         why
     }
 
-    /// `system:masters` may read from a replica that is behind, because its rights depend on no
-    /// stored object.
+    /// Whether `user` may still access objects. Only `system:masters` may, because its permissions
+    /// do not depend on cached RBAC objects. Nobody may after a decryption failure.
     fn allows_reads_by(&self, user: &User) -> bool {
         matches!(self, Self::Behind(_)) && user.is_in(MASTERS_GROUP)
     }
@@ -77,7 +80,8 @@ impl ReplicaStall {
             return self.allows_reads_by(user) && !REVIEW_GROUPS.contains(&&*request.api_group);
         }
         let root = request.path.split('/').nth(1).unwrap_or_default();
-        // Monitoring must see an outage of etcd, and the metrics hold no objects.
+        // Metrics stay available, so that monitoring can see the etcd outage. They contain no
+        // object data.
         let is_scrape_in_outage = root == "metrics" && matches!(self, Self::Behind(_));
         user.is_in(MASTERS_GROUP) || ALWAYS_SERVED.contains(&root) || is_scrape_in_outage
     }
@@ -87,13 +91,14 @@ impl ReplicaStall {
 #[derive(Debug)]
 struct PollResult {
     stall: Option<ReplicaStall>,
-    /// Wall time, because the monotonic clock stops while a machine sleeps.
+    /// When the poll ran. This is wall-clock time, because the monotonic clock stops while the
+    /// machine is suspended.
     at: SystemTime,
 }
 
 impl PollResult {
-    /// Returns a stall if the last poll was more than `LAG_MAX` ago. The process was then probably
-    /// suspended, and has missed changes without seeing an error.
+    /// Reports the replica as out of sync if the last poll was more than `LAG_MAX` ago. The process
+    /// was then probably suspended, and may have missed changes without seeing an error.
     fn stall_if_paused(&self, now: SystemTime) -> Option<ReplicaStall> {
         let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
         was_paused
@@ -107,8 +112,9 @@ impl PollResult {
 pub(crate) struct ReplicaSync(OnceLock<watch::Receiver<PollResult>>);
 
 impl ReplicaSync {
-    /// Spawns a task that polls a shared backend's status until the backend is dropped. `followed`
-    /// is the `ObjectStore` of any resource; its cache shows how far the watch caches have come.
+    /// Spawns a task that polls a shared backend's status until the backend is dropped.
+    /// `sample_store` can belong to any resource: it is used only to read the revision that the
+    /// watch caches have reached.
     pub(crate) fn observe(
         &self,
         raw: &Arc<dyn Backend>,
@@ -166,7 +172,8 @@ impl ReplicaSync {
         self.stall().map(|stall| stall.reason().to_owned())
     }
 
-    /// Rejects a request whose response or permission may be out of date.
+    /// Rejects the request if this replica is out of sync with etcd and could serve or authorize it
+    /// from stale data.
     pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {
         const REFUSAL: &str = "this replica does not follow the store's changes";
         let Some(stall) = self.stall() else { return Ok(()) };
@@ -176,13 +183,14 @@ impl ReplicaSync {
         let message = if user.is_in(MASTERS_GROUP) {
             format!("{REFUSAL}: {}", stall.reason())
         } else {
-            // Other users do not get the cause, because it names objects and addresses.
+            // Hide the cause from other users, because it can contain object names and addresses.
             REFUSAL.to_owned()
         };
         Err(registry::errors::outage(message))
     }
 
-    /// Returns when a watch of this user must end, so that its client turns to another replica.
+    /// Waits until the replica is out of sync and may no longer serve this user's watches. The
+    /// caller then ends the watch, so that the client reconnects to another replica.
     pub(crate) async fn until_watch_must_end(&self, user: &User) {
         let ends = |polled: &PollResult| {
             polled.stall.as_ref().is_some_and(|stall| !stall.allows_reads_by(user))
@@ -195,7 +203,7 @@ impl ReplicaSync {
     }
 }
 
-/// Decides from periodic samples when a stall begins and ends.
+/// Decides from periodic samples whether the replica is in sync with etcd.
 struct StallDetector {
     stall: Option<ReplicaStall>,
     /// The revision that the caches must reach next, and the time at which the wait for it began.

@@ -1,4 +1,4 @@
-//! `/metrics/slis`: the results of the health checks that clients requested.
+//! Serves `/metrics/slis`, which reports the results of past health checks as metrics.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

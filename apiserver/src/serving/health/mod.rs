@@ -21,7 +21,8 @@ const CHECKS: &str = include_str!("health_checks.txt");
 
 /// The check that passes once the flow control configuration has been read.
 const CONSUMER_CHECK: &str = "poststarthook/priority-and-fairness-config-consumer";
-/// The check of the Priority and Fairness filter, and its replacement when that is disabled.
+/// The name of the Priority and Fairness filter's health check. The next constant is used instead
+/// if that feature is disabled.
 const FILTER_CHECK: &str = "poststarthook/priority-and-fairness-filter";
 const MAX_IN_FLIGHT_CHECK: &str = "poststarthook/max-in-flight-filter";
 
@@ -44,7 +45,8 @@ impl HealthEndpoint {
         }
     }
 
-    /// The names of its checks, with or without API Priority and Fairness.
+    /// Returns the names of this endpoint's checks, which depend on whether API Priority and
+    /// Fairness is enabled.
     pub(crate) fn checks(
         self,
         priority_and_fairness: bool,

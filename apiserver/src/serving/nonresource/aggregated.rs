@@ -36,7 +36,8 @@ use crate::telemetry::audit::AwaitedStep;
 /// The timeout for an aggregated server's discovery document. It is short, because clients read all
 /// such documents before their first request.
 const DISCOVERY_MAX: Duration = Duration::from_secs(5);
-/// How often a webhook call polls for the first availability check of its aggregated server.
+/// The polling interval while a webhook call waits for an aggregated server's first availability
+/// check.
 const FIRST_CHECK_POLL: Duration = Duration::from_millis(10);
 
 /// The APIGroupList for `/apis`, including the groups of aggregated API servers.
@@ -147,7 +148,7 @@ pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
     server.aggregator.listing().add_to_openapi(index);
 }
 
-/// The name of the APIService that hands this path to another server.
+/// If an aggregated API server serves this path, returns the name of its APIService.
 pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
     match path.strip_prefix("/openapi/v3/") {
         Some(key) if key.split('/').count() == 3 => api_service_for_prefix(server, key),
@@ -163,9 +164,9 @@ fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
     serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
-/// Returns the aggregated server of an APIService. If the stored APIService is `Available`, this
-/// first waits for an availability check that is newer than this server's start and than the
-/// APIService's last change.
+/// Returns the aggregated server behind an APIService. A stored `Available` condition may be stale,
+/// so in that case this first waits until availability has been checked since startup and since the
+/// APIService last changed.
 async fn remote_after_availability_check(
     server: &Server,
     api_service: &str,

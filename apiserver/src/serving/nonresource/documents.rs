@@ -65,8 +65,8 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
         .into()
 }
 
-/// The response with an aggregated discovery document. If `own` gives a document cache and a path,
-/// the encoded body is cached there.
+/// Builds the response for an aggregated discovery document. If `cache` is given, the encoded body
+/// is cached there under the given path.
 pub(super) async fn aggregated(
     document: &Aggregated,
     own: Option<(&Documents, &str)>,
@@ -103,7 +103,7 @@ pub(super) async fn aggregated(
     HandlerReply::Raw(Box::new(response))
 }
 
-/// `/`: the paths that are served.
+/// Builds the document served at `/`, which lists the available paths.
 pub(super) fn root(documents: &Documents, health: &HealthChecks) -> Value {
     let mut paths: Vec<String> = [
         "/.well-known/openid-configuration",
@@ -146,6 +146,7 @@ pub(super) fn raw_response(code: u16, content_type: &'static str, body: Bytes) -
     response
 }
 
+/// Inserts a header, unless `value` is not a valid header value.
 pub(super) fn insert(headers: &mut http::HeaderMap, name: HeaderName, value: &str) {
     if let Ok(value) = HeaderValue::from_str(value) {
         headers.insert(name, value);

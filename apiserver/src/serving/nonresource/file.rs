@@ -24,7 +24,7 @@ pub(super) struct StaticDocument {
     modified: Timestamp,
 }
 
-/// What a request's conditional and `Range` headers select.
+/// Which part of a document to send, according to the request's conditional and `Range` headers.
 #[derive(Debug, PartialEq, Eq)]
 enum RequestedContent {
     Whole,

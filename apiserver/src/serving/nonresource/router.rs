@@ -69,7 +69,7 @@ fn with_health(router: Router, endpoint: HealthEndpoint) -> Router {
     router.route(&format!("/{name}"), check.clone()).route(&format!("/{name}/{{*check}}"), check)
 }
 
-/// One request on its way through the router.
+/// The state shared with an axum handler: the request, and a slot for the handler's result.
 struct NonResourceRequest {
     server: Arc<Server>,
     request: AuthorizedRequest,
@@ -115,8 +115,9 @@ pub(crate) async fn serve(
     call.result.lock().take().unwrap_or_else(|| Ok(HandlerReply::not_found()))
 }
 
-/// The URI to route on, made from the decoded path that was authorized: axum matches the path as
-/// sent, and would not take `/%76ersion` for `/version`. `None` for a target such as `*`.
+/// Builds the URI for axum to route on from the decoded path, so that routing and authorization see
+/// the same path. axum does not decode paths, so `/%76ersion` would not match `/version`. Returns
+/// `None` if the path has no leading slash, such as `*`.
 fn routed_uri(path: &str) -> Option<Uri> {
     let trimmed = path.trim_end_matches('/');
     let path = if SLASH_TOLERANT.contains(&trimmed) { trimmed } else { path };
@@ -127,7 +128,8 @@ fn routed_uri(path: &str) -> Option<Uri> {
     utf8_percent_encode(path, ESCAPED).to_string().parse().ok()
 }
 
-/// The decoded path after its first `segments` segments: what a route's wildcard stands for.
+/// Returns the decoded path without its first `segments` segments. This is the part that a route's
+/// wildcard matches.
 fn path_after_segments(request: &AuthorizedRequest, segments: usize) -> &str {
     request.info.path.splitn(segments + 2, '/').nth(segments + 1).unwrap_or_default()
 }

@@ -14,15 +14,16 @@ use registry::internal::work::{self, CpuCost};
 use super::RequestContext;
 use crate::connections::IncomingBody;
 
-/// The largest body of a request.
+/// The maximum size of a request body.
 pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 
-/// A body that was not read yet.
+/// A request body that has not been read yet.
 pub struct RequestBody {
     incoming: CheckedBody<IncomingBody>,
     record: Arc<RequestContext>,
     format: BodyFormat,
-    /// Where the whole body is kept, if its request may be repeated.
+    /// Keeps the body after it is read, so that the request can be retried. `None` if no retry is
+    /// possible.
     shared: Option<Arc<OnceLock<Bytes>>>,
 }
 

@@ -1,5 +1,6 @@
-//! A request on its way through the server. Each phase is a type of its own, made only from the
-//! one before it, so that the order of the phases is checked by the compiler.
+//! The types that represent a request as it moves through the filter chain. Each phase has its own
+//! type, which is built from the previous phase's type, so the compiler enforces the order of the
+//! filters.
 
 mod authorization;
 mod body;
@@ -43,7 +44,7 @@ pub use self::{
     RequestContext as Record, RequestWithDeadline as Bounded, RequestWithDeadline as WithDeadline,
 };
 
-/// A request as it came in.
+/// A newly received request, before any filter has run.
 pub struct ReceivedRequest {
     /// The request context, for the response, logs and metrics.
     pub record: Arc<RequestContext>,
@@ -74,7 +75,7 @@ impl ReceivedRequest {
         Self { record, connection, parts: Box::new(parts), query, body, at }
     }
 
-    /// The request as the audit log sees it.
+    /// Returns the request attributes that the audit log records.
     pub(crate) fn audited<'a>(&'a self, info: &'a RequestInfo) -> AuditedRequest<'a> {
         AuditedRequest {
             notes: &self.record.audit,
@@ -95,7 +96,7 @@ pub struct RequestWithDeadline {
     pub(crate) deadline: Option<Instant>,
 }
 
-/// A request whose user is known; after impersonation, the impersonated user.
+/// A request whose user is known. The impersonation filter may later replace that user.
 pub struct AuthenticatedRequest {
     pub(crate) request: RequestWithDeadline,
     pub(crate) user: Arc<User>,
@@ -111,7 +112,8 @@ impl SeatedRequest {
     }
 }
 
-/// A request that holds its seats and that the authorizer has allowed. Handlers take nothing else.
+/// A request that has passed flow control and authorization. Handlers accept only this type, so
+/// they cannot run for an unauthorized request.
 pub struct AuthorizedRequest {
     /// The request context.
     pub record: Arc<RequestContext>,
@@ -163,7 +165,7 @@ impl AuthorizedRequest {
         if manager.is_empty() { "unknown".to_owned() } else { manager }
     }
 
-    /// How long the request may still take.
+    /// The time left until the request's deadline, or `None` if it has no deadline.
     #[must_use]
     pub fn remaining(&self) -> Option<Duration> {
         self.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()))

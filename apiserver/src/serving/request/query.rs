@@ -1,4 +1,4 @@
-//! The query of a URL, and its limit.
+//! Limits the number of query parameters in a request URL.
 
 pub use api::internal::Query;
 pub use api::strconv::{parse_int, parse_uint};

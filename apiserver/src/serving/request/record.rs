@@ -21,7 +21,7 @@ use codec::accept::{self, Accepted};
 /// The maximum length of a client's `Audit-ID`, which the response echoes. A longer ID is replaced
 /// by a generated one.
 const AUDIT_ID_BYTES_MAX: usize = 1024;
-/// The limit on the total size of warnings; above it, each is truncated.
+/// If a response's warnings exceed this total size, each warning is truncated.
 const WARNINGS_BYTES_MAX: usize = 4096;
 const CUT_WARNING_BYTES: usize = 256;
 
@@ -38,9 +38,10 @@ pub struct RequestContext {
     pub user: OnceLock<Arc<User>>,
     /// The body size, once it is read.
     pub body_bytes: OnceLock<usize>,
-    /// The metric labels; a response without them is not counted.
+    /// The request's metric labels. If they are never set, the request is left out of the metrics.
     pub endpoint: OnceLock<Arc<Endpoint>>,
-    /// The metrics guard of a watch, until it moves into the response body.
+    /// The guard that records a watch in the metrics. It is stored here until the response body
+    /// takes ownership of it.
     pub watching: Mutex<Option<Watching>>,
     /// The data for the request's audit events.
     pub audit: Arc<Notes>,
@@ -125,7 +126,8 @@ impl RequestContext {
         }
     }
 
-    /// Adds an annotation to the request's audit events; the first value under a key stays.
+    /// Adds an annotation to the request's audit events. An existing value for the key is not
+    /// overwritten.
     pub fn annotate(&self, key: impl Into<String>, value: impl Into<String>) {
         self.audit.annotate(key, value);
     }
@@ -140,7 +142,8 @@ impl RequestContext {
         warnings.iter().map(header).collect()
     }
 
-    /// The representation for error responses; indented JSON if the client accepts none.
+    /// Returns the format for error responses. Falls back to indented JSON if the `Accept` header
+    /// names no supported media type.
     #[must_use]
     pub fn accepted_for_errors(&self) -> Accepted {
         let otherwise = Accepted { pretty: true, ..Accepted::JSON };

@@ -20,7 +20,7 @@ use crate::connections::classified_headers::ClassifiedHeaders;
 pub struct FlowControlOutcome {
     /// The request's FlowSchema and priority level.
     pub classification: Classification,
-    /// The initial response headers, which report the classification.
+    /// Prebuilt response headers that identify the FlowSchema and the priority level.
     pub headers: Arc<ClassifiedHeaders>,
     /// Its estimated work.
     pub work: WorkEstimate,
@@ -48,6 +48,7 @@ pub(crate) struct SeatsWhileSending {
 }
 
 impl HeldSeats {
+    /// Keeps the seats until the returned guard is dropped, but no longer than `deadline`.
     pub(crate) fn sending_until(self, deadline: tokio::time::Instant) -> SeatsWhileSending {
         let seats = Arc::new(Mutex::new(self));
         let held = Arc::downgrade(&seats);

@@ -1,4 +1,4 @@
-//! A copy of a request, with which the server can repeat a write.
+//! Keeps a copy of a request, so that the server can retry a write.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ impl ReplayableRequest {
         &self.request
     }
 
-    /// The request for another attempt, without the last attempt's warnings. `None` if the last
-    /// attempt dropped the body without reading it.
+    /// Returns the request for a retry, and discards the warnings that the failed attempt added.
+    /// Returns `None` if that attempt dropped the body without reading it.
     pub(crate) fn rewind(self) -> Option<AuthorizedRequest> {
         self.request.body.buffered_content()?;
         self.request.record.warnings.lock().truncate(self.warnings);

@@ -1,4 +1,4 @@
-//! Extracts from a handler's result what the audit log records of the response.
+//! Extracts the response data for the audit log from a handler's result.
 
 use super::{HandlerReply, RequestFailure};
 use crate::telemetry::audit::{Ending, Level, Notes};

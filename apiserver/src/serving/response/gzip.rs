@@ -20,8 +20,9 @@ const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
 /// The body is processed in pieces of this size. A piece must fit into one uncompressed deflate
 /// block, which holds less than 64 KiB.
 const PIECE_BYTES: Tunable = Tunable::new(16 * 1024).at_least(4096);
-/// Compression pauses after this many pieces in a row have shrunk by less than a tenth. The first
-/// two fill the encoder's window of 32 KiB, so only the third shows that nothing repeats within it.
+/// Compression is paused after this many consecutive pieces have shrunk by less than 10%. The first
+/// two pieces only fill deflate's 32 KiB window, so it takes a third to show that the data has no
+/// repetitions.
 const MISSES_BEFORE_PAUSE: usize = 3;
 /// How many pieces are sent uncompressed when compression first pauses. The number is small,
 /// because these pieces might have been compressible.
@@ -41,10 +42,10 @@ pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
 
 #[derive(Default)]
 pub(super) struct GzipEncoder {
-    /// Reset to `None` for uncompressed pieces. The encoder does not see those, so its
-    /// back-references across them would be wrong.
+    /// The current deflate encoder. It is discarded when a piece is sent uncompressed: the encoder
+    /// never sees that piece, so its back-references would have wrong offsets.
     deflate: Option<DeflateEncoder<Vec<u8>>>,
-    /// How many deflated pieces in a row have shrunk too little.
+    /// The number of consecutive pieces that compressed poorly.
     misses: usize,
     pieces_to_store: usize,
     checksum: Crc,

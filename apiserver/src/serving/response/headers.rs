@@ -1,4 +1,4 @@
-//! The headers of almost every response.
+//! Sets the headers that almost all responses share.
 
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue};

@@ -29,7 +29,7 @@ pub(crate) use streamed::{BodyDeadline, ChunkSource, UnfinishedBody, stream_if_l
 #[doc(hidden)]
 pub use self::{HandlerReply as Reply, RequestFailure as Failure};
 
-/// The size limit on each string in a filter's rejection.
+/// When a filter rejects a request, each string in the error is truncated to this length.
 const REJECTION_BYTES_MAX: usize = 4096;
 /// Larger bodies are compressed for clients that accept gzip.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
@@ -75,7 +75,7 @@ pub enum HandlerReply {
         /// Whether to send `X-Content-Type-Options: nosniff`.
         nosniff: bool,
     },
-    /// A response that is made elsewhere, such as a stream.
+    /// A complete HTTP response that the handler built itself, such as a stream.
     Raw(Box<Response<Body>>),
     /// The response to a protocol upgrade, sent without additional headers.
     Handshake(Box<Response<Body>>),
@@ -136,7 +136,7 @@ pub enum RequestFailure {
     TimedOut,
     /// The path is malformed. In kube-apiserver, Go's HTTP server rejects such requests.
     Malformed,
-    /// The server is shutting down, and the client should retry on another: a plain text 429.
+    /// A plain text 429 during shutdown, which tells the client to retry on another server.
     Elsewhere {
         /// When to try again.
         retry_after_seconds: u64,

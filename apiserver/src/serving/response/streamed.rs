@@ -1,4 +1,4 @@
-//! A large response that is sent as it is encoded, so that it is never in memory as a whole.
+//! Streams a large response while it is being encoded, so that the whole body is never in memory.
 
 use std::io;
 use std::pin::pin;
@@ -23,8 +23,8 @@ const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
 /// Extra capacity, so that the last object of a chunk seldom makes its buffer grow.
 const SPARE_BYTES: usize = 32 * 1024;
 
-/// Marks a response whose body is still being made. Its request keeps its seats until the body
-/// ends.
+/// Marks a response whose body is encoded while it is sent. The request keeps its flow control
+/// seats until the body ends.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UnfinishedBody;
 
@@ -74,8 +74,8 @@ pub(crate) async fn stream_if_large(
     let gzip = record.accepts_gzip().then(GzipEncoder::default);
     let sender = Box::new(ChunkSender { source, chunk: first, gzip, deadline: request.deadline });
     let state = (sender, Arc::clone(cpu), StreamJob::of(request));
-    // After an error or a panic the body gets no end mark, so the client sees that it is
-    // incomplete.
+    // An error or a panic aborts the body instead of ending it normally, so the client can tell
+    // that it is incomplete.
     let chunks = futures_util::stream::try_unfold(state, |(mut sender, cpu, job)| async move {
         let chunk = cpu.run_response(&job, pin!(sender.next())).await?;
         io::Result::Ok(chunk.map(|chunk| (chunk, (sender, cpu, job))))

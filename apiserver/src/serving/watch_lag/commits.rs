@@ -7,7 +7,8 @@ use settings::config::Lag;
 use storage::Revision;
 use tokio::time::Instant;
 
-/// Times are rounded up by at most this, which bounds the number of entries.
+/// The precision of the recorded commit times. Rounding them up lets nearby commits share one
+/// entry, which bounds memory use.
 const RESOLUTION: Duration = Duration::from_millis(1);
 
 /// The commit times of the revisions that are at most [`Lag::MAX`] old.
@@ -20,6 +21,7 @@ pub(super) struct CommitTimes {
 }
 
 impl CommitTimes {
+    /// Creates an empty history, in which revisions up to `old` need no delay.
     pub(super) fn after(old: Revision) -> Self {
         Self { old, recent: VecDeque::new() }
     }

@@ -40,7 +40,7 @@ pub(crate) struct WatchLag {
     unknown: Mutex<BTreeSet<String>>,
 }
 
-/// The lag of one resource.
+/// The `--watch-lag` delay for one resource.
 pub(crate) struct ResourceLag {
     resource: Arc<Resource>,
     length: Duration,
@@ -55,8 +55,8 @@ impl ResourceLag {
     /// Returns the time at which a change may be sent. If that is in the future, the delay is also
     /// recorded for `--record-writes`.
     pub(crate) fn schedule_delivery(&self, change: &Event<Object>) -> Instant {
-        // The watch may see the first owned object before the tracker's task does, so it checks
-        // too.
+        // Check the object's owner here too, because this watch may see the first owned object
+        // before the tracker's background task does.
         let owned = self
             .owned
             .as_ref()
@@ -116,9 +116,10 @@ impl WatchLag {
             while store.cache.wait_for(Revision(reached.0 + 1)).await.is_ok() {
                 reached = store.cache.progress();
                 following.commits.lock().record_commit(reached, Instant::now());
-                // Match the flag's resource names whenever the catalog changes, because a CRD may
-                // be gone again when the warnings are logged at shutdown. The write of a new CRD's
-                // status wakes this loop once the CRD is served.
+                // Check the resource names in `--watch-lag` after every catalog change. Checking
+                // only at shutdown would wrongly warn about a CRD that has been deleted by then. A
+                // new CRD is not missed, because its status update wakes this loop once it is
+                // served.
                 let now = following.catalog.now();
                 if served.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &now)) {
                     following.start_ownership_trackers(&now);
@@ -129,7 +130,7 @@ impl WatchLag {
         Some(lag)
     }
 
-    /// The lag of a resource's watches, if they have one.
+    /// Returns the delay for watches of the resource in `store`, or `None` if they are not delayed.
     pub(crate) fn delay_of(&self, store: &Arc<ObjectStore>) -> Option<ResourceLag> {
         let resource = &store.resource;
         let served = self.catalog.now();
@@ -149,14 +150,16 @@ impl WatchLag {
         })
     }
 
-    /// Tracks the owners of every resource from now on, because an owned object may be deleted
-    /// before the first watch begins.
+    /// Starts an ownership tracker for every served resource. Waiting for the first watch would
+    /// miss owned objects that were deleted before it.
     fn start_ownership_trackers(&self, served: &Served) {
         if let Some(ownerships) = &self.ownerships {
             served.stores.iter().for_each(|store| drop(ownerships.of(store)));
         }
     }
 
+    /// Removes the names that match a served resource from `unknown`, so that they cause no
+    /// warning.
     fn mark_served_names_known(&self, served: &Served) {
         let lagging = || served.resources.iter().filter(|resource| can_lag(resource));
         self.unknown
@@ -175,7 +178,8 @@ impl WatchLag {
     }
 }
 
-/// Watches of Faults never lag: Faults control the test, and their store has separate revisions.
+/// Whether `--watch-lag` can apply to the resource. Fault objects are exempt, because they control
+/// the test and have their own sequence of revisions.
 fn can_lag(resource: &Resource) -> bool {
     !(resource.is_typed() && resource.kind.group == rehearsal::GROUP)
 }

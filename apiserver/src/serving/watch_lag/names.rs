@@ -5,7 +5,8 @@ use std::time::Duration;
 use registry::resources::{Resource, Resources};
 use settings::config::{Lagging, Lags};
 
-/// The delay of the most specific item that matches the resource. Among equals, the last one wins.
+/// Returns the delay of the most specific `--watch-lag` entry that matches the resource. If several
+/// are equally specific, the last one wins.
 pub(super) fn delay(
     lags: &Lags,
     resource: &Resource,

@@ -59,6 +59,7 @@ pub(super) struct OwnershipTrackers {
 }
 
 impl OwnershipTrackers {
+    /// Creates an empty set of trackers. Their tasks run until `stop` is cancelled.
     pub(super) fn until(stop: CancellationToken) -> Self {
         Self { known: Mutex::default(), stop }
     }

@@ -1,4 +1,4 @@
-//! Lagging watches on a whole server, without sockets and with paused time.
+//! Tests `--watch-lag` against an in-process server, with tokio's clock paused.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 struct LaggingServer {
     ready: Ready,
     shutdown: Shutdown,
-    /// The origin of the tests' times, which are in tenths of a second.
+    /// Times in these tests are measured from this instant, in tenths of a second.
     start: Instant,
 }
 

@@ -56,8 +56,8 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
         object["deleteOptions"]["dryRun"] = json!(["All"]);
     }
     call.server.registry.admission.validate(&request, &object).await?;
-    // The eviction finishes even if the client leaves. Otherwise a pod could stay although its
-    // budget was charged or it was marked as a `DisruptionTarget`.
+    // Finish the eviction even if the client disconnects. Otherwise the pod could keep running
+    // after it was counted against its PodDisruptionBudget or marked as a `DisruptionTarget`.
     let _committing =
         if options.dry_run { None } else { Some(UncancellableWrite::begin(&*call.request.record)) };
     let evicted = charge_budget_and_delete_pod(&call, &options).await;
@@ -101,7 +101,8 @@ async fn charge_budget_and_delete_pod(
         let disruption = call.count_disruption(&pod, options.dry_run).await?;
         let is_counted = matches!(disruption, BudgetEffect::Counted(_));
         match call.delete_evicted(&entry, options, is_counted).await {
-            // Retry: the pod may have become ready, and so count against a budget.
+            // The pod has changed, so start over. It may now be ready, in which case its eviction
+            // counts against the PodDisruptionBudget.
             Err(status) if status.code == 409 && !is_counted && !has_conditions => {}
             Err(Status { code: 409, .. })
                 if options.resource_version.is_none()
@@ -122,14 +123,14 @@ async fn charge_budget_and_delete_pod(
     Err(Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED))
 }
 
-/// What an eviction means to the pod's disruption budget.
+/// How an eviction affects the pod's PodDisruptionBudget.
 enum BudgetEffect {
-    /// The pod is not running.
+    /// No budget is affected, because the pod is not running.
     None,
-    /// The pod is not ready, and the named budget allows its eviction without a charge.
+    /// The pod is not ready, and the named budget allows evicting it without using up a disruption.
     SparedBy(String),
-    /// One allowed disruption was deducted from the budget. Holds `None` if nothing was stored, for
-    /// example because the pod has no budget.
+    /// The eviction counts as a disruption. The value is `None` if no budget was updated, for
+    /// example because the pod has none.
     Counted(Option<Box<BudgetCharge>>),
 }
 

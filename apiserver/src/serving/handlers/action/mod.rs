@@ -59,7 +59,8 @@ impl SubresourceAction {
         }
     }
 
-    /// The media types of the response; `None` if a backend produces it.
+    /// Returns the media types that the response can have, or `None` if the response is proxied
+    /// from a backend.
     pub(super) fn response_media_types(self) -> Option<&'static [&'static str]> {
         match self {
             Self::Connect(_) => None,

@@ -151,8 +151,8 @@ async fn write(
     Err(conflict(&context))
 }
 
-/// Writes the replicas of `parent` for a simulated autoscaler. Fails with a conflict if the stored
-/// object has changed.
+/// Stores the replica count of `parent` through its `scale` subresource, on behalf of the simulated
+/// autoscaler. Fails with a conflict if the stored object has changed.
 pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<'_> {
     context.subresource = Subresource::SCALE;
     context.options.is_admitted = true;
@@ -186,7 +186,8 @@ fn conflict(context: &WriteContext<'_>) -> Status {
     Status::conflict(context.resource.group_resource(), context.name, errors::MODIFIED)
 }
 
-/// Validates the Scale of a built-in kind, even the metadata, which is not stored.
+/// Validates the Scale of a built-in kind. Its metadata is validated too, although it is not
+/// stored.
 fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(), Status> {
     if !context.resource.is_typed() {
         return Ok(());

@@ -26,6 +26,7 @@ use crate::serving::server::Server;
 /// thirty times as long.
 const CHUNK_LINES: Tunable = Tunable::new(256);
 
+/// Builds the response body that streams a simulated pod's log.
 pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Status> {
     let query = &call.request.query;
     let is_set = |option| query.flag(option) == Some(true);
@@ -100,18 +101,19 @@ struct SimulatedLog {
     /// The subscription to the pod's changes for `follow=true`. `None` if no more lines can come.
     changes: Option<Subscription<Object>>,
     text: String,
-    /// How many bytes of the text are sent or skipped.
+    /// The offset in `text` up to which the log has been sent or skipped.
     sent: usize,
     stamp: Option<String>,
     bytes_left: usize,
     since: Option<i64>,
-    /// If set, the log is empty, because the annotation counts as standard output.
+    /// Whether the client asked for stderr only. The log is then empty, because a simulated pod
+    /// writes only to stdout.
     wants_only_stderr: bool,
 }
 
 impl SimulatedLog {
-    /// Skips all unsent text if the request wants only stderr, or only lines newer than `written`,
-    /// the time of that text.
+    /// Skips the unsent log text if the request filters it out, by asking only for stderr or for
+    /// newer lines. `written` is the timestamp of that text.
     fn skip_filtered_text(&mut self, written: Timestamp) {
         if self.wants_only_stderr || self.since.is_some_and(|since| written.unix_seconds() < since)
         {

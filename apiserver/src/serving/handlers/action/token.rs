@@ -127,7 +127,8 @@ fn check_body_name(call: &ResourceRequest<'_>, request: &Value) -> Result<(), St
     Err(Status::invalid(KIND, &call.name, &aggregate, errors.causes()))
 }
 
-/// Rejects the UID of another service account, such as a deleted one with the same name.
+/// Rejects a TokenRequest whose UID differs from the service account's, for example because the
+/// account was deleted and recreated.
 fn check_given_uid(call: &ResourceRequest<'_>, request: &Value, uid: &str) -> Result<(), Status> {
     let given = metadata::text(request, "uid");
     if given.is_empty()
@@ -184,8 +185,9 @@ fn capped_lifetime(call: &ResourceRequest<'_>, asked: i64) -> i64 {
     most
 }
 
-/// Extends a pod's mounted token to a year, because old clients never reload it. The response keeps
-/// the short lifetime, so that kubelets still renew it.
+/// Extends the lifetime of a token that is mounted into a pod to one year, because old clients
+/// never reload it. The response still reports the short lifetime, so that the kubelet keeps
+/// renewing the token.
 fn extend_if_mounted(call: &ResourceRequest<'_>, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
     if call.server.settings.extends_tokens

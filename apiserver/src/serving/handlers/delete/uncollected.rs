@@ -1,4 +1,4 @@
-//! Warns of a deletion that waits for a garbage collector while none runs.
+//! Warns when a deletion cannot finish because no garbage collector is running.
 
 use controllers::Controller;
 use controllers::internal::{has_any_controller, has_controller_manager};

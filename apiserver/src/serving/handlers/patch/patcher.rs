@@ -49,7 +49,8 @@ impl ObjectPatcher<'_> {
             patch::managed::copy_without_managed_fields(live)
         };
         let Patched { value, mut problems } = self.apply_patch(target)?;
-        // The document is rendered only on an error, by applying the patch again.
+        // The error message quotes the patched document. Instead of keeping a copy, apply the patch
+        // again if an error occurs.
         let rejected = |why: String| decoding_error(&self.document_for_error(live), &why);
         let (object, mut further) = self.decode_patched(value).map_err(rejected)?;
         if self.patch_type == PatchType::Strategic && !further.is_empty() {

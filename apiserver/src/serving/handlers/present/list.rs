@@ -35,7 +35,7 @@ const ITEM_INDENT: &str = "\n    ";
 /// are sent.
 const KEPT_MESSAGE_BYTES_MAX: Tunable = Tunable::new(6 << 20);
 
-/// How the items are written.
+/// The output format of a list response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ListSyntax {
     Json,

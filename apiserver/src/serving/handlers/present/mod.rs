@@ -54,7 +54,7 @@ impl IncludeObject {
 pub(super) struct ResponseForm {
     pub(super) accepted: Accepted,
     pub(super) include_object: IncludeObject,
-    /// Ages in a Table are relative to this.
+    /// The current time, from which a Table's Age column is computed.
     pub(super) now: Timestamp,
     /// Whether the audit log records the response, which it always does in JSON.
     pub(super) is_audited: bool,
@@ -275,7 +275,8 @@ impl<'a> ObjectPresenter<'a> {
         parts::row_fields(object, self.resource).unwrap_or_else(|| object.value(self.resource))
     }
 
-    /// Appends the same as [`Self::row`], without parsing the whole object; `None` if it cannot.
+    /// Appends the object's Table row as JSON. This is a faster equivalent of [`Self::row`] that
+    /// avoids parsing the whole object. Returns `None` if the fast path does not apply.
     fn push_row(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
         let parts::TableRow { cells, conditions } =
             parts::row(object, self.resource, self.form.now)?;
@@ -298,8 +299,9 @@ impl<'a> ObjectPresenter<'a> {
         Some(())
     }
 
-    /// Appends the same as [`Self::partial_object_metadata`], without parsing the object; `None` if
-    /// it cannot.
+    /// Appends the object's PartialObjectMetadata as JSON. This is a faster equivalent of
+    /// [`Self::partial_object_metadata`] that avoids parsing the object. Returns `None` if the fast
+    /// path does not apply.
     fn push_partial_object_metadata(
         &self,
         object: &Object,
@@ -379,8 +381,8 @@ impl<'a> ObjectPresenter<'a> {
             Transform::None => text::to_vec(&value),
             Transform::Table(version) => {
                 let metadata = json!({ "resourceVersion": revision.to_string() });
-                // The metadata is sent regardless of `includeObject`, because clients look for its
-                // annotation.
+                // Send the metadata regardless of `includeObject`, because clients look there for
+                // the annotation that marks the end of the initial events.
                 let object = self.partial_object_metadata(&value, version);
                 let row = json!({
                     "cells": self.cells(&value),

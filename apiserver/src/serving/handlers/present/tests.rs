@@ -24,8 +24,8 @@ use super::*;
 use crate::connections::{LargeBody, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
 
-/// Strings for generated objects: values that affect Table cells, and a last word that needs JSON
-/// escaping.
+/// The words used for strings in generated objects. Most affect Table cells, and the last one needs
+/// JSON escaping.
 const WORDS: &str = "a b True False Ready Initialized PodScheduled SchedulingGated Always Running \
     Succeeded Failed Completed Complete Established InternalIP <&\"\u{2028}>";
 const TIMES: [&str; 2] = ["2026-01-02T03:04:05Z", "2025-06-07T08:09:10Z"];
@@ -49,7 +49,8 @@ impl ObjectGenerator {
 
     fn object(&mut self, type_def: &TypeDef, depth: usize) -> Value {
         let fields = type_def.fields.iter().filter_map(|field| {
-            // Deep fields are rarer, because some types are recursive.
+            // Make deeply nested fields less likely, so that generating a recursive type
+            // terminates.
             let is_present = self.random_below(8) > depth;
             is_present.then(|| (field.name.to_string(), self.value(&field.shape, depth + 1)))
         });

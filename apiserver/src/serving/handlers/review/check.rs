@@ -1,4 +1,4 @@
-//! Validates reviews.
+//! Validates review objects, such as TokenReviews and SubjectAccessReviews.
 
 use api::status::{GroupResource, Status};
 use features::{Change, Release};
@@ -31,7 +31,7 @@ pub(super) fn validate(
         }
     };
     if let Some(aggregate) = errors.aggregate() {
-        // kube-apiserver leaves the kind out.
+        // The kind is empty, to match kube-apiserver's error message.
         let group = GroupResource { group: review.group(), resource: "" };
         return Err(Status::invalid(group, "", &aggregate, errors.causes()));
     }

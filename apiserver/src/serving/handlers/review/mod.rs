@@ -274,7 +274,8 @@ async fn evaluate_review(
     object
 }
 
-/// Adds managedFields to a review. The client owns what it sent, except the status.
+/// Adds managedFields to a review. The client's field manager owns all fields in the request except
+/// `status`.
 fn with_managed_fields(
     review: &ReviewKind,
     mut question: Value,

@@ -1,4 +1,4 @@
-//! The changes on their way from the cache to one watch. With `--watch-lag` they wait here.
+//! The queue of changes from the watch cache to one watch. It also applies the `--watch-lag` delay.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,8 +21,8 @@ pub(super) struct ChangeQueue {
     held: Option<Box<DelayedChanges>>,
 }
 
-/// The changes that wait for their delay. They are taken out of the channel at once, because the
-/// cache ends a watch whose channel is full.
+/// Buffers changes until their `--watch-lag` delay has passed. They cannot wait in the channel,
+/// because the cache terminates a watch whose channel is full.
 struct DelayedChanges {
     delay: ResourceLag,
     /// Each change, with the time at which it is due.
@@ -31,8 +31,8 @@ struct DelayedChanges {
 }
 
 impl ChangeQueue {
-    /// With a `delay`, this moves the changes that are not due yet from `backlog` into its own
-    /// queue.
+    /// Creates the queue. If there is a `delay`, changes in `backlog` that must still be delayed
+    /// are moved into the queue.
     pub(super) fn new(
         channel: Receiver<ObjectChange>,
         backlog: &mut Vec<ObjectChange>,
@@ -75,12 +75,13 @@ impl ChangeQueue {
         Some(Revision(first.revision().0.saturating_sub(1)))
     }
 
-    /// The revision up to which this watch has been handed every change, so that a bookmark may
-    /// name it. `None` if changes are still waiting in the channel. `progress` is the cache's
-    /// revision, which the caller must read before this call.
+    /// Returns a revision that is safe to send in a bookmark, because the watch has received every
+    /// change up to it. Returns `None` if there is no such guarantee, for example while changes are
+    /// waiting in the channel. `progress` is the cache's revision, which the caller must read
+    /// before this call.
     pub(super) fn complete_up_to(&self, progress: Revision) -> Option<Revision> {
-        // If the cache has closed the channel, later changes were never put into it, so being empty
-        // proves nothing.
+        // An empty channel means that the watch has caught up only if the channel is still open. A
+        // closed channel no longer receives changes.
         let is_complete = self.channel.is_empty() && !self.channel.is_closed();
         self.revision_before_delayed().or(is_complete.then_some(progress))
     }
@@ -92,14 +93,14 @@ impl DelayedChanges {
         self.changes.push_back((self.delay.schedule_delivery(&change), change));
     }
 
-    /// Whether the queue has reached the limits of the cache's history. The two share their
-    /// objects, so within these limits the queue takes little extra memory.
+    /// Whether the queue has reached the same size limits as the cache's event history. Below those
+    /// limits the queue needs little extra memory, because it shares its objects with that history.
     fn is_full(&self) -> bool {
         self.changes.len() >= HISTORY_EVENTS_MAX || self.bytes >= HISTORY_BYTES_MAX
     }
 
-    /// The oldest change, if it is due. When the queue is full, that change goes out early, so that
-    /// none is lost.
+    /// Pops the oldest change if its delay has passed. If the queue is full, pops it early, so that
+    /// no change is lost.
     fn try_next(&mut self, channel: &mut Receiver<ObjectChange>) -> Option<ObjectChange> {
         while !self.is_full()
             && let Ok(change) = channel.try_recv()
@@ -126,8 +127,9 @@ impl DelayedChanges {
                 self.push(channel.recv().await?);
                 continue;
             };
-            // Held changes are still delivered after the channel has closed. If that was because
-            // the CRD is gone, the client has no other way to learn that its objects were deleted.
+            // Keep delivering delayed changes after the channel has closed. If it closed because
+            // the CRD was deleted, the client has no other way to learn that the objects were
+            // deleted.
             tokio::select! {
                 Some(change) = channel.recv() => self.push(change),
                 () = tokio::time::sleep_until(due) => {}

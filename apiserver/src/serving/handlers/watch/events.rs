@@ -86,8 +86,8 @@ impl WatchContext {
         }
     }
 
-    /// For a watch, an object is added when it starts to match the selectors, and deleted when it
-    /// stops.
+    /// Returns the event that this watch gets for a change, if any. An object is `ADDED` when it
+    /// starts to match the selectors, and `DELETED` when it stops matching.
     fn selected_event(&self, change: &Event<Object>) -> Option<PendingEvent> {
         let matched_before = change.previous.as_ref().filter(|entry| self.selects(&entry.object));
         let matches_now = change.kind == EventKind::Put && self.selects(&change.current.object);
@@ -143,7 +143,8 @@ impl WatchContext {
         ObjectPresenter { resource: &self.resource, form }
     }
 
-    /// Appends an object's event in the requested form, unless that cannot represent the object.
+    /// Appends a watch event for `object`. Appends nothing if the object cannot be encoded in the
+    /// format that the client requested.
     fn push_object(&mut self, event_type: &str, object: &Object, out: &mut Vec<u8>) {
         let presenter = self.presenter();
         // The protobuf message is cached on the object, so it is encoded only once for all watches.

@@ -1,4 +1,4 @@
-//! Injects Faults into a watch, between the steps of its stream.
+//! Injects the failures that Fault objects describe into a watch's event stream.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::connections::AbortResponse;
 use crate::serving::handlers::ResourceRequest;
 use crate::serving::request::{FAULT_ANNOTATION, caller};
 
-/// The time for sending earlier events before a connection reset, which discards unsent data.
+/// How long to wait before an injected connection reset. A reset discards unsent data, so earlier
+/// events need time to be flushed.
 const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault
@@ -64,7 +65,7 @@ pub(super) async fn next(
     }
 }
 
-/// Ends the watch with a 410 event, with a reset, or cleanly.
+/// Ends the watch as the Fault specifies: with a 410 event, a connection reset or a normal close.
 async fn end_with_fault(
     stream: &mut WatchStream,
     end: WatchEnd,

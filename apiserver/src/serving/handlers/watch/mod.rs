@@ -47,21 +47,22 @@ use crate::serving::response::HandlerReply;
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{WatchMetrics, selection_scope};
 
-/// How often a watch that wants bookmarks gets one.
+/// The interval between BOOKMARK events, for watches that request them.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
-/// Bookmarks that are due within this time go out together, as in kube-apiserver.
+/// Bookmark times are rounded to this granularity, so that many watches send their bookmarks
+/// together, as in kube-apiserver.
 const BOOKMARK_TICK: Duration = Duration::from_secs(1);
-/// How long before its end a watch gets a last bookmark.
+/// A watch sends a final bookmark this long before it times out.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 
 /// The resource version that a watch starts from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WatchStart {
-    /// From the newest state.
+    /// Start at the most recent revision (`resourceVersion` is unset).
     Latest,
-    /// From any state.
+    /// Start at any revision, even a stale one (`resourceVersion=0`).
     Any,
-    /// After a revision.
+    /// Start after the given revision.
     After(Revision),
 }
 
@@ -151,7 +152,7 @@ struct WatchContext {
     resource: Arc<Resource>,
     store: Arc<ObjectStore>,
     namespace: String,
-    /// Empty for all objects.
+    /// The name of the watched object, or empty when watching a collection.
     name: String,
     options: ListOptions,
     encoding: EventEncoding,
@@ -167,7 +168,7 @@ struct WatchContext {
     metrics: WatchMetrics,
     /// When the watch request arrived.
     received: Instant,
-    /// The label `scope` of the metric that times the initial events of a streaming list.
+    /// The value of the `scope` label in the metric for the duration of a streaming list.
     scope: &'static str,
     /// Counts this watch in flow control's work estimates until it is dropped.
     _registration: Option<WatchRegistration>,
@@ -179,7 +180,8 @@ impl WatchContext {
     fn new(call: &ResourceRequest<'_>, options: ListOptions, encoding: EventEncoding) -> Self {
         let lasts = match options.timeout_seconds {
             Some(seconds) => Duration::from_secs(seconds.into()),
-            // A random time from the minimum to twice that, so that watches do not all end at once.
+            // Pick a random timeout between one and two times the minimum, so that watches do not
+            // all end at once.
             None => call.server.min_request_timeout.mul_f64(1.0 + fastrand::f64()),
         };
         let counted = call.server.flow_control.register_watch(&call.request.info, &options.fields);
@@ -217,7 +219,8 @@ impl WatchContext {
     }
 }
 
-/// The Status of the error event that ends a watch whose revision the cache cannot serve.
+/// Builds the Status for the ERROR event that is sent if the cache cannot serve the requested
+/// revision.
 fn error_event_status(error: &ReadError) -> Status {
     match error {
         ReadError::TooOld { requested, oldest } => {

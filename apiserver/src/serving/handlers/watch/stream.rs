@@ -40,18 +40,19 @@ pub(super) struct WatchCursor {
     /// The revision up to which changes have been queued or skipped. It is never below the revision
     /// that the client requested, and bookmarks never report a lower one.
     pub(super) position: Revision,
-    /// How often the cache had dropped its history when the watch began. If that count changes, the
-    /// client must list again.
+    /// The cache's reset counter when the watch started. A reset discards the cache's event
+    /// history, so the client must list again if the counter changes.
     pub(super) resets: u64,
     pub(super) next_bookmark: Option<Instant>,
 }
 
 /// The phases of a watch, in order. A watch may skip the first two.
 enum WatchState {
-    /// The watch sends its initial events, and holds its seats for that.
+    /// The watch is sending its initial events, and holds its flow control seats until they are
+    /// sent.
     Initial { cursor: WatchCursor, _seats: SeatsWhileSending },
-    /// The watch sends changes. The alarm is reused between changes, because creating it takes
-    /// locks that all watches share.
+    /// The watch is streaming live changes. The `alarm` future is kept across changes, because
+    /// creating it takes locks that all watches contend for.
     Following { cursor: WatchCursor, alarm: BoxFuture<'static, WatchAlarm> },
     /// The watch ends once the pending events are sent.
     Ending,
@@ -63,9 +64,9 @@ impl WatchState {
     }
 }
 
-/// What causes a watch's next step.
+/// An input to the watch's state machine.
 pub(super) enum WatchInput {
-    /// Events wait to be sent.
+    /// There are queued events to send.
     Pending,
     Change(Arc<Event<Object>>),
     /// The cache ended the watch, because the client read too slowly or the resource's definition
@@ -76,14 +77,14 @@ pub(super) enum WatchInput {
     Alarm(WatchAlarm),
 }
 
-/// Whether pending events may share a chunk.
+/// Whether several pending events may be sent in one response chunk.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum EventBatching {
     Joined,
     OneByOne,
 }
 
-/// What a watch waits for besides changes.
+/// A timer or signal that wakes a watch even though no object has changed.
 pub(super) enum WatchAlarm {
     /// The watch has timed out, or this replica is out of sync with etcd.
     End,
@@ -94,7 +95,8 @@ pub(super) enum WatchAlarm {
 }
 
 impl WatchAlarm {
-    /// A future for whichever alarm comes first. `bookmark` is when the next bookmark is due.
+    /// Returns a future that resolves at the next timeout, bookmark or shutdown. `bookmark` is when
+    /// the next bookmark is due.
     fn next(watch: &WatchContext, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
         let server = Arc::clone(&watch.server);
         let user = Arc::clone(&watch.user);
@@ -126,7 +128,7 @@ pub(super) struct WatchStream {
     pub(super) watch: WatchContext,
     state: WatchState,
     pending: VecDeque<PendingEvent>,
-    /// The bytes sent since the watch last let other tasks use its thread.
+    /// The number of bytes sent since the watch last yielded to other tasks.
     bytes_in_a_row: usize,
 }
 
@@ -140,7 +142,8 @@ impl WatchStream {
         cursor: Option<WatchCursor>,
     ) -> Self {
         watch.metrics.begins_with(pending.len());
-        // A client that does not read its initial events loses the seats at this deadline.
+        // The seats are released at this deadline even if the client has not read its initial
+        // events.
         let deadline = watch.ends_at.min(Instant::now() + watch.server.request_timeout);
         let state = match cursor {
             Some(cursor) if pending.is_empty() => WatchState::following(&watch, cursor),
@@ -302,12 +305,14 @@ impl WatchStream {
         }
     }
 
-    /// Queues a bookmark unless changes are waiting, and sets the alarm for the next.
+    /// Queues a bookmark, unless changes are waiting to be sent first. Then schedules the next
+    /// bookmark.
     fn queue_bookmark(&mut self) {
         let WatchState::Following { cursor, alarm } = &mut self.state else { return };
         let now = Instant::now();
-        // The cache's revision is read before the channel is found empty. In the other order, a
-        // change could arrive in between, and the bookmark would overtake it.
+        // Read the cache's revision first, and only then check that the channel is empty. Otherwise
+        // a change could arrive in between, and the bookmark would cover a change that the client
+        // has not received.
         let progress = self.watch.store.cache.progress();
         if let Some(revision) = cursor.changes.complete_up_to(progress) {
             self.pending.push_back(PendingEvent::Bookmark(revision.max(cursor.position)));

@@ -1,4 +1,4 @@
-//! The beginning of a watch: it subscribes to the cache, and queues its initial events.
+//! Starts a watch: subscribes to the watch cache, and queues the initial events.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -21,8 +21,7 @@ use crate::connections::AbortResponse;
 use crate::serving::cpu::StreamJob;
 use crate::serving::request::seats::HeldSeats;
 
-/// The highest revision that a newly created storage backend can have reached by the time its watch
-/// caches start.
+/// An upper bound on the revision at which the watch caches start when the storage backend is new.
 const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
 
 impl WatchContext {
@@ -66,8 +65,8 @@ impl WatchContext {
         }))
     }
 
-    /// Waits until the cache is as fresh as the watch requires, and subscribes. Also returns the
-    /// cache's count of resets, by which the watch can later tell that the cache has dropped its
+    /// Waits until the cache is fresh enough for the watch, and subscribes to it. Also returns the
+    /// cache's reset counter, so that the watch can detect if the cache later discards its event
     /// history.
     async fn subscribe(
         &self,

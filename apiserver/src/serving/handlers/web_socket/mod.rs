@@ -1,4 +1,4 @@
-//! Watches over WebSockets, one message for each event.
+//! Serves watches over WebSockets. Each event is sent as one message.
 
 mod channel;
 mod handshake;

@@ -10,7 +10,7 @@ use super::{ConnectSubresource, ResourceRequest, backend_request};
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
-/// Each stream's name in the request's options, and its name in a kubelet's URL.
+/// Maps each stream's name in the exec or attach options to the kubelet's query parameter for it.
 const STREAMS: [(&str, &str); 4] =
     [("stdin", "input"), ("stdout", "output"), ("stderr", "error"), ("tty", "tty")];
 

@@ -21,7 +21,7 @@ use crate::serving::request::AuthorizedRequest;
 use crate::serving::request::query::Query;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
-/// How much of a kubelet's error is read.
+/// The maximum number of bytes to read from a kubelet's error response.
 const ERROR_BYTES_MAX: usize = 50_000;
 const BINARY: &str = "binary.k8s.io";
 const BASE64: &str = "base64.binary.k8s.io";

@@ -191,7 +191,8 @@ async fn options_after_admission(
     Ok(changed.unwrap_or(options))
 }
 
-/// Requires the verb `create`: a WebSocket begins with a GET, but can do all that a POST can.
+/// Checks that the user is authorized for the verb `create`. A WebSocket request is a GET, but it
+/// gives the same access to the pod as a POST, so `get` permission is not enough.
 async fn check_may_create(call: &ResourceRequest<'_>) -> Result<(), RequestFailure> {
     let AuthorizedRequest { user, info, .. } = &call.request;
     if info.verb == "create" {

@@ -25,7 +25,8 @@ pub(super) struct KubeletAddress {
 }
 
 impl KubeletAddress {
-    /// Fails for a node that does not exist or has no address of a preferred type.
+    /// Looks up the kubelet address of the named node. Fails if the node does not exist or has no
+    /// address of a preferred type.
     pub(super) fn find(call: &ResourceRequest<'_>, name: &str) -> Result<Self, Status> {
         let node = call.server.served().object("", "nodes", "", name);
         let node = node.ok_or_else(|| Status::not_found(NODES, name))?;
@@ -70,8 +71,8 @@ impl KubeletAddress {
             host: self.host,
             port,
             fallbacks: Vec::new(),
-            // Any address is allowed, as in kube-apiserver, because a kubelet may run on this host.
-            // The client does not choose the path.
+            // Allow any address, as kube-apiserver does, because a kubelet may run on this host.
+            // The risk is limited because the client cannot choose the request path.
             reach: Reach::Any,
             connect_max: flags.timeout.unwrap_or(CONNECT_MAX),
         })

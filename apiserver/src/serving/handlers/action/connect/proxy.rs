@@ -189,8 +189,8 @@ async fn pod_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     target.backend(call, address.text("ip"), port_of_pod(&pod, &target))
 }
 
-/// The port in the request, or else the first that a container declares, or else the scheme's
-/// default.
+/// Chooses the pod port to proxy to. The port in the URL takes precedence, then the first declared
+/// container port, then the scheme's default port.
 fn port_of_pod(pod: &Value, target: &ProxyTarget<'_>) -> Option<i64> {
     let containers = pod.member("spec").items("containers").iter();
     let mut ports = containers.flat_map(|container| container.items("ports"));
@@ -249,8 +249,8 @@ async fn service_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> 
     }
 }
 
-/// Whether an endpoint has the address of the pod that it names, in its own namespace. Whoever may
-/// write Endpoints could otherwise reach any host.
+/// Whether the endpoint's IP belongs to the pod in its `targetRef`, and that pod is in `namespace`.
+/// Without this check, anyone who can write Endpoints could proxy to any host.
 fn matches_target_pod_ip(
     endpoint: &Value,
     namespace: &str,

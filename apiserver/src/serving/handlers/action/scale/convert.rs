@@ -9,8 +9,8 @@ use registry::objects::metadata;
 use registry::resources::Resource;
 use serde_json::{Value, json};
 
-/// The sentinel for `spec.replicas` in a Scale whose custom resource lacks its replicas field. A
-/// missing count must not default to 0.
+/// The placeholder for a Scale's `spec.replicas` when the custom resource has no replicas field. It
+/// keeps a missing count from being mistaken for 0.
 const UNSET: i64 = i32::MIN as i64;
 
 /// Builds the object's current Scale, with managedFields, to which an update or patch is applied.
@@ -104,7 +104,7 @@ fn replicas_path(resource: &Resource, api_version: &str) -> Option<Path> {
     Some(Path::of_fields(&names))
 }
 
-/// The path of a custom resource's replicas field, if the object lacks it.
+/// If a custom resource lacks its replicas field, returns the path of that field.
 pub(super) fn missing_replicas_path(resource: &Resource, object: &Value) -> Option<String> {
     let path = &resource.strategy.scale()?.spec_replicas;
     path.get(object).is_none().then(|| format!(".{}", path.selector()))
@@ -114,7 +114,7 @@ pub(super) fn replicas(scale: &Value) -> i64 {
     scale["spec"]["replicas"].as_i64().unwrap_or(0)
 }
 
-/// A Scale's spec, which omits zero replicas.
+/// Builds a Scale's `spec`. The `replicas` field is omitted if it is 0.
 fn spec(replicas: i64) -> Value {
     if replicas == 0 { json!({}) } else { json!({ "replicas": replicas }) }
 }

@@ -55,7 +55,8 @@ impl<'a> FieldManager<'a> {
         let mut scale = scale.map_err(errors::apply)?;
         self.type_def.prune(&mut scale);
         let [old, new] = [live, &scale].map(managed::copy_without_managed_fields);
-        // A Scale omits zero replicas, so applying zero is always a change.
+        // Applying `replicas: 0` always counts as a change, because the live Scale omits the field
+        // when it is 0.
         if self.is_of_custom_resource && (old != new || applied["spec"]["replicas"] == 0) {
             return Err(conversion_error("failed to convert new object", applied));
         }
@@ -73,8 +74,8 @@ impl<'a> FieldManager<'a> {
     }
 }
 
-/// kube-apiserver's error for an apply to a custom resource's Scale, which it passes to a CRD
-/// converter that does not know that kind.
+/// Reproduces the error that kube-apiserver returns for a server-side apply to a custom resource's
+/// Scale. It passes the Scale to the CRD's converter, which does not know that kind.
 fn conversion_error(step: &str, scale: &Value) -> Status {
     let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(scale, field));
     Status::other(format!(

@@ -1,4 +1,4 @@
-//! A Scale as a Table.
+//! Renders a Scale as a Table.
 
 use api::status::Status;
 use codec::accept::{MetaVersion, Transform};
