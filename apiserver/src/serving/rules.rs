@@ -27,7 +27,7 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Returns the time at which a request stops waiting for rule changes and gets a 429. The wait uses
 /// at most half of the request's remaining time, because clients retry after a 429 but not after a
 /// timeout.
-pub(crate) fn end_of_wait(deadline: Option<Instant>) -> Instant {
+pub(crate) fn rule_wait_deadline(deadline: Option<Instant>) -> Instant {
     let now = Instant::now();
     now + deadline.map_or(WAIT_MAX, |deadline| WAIT_MAX.min((deadline - now) / 2))
 }
@@ -88,7 +88,7 @@ mod tests {
     async fn a_wait_ends_before_the_request_times_out() {
         let after = |seconds| Some(Instant::now() + Duration::from_secs(seconds));
         let waits = [None, after(600), after(4)]
-            .map(|deadline| (end_of_wait(deadline) - Instant::now()).as_secs());
+            .map(|deadline| (rule_wait_deadline(deadline) - Instant::now()).as_secs());
         assert_eq!(waits, [30, 30, 2]);
     }
 }

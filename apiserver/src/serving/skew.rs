@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kubelets_may_be_three_releases_older_and_the_controller_manager_one() {
+    fn allowed_skew_is_three_minor_versions_for_kubelets_and_one_for_the_controller_manager() {
         let node = User::new("system:node:a").with_groups([NODES_GROUP]);
         let manager = User::new("system:kube-controller-manager");
         let other = User::new("alice");

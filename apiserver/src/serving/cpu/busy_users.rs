@@ -17,11 +17,11 @@ use tokio::time::Instant;
 use super::UserLane;
 
 /// A poll of a request's future is charged to the user only if it takes at least this long.
-const SLOW_STEP_MIN: Duration = Duration::from_millis(1);
+const SLOW_POLL_MIN: Duration = Duration::from_millis(1);
 /// Each slow poll adds its CPU time, multiplied by this factor, to the user's CPU debt. The debt
 /// drains in real time, like a leaky bucket. So with a factor of 5, it grows only if the user takes
 /// more than 20% of a thread.
-const PAYOFF_FACTOR: u32 = 5;
+const DEBT_FACTOR: u32 = 5;
 /// A user whose CPU debt exceeds this is busy, and must queue for CPU time. About 20 ms of
 /// consecutive slow polls build up this much debt.
 const BUSY_DEBT_MIN: Duration = Duration::from_millis(100);
@@ -55,14 +55,14 @@ impl BusyUsers {
 
     /// Adds the CPU time of a slow poll to the user's debt.
     pub(super) fn charge_cpu_time(&self, lane: UserLane, cpu_time: Duration) {
-        if cpu_time < SLOW_STEP_MIN {
+        if cpu_time < SLOW_POLL_MIN {
             return;
         }
         let now = Instant::now();
         let mut debts = self.paid_off_at.lock();
         debts.retain(|_, paid_off| *paid_off > now);
         let paid_off = debts.entry(lane).or_insert(now);
-        *paid_off = (*paid_off + cpu_time * PAYOFF_FACTOR).min(now + DEBT_MAX);
+        *paid_off = (*paid_off + cpu_time * DEBT_FACTOR).min(now + DEBT_MAX);
         if *paid_off > now + BUSY_DEBT_MIN {
             self.are_any.store(true, Ordering::Relaxed);
         }
@@ -71,13 +71,13 @@ impl BusyUsers {
 
 /// The thread's total CPU time, sampled at the instant `at`.
 #[derive(Clone, Copy)]
-struct CpuClockReading {
+struct CpuClockSample {
     at: Instant,
     cpu_time: Duration,
 }
 
 thread_local! {
-    static LAST_READING: Cell<Option<CpuClockReading>> = const { Cell::new(None) };
+    static LAST_SAMPLE: Cell<Option<CpuClockSample>> = const { Cell::new(None) };
 }
 
 /// Measures the CPU time of one poll of a request's future. Elapsed time alone would blame a user
@@ -85,10 +85,10 @@ thread_local! {
 /// succession share one sample.
 pub(super) struct PollTimer {
     started: Instant,
-    before: CpuClockReading,
+    before: CpuClockSample,
 }
 
-/// The elapsed time and the CPU time of a poll that took at least `SLOW_STEP_MIN`.
+/// The elapsed time and the CPU time of a poll that took at least `SLOW_POLL_MIN`.
 pub(super) struct SlowPoll {
     pub(super) elapsed: Duration,
     /// A lower bound on the CPU time that the poll used.
@@ -98,17 +98,17 @@ pub(super) struct SlowPoll {
 impl PollTimer {
     pub(super) fn start() -> Self {
         let started = Instant::now();
-        let recent = LAST_READING.get().filter(|last| started - last.at < SLOW_STEP_MIN / 2);
+        let recent = LAST_SAMPLE.get().filter(|last| started - last.at < SLOW_POLL_MIN / 2);
         let before =
-            recent.unwrap_or_else(|| CpuClockReading { at: started, cpu_time: thread_cpu_time() });
-        LAST_READING.set(Some(before));
+            recent.unwrap_or_else(|| CpuClockSample { at: started, cpu_time: thread_cpu_time() });
+        LAST_SAMPLE.set(Some(before));
         Self { started, before }
     }
 
-    /// Returns the measured times, or `None` if the poll took less than `SLOW_STEP_MIN`.
+    /// Returns the measured times, or `None` if the poll took less than `SLOW_POLL_MIN`.
     pub(super) fn stop(self) -> Option<SlowPoll> {
         let elapsed = self.started.elapsed();
-        if elapsed < SLOW_STEP_MIN {
+        if elapsed < SLOW_POLL_MIN {
             return None;
         }
         let since_reading = thread_cpu_time().saturating_sub(self.before.cpu_time);

@@ -47,11 +47,11 @@ const STALL_MIN: Duration = Duration::from_millis(100);
 /// Decides when, and on which thread, requests do CPU-heavy work.
 pub(crate) struct CpuScheduler {
     /// The CPU permits for running filters and handlers.
-    request_turns: CpuPermitPool,
+    request_permits: CpuPermitPool,
     /// The CPU permits for encoding and compressing responses. This pool is separate because a list
     /// or watch briefly needs a permit for each chunk, and would otherwise wait behind a large
     /// write each time.
-    response_turns: CpuPermitPool,
+    response_permits: CpuPermitPool,
     busy_users: BusyUsers,
     stalls: StallCounter,
     stall_log: LogLimit,
@@ -61,8 +61,8 @@ impl CpuScheduler {
     pub(crate) fn new(stalls: StallCounter) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            request_turns: CpuPermitPool::new(cores.min(CORES_MAX.get())),
-            response_turns: CpuPermitPool::new(cores.min(CORES_MAX.get())),
+            request_permits: CpuPermitPool::new(cores.min(CORES_MAX.get())),
+            response_permits: CpuPermitPool::new(cores.min(CORES_MAX.get())),
             busy_users: BusyUsers::default(),
             stalls,
             stall_log: LogLimit::new(),
@@ -75,7 +75,7 @@ impl CpuScheduler {
         job: &'a impl CpuJob,
         future: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> {
-        self.run_with_permits(&self.request_turns, job, future)
+        self.run_with_permits(&self.request_permits, job, future)
     }
 
     /// Encodes a response, or the next chunk of its body.
@@ -84,7 +84,7 @@ impl CpuScheduler {
         job: &'a impl CpuJob,
         future: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> {
-        self.run_with_permits(&self.response_turns, job, future)
+        self.run_with_permits(&self.response_permits, job, future)
     }
 
     /// Polls `future` to completion, at first on the connection's thread. Once the future has
@@ -92,7 +92,7 @@ impl CpuScheduler {
     /// Dropping the returned future stops the work before its next poll.
     async fn run_with_permits<F: Future>(
         &self,
-        turns: &CpuPermitPool,
+        pool: &CpuPermitPool,
         job: &impl CpuJob,
         mut future: Pin<&mut F>,
     ) -> F::Output {
@@ -104,10 +104,10 @@ impl CpuScheduler {
             // A write that holds reservations, such as quota, blocks other writes, so it skips the
             // queue.
             let must_queue = is_long && !job.is_committing();
-            let mut turn = None;
+            let mut permit = None;
             if must_queue {
                 let lane = job.lane().unwrap_or_default();
-                turn = Some(Box::pin(turns.take(lane, progress, ticket.take())).await);
+                permit = Some(Box::pin(pool.take(lane, progress, ticket.take())).await);
             }
             ticket = None;
             let place = if is_long { RunsOn::Turn } else { RunsOn::Connection };
@@ -119,11 +119,11 @@ impl CpuScheduler {
                 if std::mem::replace(&mut has_polled, true) {
                     return Poll::Ready(None);
                 }
-                let timed_turn = turn.take().map(|turn| (turn, thread_cpu_time()));
+                let timed_permit = permit.take().map(|permit| (permit, thread_cpu_time()));
                 let (polled, step) =
                     self.poll_and_measure(job, place, needs_turns, future.as_mut(), context);
                 needs_turns = step.needs_turns;
-                if let Some((turn, before)) = timed_turn {
+                if let Some((permit, before)) = timed_permit {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
                     // Jobs marked `Begun` are scheduled first, so that they free their parsed
                     // objects soon. A request that is still waiting for its body (`needs_turns` is
@@ -131,7 +131,7 @@ impl CpuScheduler {
                     let has_begun = needs_turns && !job.is_many_writes();
                     progress = if has_begun { WorkProgress::Begun } else { WorkProgress::New };
                     let goes_on = step.has_yielded && polled.is_pending();
-                    ticket = turn.end(cpu_time, goes_on.then_some(progress));
+                    ticket = permit.end(cpu_time, goes_on.then_some(progress));
                 }
                 polled.map(Some)
             });

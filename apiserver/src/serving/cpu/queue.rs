@@ -18,10 +18,10 @@ use super::usage::RecentCpuUsage;
 /// The number of extra CPU permits, beyond one per core, reserved for priority levels with no
 /// running job. A poll cannot be preempted, so such a level would otherwise have to wait for
 /// another level's long poll.
-const SPARE_TURNS_OF_LEVELS: usize = 4;
+const EXTRA_PERMITS_FOR_IDLE_LEVELS: usize = 4;
 /// The number of extra CPU permits for users with no running job. They let such a user run even if
 /// other users of the same priority level hold all regular permits.
-const SPARE_TURNS_OF_USERS: usize = 1;
+const EXTRA_PERMITS_FOR_IDLE_USERS: usize = 1;
 /// How often the queue removes idle users and priority levels whose recent CPU usage has decayed to
 /// zero.
 const FORGET_INTERVAL: Duration = Duration::from_secs(1);
@@ -201,9 +201,9 @@ fn concurrency_limit(
     turns_of_user: usize,
 ) -> usize {
     if level.running == 0 {
-        cores + SPARE_TURNS_OF_USERS + SPARE_TURNS_OF_LEVELS
+        cores + EXTRA_PERMITS_FOR_IDLE_USERS + EXTRA_PERMITS_FOR_IDLE_LEVELS
     } else if turns_of_user == 0 && level.running == running {
-        cores + SPARE_TURNS_OF_USERS
+        cores + EXTRA_PERMITS_FOR_IDLE_USERS
     } else {
         cores
     }
@@ -251,14 +251,14 @@ mod tests {
     }
 
     #[test]
-    fn users_get_equal_cpu_time_however_long_their_steps_are() {
+    fn users_get_equal_cpu_time_regardless_of_job_length() {
         let steps = [500, 500, 300, 100, 10, 5];
         let lanes: Vec<_> = (0..).zip(steps).map(|(user, step)| (lane(1, user), step)).collect();
         assert_about_equal(&simulate_cpu_seconds(2, &lanes));
     }
 
     #[test]
-    fn levels_get_equal_cpu_time_however_many_users_and_long_steps_they_have() {
+    fn priority_levels_get_equal_cpu_time_regardless_of_user_count_and_job_length() {
         let steps = [500, 500, 500, 500, 300, 300, 100, 10, 5];
         let lanes: Vec<_> = (0..).zip(steps).map(|(level, step)| (lane(level, 1), step)).collect();
         assert_about_equal(&simulate_cpu_seconds(1, &lanes));

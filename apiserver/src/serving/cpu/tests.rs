@@ -57,10 +57,10 @@ async fn is_served(ready: &Ready, request: Request<IncomingBody>) -> bool {
 
 fn take_all_cpu_permits(ready: &Ready) -> [Vec<CpuPermit>; 2] {
     let cpu = &ready.server.cpu;
-    [cpu.request_turns.take_all(), cpu.response_turns.take_all()]
+    [cpu.request_permits.take_all(), cpu.response_permits.take_all()]
 }
 
-async fn assert_short_requests_pass(ready: &Ready, holder: &str) {
+async fn assert_cheap_requests_succeed(ready: &Ready, holder: &str) {
     let lease = json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
         "metadata": { "name": "l" }, "spec": { "holderIdentity": holder } });
     succeed(ready, request("user", "PATCH", LEASE, &lease)).await;
@@ -150,13 +150,13 @@ async fn large_requests_wait_for_a_cpu_permit_but_lease_renewals_do_not() {
         let sent = format!("{} {} {:?}", request.method(), request.uri(), request.headers());
         assert!(!is_served(&ready, request).await, "{sent} needed no turn");
     }
-    assert_short_requests_pass(&ready, "a").await;
+    assert_cheap_requests_succeed(&ready, "a").await;
 
     // The DELETE requests above were cancelled while they were queued, so the pod still exists.
     let get = request("user", "GET", "/api/v1/namespaces/default/pods/large", &Value::Null);
     let mut waiting = pin!(succeed(&ready, get));
     assert!(timeout(Duration::from_secs(1), &mut waiting).await.is_err());
-    assert_short_requests_pass(&ready, "b").await;
+    assert_cheap_requests_succeed(&ready, "b").await;
     drop(all_turns);
     assert!(waiting.await.len() > 250_000);
 }
@@ -230,7 +230,7 @@ async fn started_lists_and_watches_keep_streaming_while_writes_hold_all_cpu_perm
     for query in ["", "?watch=1&timeoutSeconds=5"] {
         let get = request("user", "GET", &format!("{CONFIG_MAPS}{query}"), &Value::Null);
         let body = send(&ready, get).await.into_body();
-        let _turns_of_writes = ready.server.cpu.request_turns.take_all();
+        let _turns_of_writes = ready.server.cpu.request_permits.take_all();
         let body = timeout(Duration::from_secs(30), body.collect()).await.unwrap().unwrap();
         assert!(body.to_bytes().len() > 900_000);
     }
@@ -285,7 +285,7 @@ impl super::CpuJob for TestJob {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_long_step_on_the_connections_thread_counts_as_a_stall() {
+async fn only_a_slow_poll_on_a_connection_thread_counts_as_a_stall() {
     let ready = start("", Shutdown::default()).await;
     let cpu = &ready.server.cpu;
     let metrics = &ready.server.metrics;

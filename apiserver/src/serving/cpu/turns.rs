@@ -16,14 +16,14 @@ use super::queue::{FairCpuQueue, UserLane, WorkProgress};
 
 /// How long a CPU time slice stays reserved for a waiter. The waiter may never claim it, because a
 /// response body is not polled while its client reads nothing.
-const OFFER_MAX: Duration = Duration::from_millis(500);
+const CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub(super) struct CpuPermitPool(Arc<Mutex<FairCpuQueue<oneshot::Sender<OfferedPermit>>>>);
 
 /// The permission to run one CPU-heavy poll of a future. Dropping it lets the next waiter run.
 pub(super) struct CpuPermit {
-    turns: CpuPermitPool,
+    pool: CpuPermitPool,
     lane: UserLane,
     /// The CPU time that is charged to the user when this permit is dropped.
     cpu_time: Duration,
@@ -33,9 +33,9 @@ pub(super) struct CpuPermit {
 pub(super) struct CpuQueueTicket(oneshot::Receiver<OfferedPermit>);
 
 /// A CPU permit that was sent to a waiter. It is withdrawn if the waiter does not claim it within
-/// [`OFFER_MAX`].
+/// [`CLAIM_TIMEOUT`].
 struct OfferedPermit {
-    turn: Arc<Mutex<Option<CpuPermit>>>,
+    permit: Arc<Mutex<Option<CpuPermit>>>,
     _withdrawal: Option<AbortOnDropHandle<()>>,
 }
 
@@ -58,9 +58,9 @@ impl CpuPermitPool {
             else {
                 return self.new_permit(lane);
             };
-            let turn = offered.await.ok().and_then(|offer| offer.turn.lock().take());
-            if let Some(turn) = turn {
-                return turn;
+            let permit = offered.await.ok().and_then(|offer| offer.permit.lock().take());
+            if let Some(permit) = permit {
+                return permit;
             }
         }
     }
@@ -79,7 +79,7 @@ impl CpuPermitPool {
     }
 
     fn new_permit(&self, lane: UserLane) -> CpuPermit {
-        CpuPermit { turns: self.clone(), lane, cpu_time: Duration::ZERO }
+        CpuPermit { pool: self.clone(), lane, cpu_time: Duration::ZERO }
     }
 
     /// Takes every CPU permit, including the extra ones for idle users and priority levels.
@@ -100,11 +100,11 @@ impl CpuPermit {
     pub(super) fn end(
         mut self,
         cpu_time: Duration,
-        goes_on: Option<WorkProgress>,
+        requeue_as: Option<WorkProgress>,
     ) -> Option<CpuQueueTicket> {
         self.cpu_time = cpu_time;
-        let progress = goes_on?;
-        let mut queue = self.turns.0.lock();
+        let progress = requeue_as?;
+        let mut queue = self.pool.0.lock();
         if !queue.has_waiters() {
             return None;
         }
@@ -118,7 +118,7 @@ impl Drop for CpuPermit {
     fn drop(&mut self) {
         let now = Instant::now();
         let mut started = Vec::new();
-        let mut queue = self.turns.0.lock();
+        let mut queue = self.pool.0.lock();
         queue.finish(self.lane, self.cpu_time, now);
         while let Some((lane, waiter)) = queue.start_next(now) {
             if waiter.is_closed() {
@@ -131,22 +131,22 @@ impl Drop for CpuPermit {
         for (lane, waiter) in started {
             // If the waiter has just been dropped, dropping the offer passes the permit to the next
             // waiter.
-            drop(waiter.send(OfferedPermit::of(self.turns.new_permit(lane))));
+            drop(waiter.send(OfferedPermit::of(self.pool.new_permit(lane))));
         }
     }
 }
 
 impl OfferedPermit {
-    fn of(turn: CpuPermit) -> Self {
-        let turn = Arc::new(Mutex::new(Some(turn)));
-        let offered = Arc::downgrade(&turn);
+    fn of(permit: CpuPermit) -> Self {
+        let permit = Arc::new(Mutex::new(Some(permit)));
+        let offered = Arc::downgrade(&permit);
         let withdraw = async move {
-            tokio::time::sleep(OFFER_MAX).await;
-            let unclaimed = offered.upgrade().and_then(|turn| turn.lock().take());
+            tokio::time::sleep(CLAIM_TIMEOUT).await;
+            let unclaimed = offered.upgrade().and_then(|permit| permit.lock().take());
             drop(unclaimed);
         };
         let withdrawal = Handle::try_current().ok().map(|runtime| runtime.spawn(withdraw));
-        Self { turn, _withdrawal: withdrawal.map(AbortOnDropHandle::new) }
+        Self { permit, _withdrawal: withdrawal.map(AbortOnDropHandle::new) }
     }
 }
 
@@ -156,39 +156,39 @@ mod tests {
 
     use super::*;
 
-    fn take<'a>(turns: &'a CpuPermitPool, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
-        turns.take(UserLane::of("level", user), WorkProgress::New, None)
+    fn take<'a>(pool: &'a CpuPermitPool, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
+        pool.take(UserLane::of("level", user), WorkProgress::New, None)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_user_keeps_the_cpu_until_having_used_more_than_a_waiting_user() {
-        let turns = CpuPermitPool::new(1);
-        take(&turns, "alice").await.end(Duration::from_millis(100), None);
-        let _another_users_step = take(&turns, "carol").await;
-        let mut turn = take(&turns, "bob").await;
-        let mut alice = Box::pin(take(&turns, "alice"));
+    async fn a_user_keeps_the_permit_until_their_cpu_usage_exceeds_that_of_a_waiter() {
+        let pool = CpuPermitPool::new(1);
+        take(&pool, "alice").await.end(Duration::from_millis(100), None);
+        let _another_users_step = take(&pool, "carol").await;
+        let mut permit = take(&pool, "bob").await;
+        let mut alice = Box::pin(take(&pool, "alice"));
         for _ in 0..3 {
             assert!(alice.as_mut().now_or_never().is_none());
-            let ticket = turn.end(Duration::from_millis(30), Some(WorkProgress::Begun));
-            let next = turns.take(UserLane::of("level", "bob"), WorkProgress::Begun, ticket);
-            turn = next.now_or_never().unwrap();
+            let ticket = permit.end(Duration::from_millis(30), Some(WorkProgress::Begun));
+            let next = pool.take(UserLane::of("level", "bob"), WorkProgress::Begun, ticket);
+            permit = next.now_or_never().unwrap();
         }
-        let _ticket = turn.end(Duration::from_millis(30), Some(WorkProgress::Begun));
+        let _ticket = permit.end(Duration::from_millis(30), Some(WorkProgress::Begun));
         assert!(alice.now_or_never().is_some(), "bob has now had more CPU time");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_dropped_or_unpolled_waiter_does_not_keep_a_cpu_permit() {
-        let turns = CpuPermitPool::new(1);
-        let holder = take(&turns, "alice").await;
-        assert!(take(&turns, "alice").now_or_never().is_none());
-        let mut stalled = Box::pin(take(&turns, "alice"));
+        let pool = CpuPermitPool::new(1);
+        let holder = take(&pool, "alice").await;
+        assert!(take(&pool, "alice").now_or_never().is_none());
+        let mut stalled = Box::pin(take(&pool, "alice"));
         assert!(stalled.as_mut().now_or_never().is_none());
 
         drop(holder);
-        drop(take(&turns, "alice").await);
+        drop(take(&pool, "alice").await);
         drop(stalled.await);
-        assert!(!turns.0.lock().has_waiters());
-        assert_eq!(turns.take_all().len(), CpuPermitPool::new(1).take_all().len());
+        assert!(!pool.0.lock().has_waiters());
+        assert_eq!(pool.take_all().len(), CpuPermitPool::new(1).take_all().len());
     }
 }

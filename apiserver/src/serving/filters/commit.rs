@@ -12,7 +12,7 @@ use crate::serving::request::RequestContext;
 
 /// How long a write may keep running after its request was cancelled. After that the write is
 /// aborted, and controllers clean up any quota or ClusterIP that it had reserved.
-const ABANDONED_MAX: Duration = Duration::from_secs(30);
+const BACKGROUND_COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Owns a running write handler. If the guard is dropped while the write is committing, it moves
 /// the handler to a background task.
@@ -59,7 +59,7 @@ impl<T> Drop for CommitGuard<T> {
             if is_pending && record.is_committing() { Poll::Pending } else { Poll::Ready(()) }
         });
         runtime.spawn(async move {
-            let _in_time = tokio::time::timeout(ABANDONED_MAX, committed).await;
+            let _in_time = tokio::time::timeout(BACKGROUND_COMMIT_TIMEOUT, committed).await;
             drop(seats);
         });
     }

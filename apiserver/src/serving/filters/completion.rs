@@ -11,7 +11,7 @@ use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use tokio::time::Instant;
 
-use super::cut_off::count_if_cut_off;
+use super::cut_off::count_if_terminated;
 use crate::connections::in_chunks;
 use crate::serving::request::RequestContext;
 use crate::serving::request::seats::HeldSeats;
@@ -60,7 +60,7 @@ pub(super) async fn complete(
 fn release_seats(seats: HeldSeats, deadline: Instant, response: &mut Response<Body>) {
     if may_exceed_send_buffer(response) {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
-        *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
+        *response.body_mut() = response::with_guard(body, seats.hold_until(deadline));
     }
 }
 
@@ -96,13 +96,13 @@ async fn audit_response(
 
 /// Records the request as timed out if the client disconnects before the response is ready, as
 /// kube-apiserver does. A disconnect drops the request's future, and this guard with it.
-pub(super) struct ClientLeftGuard<'a> {
+pub(super) struct ClientDisconnectGuard<'a> {
     server: &'a Server,
     record: Option<&'a RequestContext>,
     since: Instant,
 }
 
-impl<'a> ClientLeftGuard<'a> {
+impl<'a> ClientDisconnectGuard<'a> {
     pub(super) fn new(server: &'a Server, record: &'a RequestContext, since: Instant) -> Self {
         Self { server, record: Some(record), since }
     }
@@ -113,7 +113,7 @@ impl<'a> ClientLeftGuard<'a> {
     }
 }
 
-impl Drop for ClientLeftGuard<'_> {
+impl Drop for ClientDisconnectGuard<'_> {
     fn drop(&mut self) {
         let Some(record) = self.record else { return };
         let Some(endpoint) = record.endpoint.get() else { return };
@@ -175,7 +175,7 @@ fn record_metrics(
     if let Some(BodyDeadline(deadline)) = response.extensions_mut().remove() {
         let body = std::mem::take(response.body_mut());
         let metrics = Arc::clone(&server.metrics);
-        *response.body_mut() = count_if_cut_off(body, deadline, metrics, Arc::clone(endpoint));
+        *response.body_mut() = count_if_terminated(body, deadline, metrics, Arc::clone(endpoint));
     }
     if is_encoded_while_sent(response) {
         let metrics = Arc::clone(&server.metrics);

@@ -11,13 +11,13 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::telemetry::metrics::{Endpoint, Metrics};
 
 /// Counts a response as terminated, at most once, unless it was marked as complete first.
-struct CutOffCounter {
+struct TerminatedResponseCounter {
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,
     is_settled: AtomicBool,
 }
 
-impl CutOffCounter {
+impl TerminatedResponseCounter {
     fn complete(&self) {
         self.is_settled.store(true, Ordering::Relaxed);
     }
@@ -29,20 +29,20 @@ impl CutOffCounter {
     }
 }
 
-impl Drop for CutOffCounter {
+impl Drop for TerminatedResponseCounter {
     fn drop(&mut self) {
         self.cut_off();
     }
 }
 
 /// Counts the response as terminated, unless `body` is read to its end before the deadline.
-pub(super) fn count_if_cut_off(
+pub(super) fn count_if_terminated(
     body: Body,
     deadline: Option<Instant>,
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,
 ) -> Body {
-    let counter = Arc::new(CutOffCounter { metrics, endpoint, is_settled: AtomicBool::new(false) });
+    let counter = Arc::new(TerminatedResponseCounter { metrics, endpoint, is_settled: AtomicBool::new(false) });
     // The body is not polled once the client stops reading, so a separate task has to watch the
     // deadline.
     let timer = deadline.map(|deadline| {

@@ -28,7 +28,7 @@ pub(super) async fn dispatch(
     let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;
-    if changed_crd::may_have_crd(&request.info, &route) {
+    if changed_crd::may_be_custom_resource(&request.info, &route) {
         return serve_under_latest_crd(server, request, cost, endpoint).await;
     }
     call_handler(server, request, route, endpoint).await
@@ -59,7 +59,7 @@ async fn serve_under_latest_crd(
         let began = Instant::now();
         request = match call_handler(server, request, route, endpoint).await {
             Err(RequestFailure::Status(failure))
-                if changed_crd::should_repeat(replayable.request(), &failure, began) =>
+                if changed_crd::should_retry_write(replayable.request(), &failure, began) =>
             {
                 replayable.rewind().ok_or(RequestFailure::Status(failure))?
             }

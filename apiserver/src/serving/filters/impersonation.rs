@@ -10,7 +10,7 @@ use super::PhaseTimer;
 use crate::identity::access::Access;
 use crate::serving::request::AuthenticatedRequest;
 use crate::serving::response::RequestFailure;
-use crate::serving::rules::end_of_wait;
+use crate::serving::rules::rule_wait_deadline;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{AwaitedStep, Part};
 use crate::telemetry::metrics::Filter;
@@ -39,7 +39,7 @@ pub(super) async fn apply_impersonation(
             Deferred::new(&**chain).settle(check).await
         };
         record.audit.waits_for(AwaitedStep::Impersonation, phases.phase_start);
-        server.rules.rbac.wait(end_of_wait(request.deadline)).await?;
+        server.rules.rbac.wait(rule_wait_deadline(request.deadline)).await?;
         // The request has no seats yet, so a bounded pool limits how many checks wait at once.
         let checked = waiting.of(user).run(Box::pin(check)).await?;
         let impersonated = checked?;

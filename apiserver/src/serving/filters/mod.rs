@@ -31,7 +31,7 @@ use tracing::{Instrument as _, Span};
 
 use self::access_log::AccessLog;
 use self::authentication::authenticate;
-use self::completion::{ClientLeftGuard, complete, may_exceed_send_buffer};
+use self::completion::{ClientDisconnectGuard, complete, may_exceed_send_buffer};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
 use self::impersonation::apply_impersonation;
@@ -47,7 +47,7 @@ use crate::serving::request::{
     RequestWithDeadline, SeatedRequest,
 };
 use crate::serving::response::{self, HandlerReply, RequestFailure};
-use crate::serving::rules::end_of_wait;
+use crate::serving::rules::rule_wait_deadline;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{AwaitedStep, Part, REASON, REASON_OF_FAILURE, Trail};
 use crate::telemetry::metrics::{Endpoint, Filter, LabelInputs};
@@ -91,7 +91,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     let span = access_log::span(&received);
 
     // If the client leaves, this future is dropped, and the guard counts the request as timed out.
-    let unanswered = ClientLeftGuard::new(server, &record, received.at);
+    let unanswered = ClientDisconnectGuard::new(server, &record, received.at);
     let mut running = None;
     let outcome = AssertUnwindSafe(pin!(process(server, received, &span, &mut running)))
         .catch_unwind()
@@ -170,9 +170,9 @@ async fn process(
         authenticate_for_audit(server, request, &record);
         return timed_out();
     }
-    let may_have_crd = changed_crd::may_have_crd(&request.info, &route);
+    let may_be_custom_resource = changed_crd::may_be_custom_resource(&request.info, &route);
     let filters_and_handler = pin!(async {
-        let authorized = run_filters(server, request, may_have_crd, &endpoint, span).await;
+        let authorized = run_filters(server, request, may_be_custom_resource, &endpoint, span).await;
         let authorized = authorized.map_err(RequestFailure::truncated)?;
         record.is_authorized.store(true, Ordering::Relaxed);
         set_metric_labels(&record, &endpoint);
@@ -209,7 +209,7 @@ fn authenticate_for_audit(server: &Server, request: RequestWithDeadline, record:
 async fn run_filters(
     server: &Server,
     request: RequestWithDeadline,
-    may_have_crd: bool,
+    may_be_custom_resource: bool,
     endpoint: &Arc<Endpoint>,
     span: &Span,
 ) -> Result<AuthorizedRequest, RequestFailure> {
@@ -225,7 +225,7 @@ async fn run_filters(
             .await
             .inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
     }
-    wait_for_rule_and_crd_changes(server, &authenticated, may_have_crd)
+    wait_for_rule_and_crd_changes(server, &authenticated, may_be_custom_resource)
         .await
         .inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
     // Restart the timer, so that the time spent in `wait_for_rule_and_crd_changes` is not counted
@@ -254,10 +254,10 @@ async fn run_filters(
 async fn wait_for_rule_and_crd_changes(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
-    may_have_crd: bool,
+    may_be_custom_resource: bool,
 ) -> Result<(), Status> {
-    let give_up = end_of_wait(request.deadline);
-    if may_have_crd {
+    let give_up = rule_wait_deadline(request.deadline);
+    if may_be_custom_resource {
         changed_crd::wait(server, &request.info, &request.received.record, give_up).await?;
     }
     server.rules.wait(user, &request.info, give_up).await
@@ -315,7 +315,7 @@ fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> Reque
         route = unless_disabled(&served.resources, path, route);
     }
     // An APIService may have given this group version to an aggregated server.
-    if nonresource::is_taken_over(server, &route, path) { RequestRoute::Other } else { route }
+    if nonresource::is_served_by_aggregated_server(server, &route, path) { RequestRoute::Other } else { route }
 }
 
 /// Finds the request's route, and the labels under which the metrics count it.

@@ -16,7 +16,7 @@ use super::{RequestRoute, ResourceRequest, ResourceRoute};
 use crate::serving::flow_control::SeatRequest;
 use crate::serving::request::{AuthorizedRequest, RequestContext};
 use crate::serving::response::RequestFailure;
-use crate::serving::rules::end_of_wait;
+use crate::serving::rules::rule_wait_deadline;
 use crate::serving::server::Server;
 
 /// How long a request may wait for its CRD while it holds seats, which other requests need.
@@ -24,7 +24,7 @@ const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
 /// Whether the request may be for a custom resource. This includes unknown resource paths, because
 /// they may belong to a CRD version that is about to be served.
-pub(crate) fn may_have_crd(info: &RequestInfo, route: &RequestRoute) -> bool {
+pub(crate) fn may_be_custom_resource(info: &RequestInfo, route: &RequestRoute) -> bool {
     match route {
         RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
         RequestRoute::Objects(ResourceRoute::Review(_) | ResourceRoute::Components { .. }) => false,
@@ -59,7 +59,7 @@ pub(crate) async fn wait_with_seats(
     server: &Server,
     request: &AuthorizedRequest,
 ) -> Result<(), RequestFailure> {
-    let give_up = end_of_wait(request.deadline);
+    let give_up = rule_wait_deadline(request.deadline);
     let briefly = give_up.min(Instant::now() + WAIT_WITH_SEATS_MAX);
     if wait(server, &request.info, &request.record, briefly).await.is_ok() {
         return Ok(());
@@ -95,7 +95,7 @@ async fn wait_and_queue_again(
 /// Whether to retry a write: it failed because its CRD changed meanwhile, and enough time remains
 /// for another attempt. Otherwise the client gets the 429. That is better than a timeout, because
 /// it tells the client that nothing was written.
-pub(crate) fn should_repeat(request: &AuthorizedRequest, failure: &Status, began: Instant) -> bool {
+pub(crate) fn should_retry_write(request: &AuthorizedRequest, failure: &Status, began: Instant) -> bool {
     was_overtaken(failure, &request.info.api_group, &request.info.resource)
         && request.remaining().is_some_and(|remaining| remaining > 2 * began.elapsed())
 }

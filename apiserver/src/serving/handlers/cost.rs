@@ -14,7 +14,7 @@ use super::route::{PathKind, RequestRoute, ResourceRoute};
 use crate::serving::request::AuthorizedRequest;
 
 /// Paths whose responses are small and need no stored object.
-const SHORT_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
+const CHEAP_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 
 /// API groups in which even a write of a small object can be slow. Such writes compile regular
 /// expressions and CEL, or check an RBAC role for privilege escalation.
@@ -65,7 +65,7 @@ pub(crate) fn expected_cost(
             | ReviewKind::SubjectAccess
             | ReviewKind::LocalSubjectAccess(_),
         )) => CpuCost::NONE,
-        RequestRoute::Other if is_short_path(&request.info.path) => CpuCost::NONE,
+        RequestRoute::Other if is_cheap_path(&request.info.path) => CpuCost::NONE,
         // These handlers queue for a CPU time slice themselves if their document is not cached yet.
         RequestRoute::GroupVersion { .. } => CpuCost::NONE,
         RequestRoute::Other if is_cached_document(&request.info.path) => CpuCost::NONE,
@@ -77,8 +77,8 @@ fn is_cached_document(path: &str) -> bool {
     matches!(path, "/api" | "/apis") || path.starts_with("/openapi/")
 }
 
-fn is_short_path(path: &str) -> bool {
-    path.split('/').nth(1).is_some_and(|first| SHORT_PATHS.contains(&first))
+fn is_cheap_path(path: &str) -> bool {
+    path.split('/').nth(1).is_some_and(|first| CHEAP_PATHS.contains(&first))
 }
 
 /// Estimates the CPU cost of evaluating the request's selectors. It assumes the worst case, in

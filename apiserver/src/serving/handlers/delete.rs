@@ -16,8 +16,8 @@ use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use self::uncollected::HasCollector;
-use super::changed_crd::should_repeat;
+use self::uncollected::GarbageCollectorCheck;
+use super::changed_crd::should_retry_write;
 use super::options::{ListOptions, delete_options_of_query};
 use super::{ResourceRequest, body_type};
 use crate::serving::request::read_body;
@@ -45,7 +45,7 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     if let Some(write_recorder) = write_recorder {
         write_recorder.record_deletion();
     }
-    uncollected::warn(&call, &deleted, &options, &mut HasCollector::default());
+    uncollected::warn(&call, &deleted, &options, &mut GarbageCollectorCheck::default());
     match deleted {
         // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver.
         // It is returned for every kind, and never sent to a conversion webhook.
@@ -92,7 +92,7 @@ pub(super) async fn delete_collection(
     // kube-apiserver always lists with a limit here. Setting one gives the same semantics: a
     // requested resource version is matched exactly.
     list_options.limit.get_or_insert(usize::MAX);
-    call.complete_selectors(&mut list_options).await?;
+    call.validate_and_parse_selectors(&mut list_options).await?;
     let mut page = call.page(&list_options).await?;
     page.meta.shard_selector = call.reported_shard_selector(&list_options, accepted.transform);
     if !page.entries.is_empty() {
@@ -103,7 +103,7 @@ pub(super) async fn delete_collection(
     call.warn_of_orphans(&options);
     let listed_as = Arc::clone(&call.resource);
     let mut pauses = PauseBudget::new(call.request.remaining().unwrap_or_default());
-    let mut has_collector = HasCollector::default();
+    let mut has_collector = GarbageCollectorCheck::default();
     for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
         // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the
@@ -138,7 +138,7 @@ async fn delete_listed(
     listed_as: &Arc<Resource>,
     list_options: &ListOptions,
     options: &DeleteOptions,
-    has_collector: &mut HasCollector,
+    has_collector: &mut GarbageCollectorCheck,
 ) -> Result<(), RequestFailure> {
     let key = entry.key.as_str();
     let listed = &entry.object.metadata;
@@ -160,7 +160,7 @@ async fn delete_listed(
             }
             // Another client has already deleted it.
             Err(status) if status.code == 404 => return Ok(()),
-            Err(status) if should_repeat(&call.request, &status, began) => {
+            Err(status) if should_retry_write(&call.request, &status, began) => {
                 call.switch_to_latest_crd().await?;
             }
             Err(status) => return Err(status.into()),

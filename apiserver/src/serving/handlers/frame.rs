@@ -35,7 +35,7 @@ pub(super) fn write(
         return write_protobuf(framing, event_type, &protobuf::known::write_text(object)?);
     }
     let mut line = Vec::with_capacity(object.len() + LINE_BYTES);
-    push_line(&mut line, event_type, |line| line.extend_from_slice(object));
+    push_json_event(&mut line, event_type, |line| line.extend_from_slice(object));
     Some(line.into())
 }
 
@@ -43,7 +43,7 @@ pub(super) fn write(
 const LINE_BYTES: usize = 32;
 
 /// Appends an event in JSON.
-pub(super) fn push_line(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce(&mut Vec<u8>)) {
+pub(super) fn push_json_event(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce(&mut Vec<u8>)) {
     out.extend_from_slice(b"{\"type\":\"");
     out.extend_from_slice(event_type.as_bytes());
     out.extend_from_slice(b"\",\"object\":");
@@ -87,7 +87,7 @@ mod tests {
     const STATUS: &[u8] = br#"{"kind":"Status","apiVersion":"v1","metadata":{},"code":410}"#;
 
     #[test]
-    fn in_json_an_event_is_a_line() {
+    fn each_json_event_is_one_line() {
         let line = write(MediaType::Json, EventFraming::Stream, "ERROR", b"{}").unwrap();
         assert_eq!(line, &b"{\"type\":\"ERROR\",\"object\":{}}\n"[..]);
     }

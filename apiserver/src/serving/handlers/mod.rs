@@ -287,12 +287,12 @@ pub(crate) fn body_type(headers: &HeaderMap) -> Result<MediaType, Status> {
     }
     MediaType::parse(content_type).ok_or_else(|| {
         let names: Vec<&str> = MediaType::ALL.iter().map(|media| media.name()).collect();
-        unknown_format(&names)
+        unsupported_media_type_error(&names)
     })
 }
 
 /// A 415 that lists the supported media types.
-fn unknown_format(names: &[&str]) -> Status {
+fn unsupported_media_type_error(names: &[&str]) -> Status {
     Status::media_type(
         415,
         Reason::UnsupportedMediaType,

@@ -136,8 +136,8 @@ pub(crate) struct ListOptions {
     pub labels: LabelSelector,
     /// The field selector.
     pub fields: FieldSelector,
-    /// The shard selector. It depends on a feature gate, so `ResourceRequest::complete_selectors`
-    /// sets it after the other options are parsed.
+    /// The shard selector. It depends on a feature gate, so it is set after the other options are
+    /// parsed, by `ResourceRequest::validate_and_parse_selectors`.
     pub shards: Option<Box<ShardSelector>>,
     /// The resource version as it was given.
     pub resource_version: String,
@@ -158,7 +158,7 @@ pub(crate) struct ListOptions {
 impl ListOptions {
     /// Whether the client accepts arbitrarily stale data, which `resourceVersion=0` requests.
     #[must_use]
-    pub(crate) fn takes_any_version(&self) -> bool {
+    pub(crate) fn allows_stale_data(&self) -> bool {
         self.resource_version == "0"
             && self.resource_version_match != Some(ResourceVersionMatch::Exact)
     }
@@ -218,7 +218,7 @@ impl ListOptions {
             },
             limit: limit.and_then(|limit| usize::try_from(limit).ok()).filter(|limit| *limit > 0),
             continue_token,
-            timeout_seconds: timeout.and_then(watch_seconds),
+            timeout_seconds: timeout.and_then(watch_timeout_seconds),
             allow_watch_bookmarks: query.flag("allowWatchBookmarks").unwrap_or(false),
             send_initial_events,
         })
@@ -226,7 +226,7 @@ impl ListOptions {
 }
 
 /// Converts `timeoutSeconds`: zero is unset, negative expires at once, and huge values are capped.
-fn watch_seconds(asked: i64) -> Option<u32> {
+fn watch_timeout_seconds(asked: i64) -> Option<u32> {
     (asked != 0).then(|| u32::try_from(asked.max(0)).unwrap_or(u32::MAX))
 }
 

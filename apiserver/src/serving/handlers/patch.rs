@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::options::{WriteQuery, WriteVerb};
 use super::update::{update_or_create, with_managed_fields_as_sent};
-use super::{ResourceRequest, unknown_format};
+use super::{ResourceRequest, unsupported_media_type_error};
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::HandlerReply;
 use codec::accept;
@@ -55,7 +55,7 @@ impl PatchType {
                 .with_details(Details::default()));
         }
         let names: Vec<&str> = offered().map(|(_, name)| name).collect();
-        Err(unknown_format(&names))
+        Err(unsupported_media_type_error(&names))
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) async fn patch(
         needs_version: resource.is_typed(),
         decode: &|value| context.decode(value),
     };
-    let may_respell = may_respell_quantities(resource, &text);
+    let may_respell = may_normalize_quantities(resource, &text);
     // Only the warnings of the last attempt are kept.
     let warnings = parking_lot::Mutex::new(Vec::new());
     let write_recorder = call.write_recorder(&call.name, options.dry_run);
@@ -118,7 +118,7 @@ pub(super) async fn patch(
 
 /// Whether decoding may change the spelling of a quantity, such as `0.5` to `500m`. If not,
 /// [`ObjectPatcher::as_sent`] need not apply the patch a second time.
-fn may_respell_quantities(resource: &Resource, patch: &[u8]) -> bool {
+fn may_normalize_quantities(resource: &Resource, patch: &[u8]) -> bool {
     if !resource.is_typed() {
         return false;
     }

@@ -33,7 +33,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     time the first chunk was returned and now may show up in the list.";
 
 /// How many objects are read from the backend at a time.
-const STORED_STEP_MAX: Tunable = Tunable::new(512);
+const BACKEND_BATCH_MAX: Tunable = Tunable::new(512);
 
 pub(super) async fn get(call: &ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
@@ -75,7 +75,7 @@ pub(super) fn malformed_version_message(text: &str, why: &str) -> String {
 pub(super) async fn list(call: &ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, false)?;
-    call.complete_selectors(&mut options).await?;
+    call.validate_and_parse_selectors(&mut options).await?;
     call.drop_limit_if_cached(&mut options);
     let form = call.presenter(accepted)?.form;
     let mut page = call.page(&options).await?;
@@ -189,13 +189,13 @@ impl ResourceRequest<'_> {
         start: Option<&str>,
         options: &ListOptions,
     ) -> Result<ListPage, Status> {
-        let failure = |error| list_failure(&error, start);
+        let failure = |error| list_error_status(&error, start);
         let prefix = self.resource.key_prefix_in(&self.namespace);
         let limit = page_size(options);
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
         let mut entries = Vec::new();
         let mut from = prefix.clone() + start.unwrap_or_default();
-        let mut step = limit.min(STORED_STEP_MAX.get());
+        let mut step = limit.min(BACKEND_BATCH_MAX.get());
         loop {
             // Reading one extra object shows whether the list continues.
             let part = storage::Page { from: Some(from), limit: Some(step + 1) };
@@ -215,7 +215,7 @@ impl ResourceRequest<'_> {
                 }
                 break;
             }
-            step = (2 * step).min(STORED_STEP_MAX.get());
+            step = (2 * step).min(BACKEND_BATCH_MAX.get());
             work::announce(read.iter().map(|entry| CpuCost::scanning(entry.bytes)).sum()).await;
         }
         Ok(ListPage { entries: PageEntries::Picked(entries.into()), meta })
@@ -327,7 +327,7 @@ impl ResourceRequest<'_> {
     pub(super) fn drop_limit_if_cached(&self, options: &mut ListOptions) {
         let is_event = self.resource.described.plural == "events"
             && matches!(&*self.resource.kind.group, "" | "events.k8s.io");
-        if options.takes_any_version() && !is_event {
+        if options.allows_stale_data() && !is_event {
             options.limit = None;
         }
     }
@@ -356,7 +356,7 @@ impl ResourceRequest<'_> {
         match self.store.cache.past(revision).await {
             Ok(PastList::Cached(list)) => self.page_from_cache(list, start, options).await,
             Ok(PastList::Stored(list)) => self.page_from_backend(list, start, options).await,
-            Err(error) => Err(list_failure(&error, start)),
+            Err(error) => Err(list_error_status(&error, start)),
         }
     }
 }
@@ -364,7 +364,7 @@ impl ResourceRequest<'_> {
 /// Converts a list's read error to a Status. If the revision in the continue token has been
 /// compacted, the 410 includes a new token. The client can use it to resume from the same key at
 /// the latest revision.
-fn list_failure(error: &ReadError, start: Option<&str>) -> Status {
+fn list_error_status(error: &ReadError, start: Option<&str>) -> Status {
     let (ReadError::TooOld { .. }, Some(start)) = (error, start) else {
         return errors::read(error);
     };

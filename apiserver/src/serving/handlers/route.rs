@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_namespaces_may_be_left_out_between_slashes() {
+    fn paths_may_have_empty_name_and_namespace_segments() {
         for (path, expected) in [
             ("/api/v1/namespaces//pods", "Collection "),
             ("/api/v1/pods", "AllNamespaces "),

@@ -37,7 +37,7 @@ const LAG_MAX: Duration = Duration::from_secs(5);
 /// The number of successful polls after which the replica counts as in sync again. The first reads
 /// etcd's revision, the second confirms that the caches have reached it, and the third gives the
 /// authorizers time to apply the changes.
-const CURRENT_POLLS_MIN: u32 = 3;
+const POLLS_TO_RECOVER: u32 = 3;
 /// The paths, with their subpaths, that are served even while the replica is out of sync. They
 /// reveal no stored data, and load balancers need them.
 const ALWAYS_SERVED: [&str; 4] = ["healthz", "livez", "readyz", "version"];
@@ -71,13 +71,13 @@ impl ReplicaStall {
 
     /// Whether `user` may still access objects. Only `system:masters` may, because its permissions
     /// do not depend on cached RBAC objects. Nobody may after a decryption failure.
-    fn allows_reads_by(&self, user: &User) -> bool {
+    fn allows_object_access(&self, user: &User) -> bool {
         matches!(self, Self::Behind(_)) && user.is_in(MASTERS_GROUP)
     }
 
     fn allows(&self, user: &User, request: &RequestInfo) -> bool {
         if request.is_resource_request {
-            return self.allows_reads_by(user) && !REVIEW_GROUPS.contains(&&*request.api_group);
+            return self.allows_object_access(user) && !REVIEW_GROUPS.contains(&&*request.api_group);
         }
         let root = request.path.split('/').nth(1).unwrap_or_default();
         // Metrics stay available, so that monitoring can see the etcd outage. They contain no
@@ -119,7 +119,7 @@ impl ReplicaSync {
         &self,
         raw: &Arc<dyn Backend>,
         backend: &Arc<dyn Backend>,
-        followed: Weak<ObjectStore>,
+        sample_store: Weak<ObjectStore>,
     ) {
         let (sender, receiver) = watch::channel(PollResult { stall: None, at: SystemClock.now() });
         if !backend.is_shared() || self.0.set(receiver).is_err() {
@@ -130,10 +130,10 @@ impl ReplicaSync {
         let look = move || {
             let raw = raw.upgrade()?;
             let backend = backend.upgrade()?;
-            let followed = followed.upgrade()?;
+            let sample_store = sample_store.upgrade()?;
             let failure = ReplicaStall::of(&*raw, &*backend);
             let stored = backend.status().revision;
-            let cached = followed.cache.progress();
+            let cached = sample_store.cache.progress();
             Some((failure, stored, cached, raw, backend.failing()))
         };
         tokio::spawn(async move {
@@ -193,7 +193,7 @@ impl ReplicaSync {
     /// caller then ends the watch, so that the client reconnects to another replica.
     pub(crate) async fn until_watch_must_end(&self, user: &User) {
         let ends = |polled: &PollResult| {
-            polled.stall.as_ref().is_some_and(|stall| !stall.allows_reads_by(user))
+            polled.stall.as_ref().is_some_and(|stall| !stall.allows_object_access(user))
         };
         match self.0.get().cloned() {
             Some(mut stalls) => drop(stalls.wait_for(ends).await),
@@ -240,7 +240,7 @@ impl StallDetector {
             }
             None => self.current_polls = self.current_polls.saturating_add(is_current.into()),
         }
-        if self.current_polls >= CURRENT_POLLS_MIN {
+        if self.current_polls >= POLLS_TO_RECOVER {
             self.stall = None;
         }
     }
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_ends_only_after_the_caches_have_caught_up() {
+    fn a_replica_is_in_sync_again_only_after_its_caches_catch_up() {
         let behind = ReplicaStall::Behind("a".into());
         let unreadable = ReplicaStall::Unreadable("b".into());
         let late = ReplicaStall::Behind("the caches are more than 5s behind".into());

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn families_without_results_are_left_out() {
+    fn metric_families_without_samples_are_omitted() {
         assert!(!HealthIndicators::default().text(7.0).contains("healthcheck"));
     }
 }

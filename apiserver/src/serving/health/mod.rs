@@ -174,7 +174,7 @@ impl HealthChecks {
         check: &str,
     ) -> HandlerReply {
         if !check.is_empty() {
-            return self.answer_check(sources, endpoint, check);
+            return self.respond_to_single_check(sources, endpoint, check);
         }
         let checks = self.checks(endpoint);
         let excluded: Vec<&str> = request.query.all("exclude").collect();
@@ -216,7 +216,7 @@ impl HealthChecks {
         HandlerReply::text(200, "ok")
     }
 
-    fn answer_check(
+    fn respond_to_single_check(
         &self,
         sources: HealthSources<'_>,
         endpoint: HealthEndpoint,

@@ -69,7 +69,7 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
 /// is cached there under the given path.
 pub(super) async fn aggregated(
     document: &Aggregated,
-    own: Option<(&Documents, &str)>,
+    cache: Option<(&Documents, &str)>,
     request: &AuthorizedRequest,
     accepted: Accepted,
 ) -> HandlerReply {
@@ -84,7 +84,7 @@ pub(super) async fn aggregated(
         let record = &request.record;
         record.audit.note_response_text(|| document.text.clone());
         let encode = || response::in_media_type(record, document.text.clone(), accepted).1;
-        match own {
+        match cache {
             Some((documents, path)) if !accepted.pretty && !record.pretty() => {
                 let name = format!("{path} {content_type}");
                 let body = kept::body(documents, name, || Some(encode())).await.unwrap_or_default();

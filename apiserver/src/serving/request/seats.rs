@@ -49,7 +49,7 @@ pub(crate) struct SeatsWhileSending {
 
 impl HeldSeats {
     /// Keeps the seats until the returned guard is dropped, but no longer than `deadline`.
-    pub(crate) fn sending_until(self, deadline: tokio::time::Instant) -> SeatsWhileSending {
+    pub(crate) fn hold_until(self, deadline: tokio::time::Instant) -> SeatsWhileSending {
         let seats = Arc::new(Mutex::new(self));
         let held = Arc::downgrade(&seats);
         let free = tokio::spawn(async move {

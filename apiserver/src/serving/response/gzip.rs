@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_body_of_any_length_decodes() {
+    fn bodies_of_any_length_round_trip_through_gzip() {
         for bytes in [0, 1, PIECE - 1, PIECE, PIECE + 1, 30 * PIECE] {
             for body in
                 [text(bytes), [text(bytes), incompressible_bytes(bytes), text(bytes)].concat()]
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_bytes_that_do_not_shrink_leave_compression_on() {
+    fn tiny_incompressible_chunks_do_not_pause_compression() {
         let chunks = [
             incompressible_bytes(8),
             incompressible_bytes(8),

@@ -77,11 +77,11 @@ impl LaggingServer {
         self.call("POST", path, &object).await;
     }
 
-    async fn define_widgets(&mut self) {
-        self.define_widgets_as("wd").await;
+    async fn create_widget_crd(&mut self) {
+        self.create_widget_crd_with_short_name("wd").await;
     }
 
-    async fn define_widgets_as(&mut self, short_name: &str) {
+    async fn create_widget_crd_with_short_name(&mut self, short_name: &str) {
         let schema = json!({ "openAPIV3Schema": { "type": "object" } });
         let spec = json!({ "group": "example.com", "scope": "Cluster",
             "names": { "plural": "widgets", "kind": "Widget", "shortNames": [short_name] },
@@ -130,7 +130,7 @@ fn version_of(object: &Value) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn changes_lag_from_their_commit_but_the_initial_state_and_reads_do_not() {
+async fn change_events_are_delayed_but_initial_events_and_reads_are_not() {
     let server = LaggingServer::new("--watch-lag=1s --write-response-pause=1ms").await;
     server.create(CONFIG_MAPS, "a").await;
     let streaming =
@@ -228,7 +228,7 @@ async fn bookmarks_do_not_skip_delayed_changes_so_a_resumed_watch_misses_nothing
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_resumes_after_a_reset_and_faults_do_not_lag() {
+async fn a_watch_resumes_after_a_connection_reset_and_fault_objects_are_not_delayed() {
     let server = LaggingServer::new("--watch-lag=builtin=1s --enable-rehearsal").await;
     let faults = server.watch("admin", FAULTS, "timeoutSeconds=1").await;
     let rules = json!([{ "subjects": [{ "kind": "User", "user": { "name": "user" } }], "resourceRules":
@@ -250,7 +250,7 @@ async fn a_client_resumes_after_a_reset_and_faults_do_not_lag() {
 #[tokio::test(start_paused = true)]
 async fn the_builtin_keyword_does_not_delay_custom_resources() {
     let mut server = LaggingServer::new("--watch-lag=builtin=1s").await;
-    server.define_widgets().await;
+    server.create_widget_crd().await;
     let watch = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
     server.create(WIDGETS, "a").await;
     assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "20 end"]);
@@ -289,10 +289,10 @@ async fn a_shorter_lag_for_owned_resources_does_not_reorder_events() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_owned_lag_outlasts_the_owned_objects_but_ends_when_the_crd_is_deleted() {
+async fn the_lag_for_owned_resources_survives_object_deletion_but_not_crd_deletion() {
     let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
     for (has_child, expected) in [(true, "10 ADDED a"), (false, "0 ADDED a")] {
-        server.define_widgets().await;
+        server.create_widget_crd().await;
         if has_child {
             server.create_child(WIDGETS, "child", true).await;
             server.call("DELETE", &format!("{WIDGETS}/child"), &Value::Null).await;
@@ -308,7 +308,7 @@ async fn the_owned_lag_outlasts_the_owned_objects_but_ends_when_the_crd_is_delet
 #[tokio::test(start_paused = true)]
 async fn the_owned_lag_still_applies_after_a_crd_update_replaces_the_cache() {
     let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
-    server.define_widgets().await;
+    server.create_widget_crd().await;
     server.create_child(WIDGETS, "child", true).await;
     let former = server.watch("admin", WIDGETS, "").await;
     let path = format!("{CRDS}/widgets.example.com");
@@ -326,7 +326,7 @@ async fn the_owned_lag_still_applies_after_a_crd_update_replaces_the_cache() {
 #[tokio::test(start_paused = true)]
 async fn a_resource_named_owned_takes_precedence_over_the_keyword() {
     let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
-    server.define_widgets_as("owned").await;
+    server.create_widget_crd_with_short_name("owned").await;
     let widgets = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
     let others = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
     server.create(WIDGETS, "a").await;
@@ -400,7 +400,7 @@ async fn record_writes_logs_each_effective_write_and_each_delayed_event_once() {
 #[tokio::test(start_paused = true)]
 async fn the_deletions_of_a_crds_objects_arrive_before_its_watches_end() {
     let mut server = LaggingServer::new("--watch-lag=Widget.example.com=9s").await;
-    server.define_widgets().await;
+    server.create_widget_crd().await;
     server.create(WIDGETS, "a").await;
     let watch = server.watch("admin", WIDGETS, "").await;
     server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
@@ -410,10 +410,10 @@ async fn the_deletions_of_a_crds_objects_arrive_before_its_watches_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_name_that_was_never_served_gets_a_warning() {
+async fn watch_lag_warns_only_about_resource_names_that_were_never_served() {
     let mut server =
         LaggingServer::new("--watch-lag=wd=1s,Pod=1s,podz=1s,widgets.example.org=0").await;
-    server.define_widgets().await;
+    server.create_widget_crd().await;
     server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
     server.sleep_until_tenths(50).await;
     assert_eq!(server.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
@@ -438,7 +438,7 @@ async fn neither_controllers_nor_authorization_nor_a_shutdown_wait_for_the_lag()
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_log_of_creates_has_each_stored_object_once_however_it_was_created() {
+async fn log_creates_records_each_new_object_once_regardless_of_the_verb() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "another server's\n").unwrap();
     let server = LaggingServer::new(&format!("--log-creates={}", file.path().display())).await;

@@ -28,7 +28,7 @@ const SECONDS_MIN: i64 = 600;
 const SECONDS_MAX: i64 = 1 << 32;
 /// The `expirationSeconds` of the token volume that admission adds to pods. This unusual value
 /// identifies the requests for such mounted tokens.
-const SECONDS_OF_MOUNTED: i64 = 3607;
+const MOUNTED_TOKEN_SECONDS: i64 = 3607;
 const SECONDS_EXTENDED: i64 = 365 * 86_400;
 
 pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
@@ -100,7 +100,7 @@ fn issue(
         lifetime_seconds: seconds,
         warn_after_seconds: None,
     };
-    extend_if_mounted(call, &mut token);
+    extend_mounted_token_lifetime(call, &mut token);
     let expires = Timestamp::from_unix_seconds(now.unix_seconds().saturating_add(seconds));
     let issued = call.server.keys.issue(&token, now.unix_seconds());
     let Issued { token, id } = issued.map_err(Status::other)?;
@@ -188,14 +188,14 @@ fn capped_lifetime(call: &ResourceRequest<'_>, asked: i64) -> i64 {
 /// Extends the lifetime of a token that is mounted into a pod to one year, because old clients
 /// never reload it. The response still reports the short lifetime, so that the kubelet keeps
 /// renewing the token.
-fn extend_if_mounted(call: &ResourceRequest<'_>, token: &mut TokenSpec) {
+fn extend_mounted_token_lifetime(call: &ResourceRequest<'_>, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
     if call.server.settings.extends_tokens
-        && token.lifetime_seconds == SECONDS_OF_MOUNTED
+        && token.lifetime_seconds == MOUNTED_TOKEN_SECONDS
         && matches!(token.bound, Some(BoundObject::Pod { .. }))
         && token.audiences.iter().all(|audience| own.contains(audience))
     {
-        token.warn_after_seconds = Some(SECONDS_OF_MOUNTED);
+        token.warn_after_seconds = Some(MOUNTED_TOKEN_SECONDS);
         token.lifetime_seconds = SECONDS_EXTENDED;
     }
 }

@@ -25,7 +25,7 @@ async fn apply_crd(ready: &Ready, edit: impl FnOnce(&mut Value)) {
 
 /// Starts a server with `count` widgets in the namespace `n`. Each widget has an owner reference to
 /// the Namespace named `owner`.
-async fn with_widgets(count: usize) -> Ready {
+async fn start_with_widgets(count: usize) -> Ready {
     let flags = "--controllers=garbage-collector --feature-gates=ShardedListAndWatch=true";
     let ready = start(flags, Shutdown::default()).await;
     apply_crd(&ready, |_| ()).await;
@@ -81,7 +81,7 @@ async fn wait_until(holds: impl Fn() -> bool) {
 
 #[tokio::test(start_paused = true)]
 async fn a_stalled_watcher_does_not_delay_the_collector_in_another_namespace() {
-    let ready = with_widgets(1000).await;
+    let ready = start_with_widgets(1000).await;
     // The garbage collector deletes dependents in UID order, so the widget `z0` comes last.
     let namespace = json!({ "metadata": { "name": "z" } });
     succeed(&ready, request("admin", "POST", "/api/v1/namespaces", &namespace)).await;
@@ -95,7 +95,7 @@ async fn a_stalled_watcher_does_not_delay_the_collector_in_another_namespace() {
 #[tokio::test(start_paused = true)]
 async fn a_stalled_watcher_does_not_delay_the_deletion_of_another_namespace() {
     const PACED: [&str; 4] = ["a", "b", "c", "d"];
-    let ready = with_widgets(0).await;
+    let ready = start_with_widgets(0).await;
     for namespace in PACED {
         add_widgets(&ready, namespace, "owner", 500).await;
     }
@@ -111,7 +111,7 @@ async fn a_stalled_watcher_does_not_delay_the_deletion_of_another_namespace() {
 
 #[tokio::test(start_paused = true)]
 async fn orphaning_waits_for_a_slow_watcher_and_also_orphans_a_dependent_added_meanwhile() {
-    let ready = with_widgets(900).await;
+    let ready = start_with_widgets(900).await;
     let _stalled = watch_from_now(&ready, WIDGETS).await;
     delete_namespace(&ready, "owner?propagationPolicy=Orphan").await;
     sleep(Duration::from_secs(1)).await;
@@ -127,7 +127,7 @@ async fn orphaning_waits_for_a_slow_watcher_and_also_orphans_a_dependent_added_m
 async fn a_watcher_that_keeps_reading_sees_all_of_a_mass_deletion() {
     const COUNT: usize = WATCHER_EVENTS_MAX + 100;
     for path in [WIDGETS, CRD, "/api/v1/namespaces/n", "/api/v1/namespaces/owner"] {
-        let ready = with_widgets(COUNT).await;
+        let ready = start_with_widgets(COUNT).await;
         let mut events = watch_from_now(&ready, WIDGETS).await;
         let reading = async {
             let mut seen = 0;
@@ -147,7 +147,7 @@ async fn a_watcher_that_keeps_reading_sees_all_of_a_mass_deletion() {
 
 #[tokio::test(start_paused = true)]
 async fn a_write_releases_its_seats_while_it_waits_for_a_slow_crd_change() {
-    let ready = with_widgets(10).await;
+    let ready = start_with_widgets(10).await;
     let left = || ready.server.served().objects("example.com", "widgets", "n").len();
     let has_seats = || {
         let text = ready.server.metrics.text_with(&ready.server.served());
@@ -183,7 +183,7 @@ async fn a_write_releases_its_seats_while_it_waits_for_a_slow_crd_change() {
 async fn a_sharded_deletecollection_skips_an_object_recreated_in_another_shard() {
     // This shard contains the uids `n0` to `n9`, but not `a`.
     const SHARD: &str = "shardRange(object.metadata.uid,'0x0000000000000000','0x8000000000000000')";
-    let ready = with_widgets(10).await;
+    let ready = start_with_widgets(10).await;
     let served = ready.server.served();
     let left = || served.objects("example.com", "widgets", "n").len();
     let path = format!("{WIDGETS}?shardSelector={SHARD}");
@@ -205,7 +205,7 @@ async fn a_sharded_deletecollection_skips_an_object_recreated_in_another_shard()
 }
 
 #[tokio::test(start_paused = true)]
-async fn pauses_leave_enough_time_for_the_remaining_deletions() {
+async fn pausing_for_slow_watchers_leaves_time_for_the_remaining_deletions() {
     let mut pauses = PauseBudget::new(Duration::from_secs(60));
     assert_eq!(pauses.remaining_pause(0, 1000).as_secs(), 30);
     tokio::time::advance(Duration::from_secs(15)).await;

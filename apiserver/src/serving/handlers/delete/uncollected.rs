@@ -15,13 +15,13 @@ static LOGGED: LogLimit = LogLimit::new();
 /// Caches for one request whether a garbage collector runs, because finding out can require parsing
 /// a Lease.
 #[derive(Default)]
-pub(super) struct HasCollector(Option<bool>);
+pub(super) struct GarbageCollectorCheck(Option<bool>);
 
 pub(super) fn warn(
     call: &ResourceRequest<'_>,
     deleted: &Deleted,
     options: &DeleteOptions,
-    known: &mut HasCollector,
+    known: &mut GarbageCollectorCheck,
 ) {
     let Deleted::Waiting(object) = deleted else { return };
     let mut finalizers = object.metadata.finalizers.iter();

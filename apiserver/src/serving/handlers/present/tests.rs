@@ -131,7 +131,7 @@ fn assert_fast_and_slow_rendering_agree(resource: &Resource, object: &Object) {
 }
 
 /// Stores generated objects, and renders each in all given versions.
-async fn check_generated(store: &ObjectStore, versions: &[Arc<Resource>], count: usize) {
+async fn check_rendering_of_random_objects(store: &ObjectStore, versions: &[Arc<Resource>], count: usize) {
     let mut generator = ObjectGenerator::new();
     for name in (0..count).map(|number| format!("o{number}")) {
         let object = generator.storable_object(&store.resource, &name);
@@ -146,14 +146,14 @@ async fn check_generated(store: &ObjectStore, versions: &[Arc<Resource>], count:
 }
 
 #[tokio::test]
-async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
+async fn fast_and_slow_rendering_give_the_same_table_rows_and_metadata() {
     let backend: Arc<dyn Backend> = Arc::new(Memory::new());
     #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
     let resources = Resources::built_in(&RuntimeConfig::default());
     let (stores, opener) = Stores::open(&backend, &resources).await.unwrap();
     for store in stores.iter() {
         let count = if store.resource.described.plural == "pods" { 60 } else { 10 };
-        check_generated(store, std::slice::from_ref(&store.resource), count).await;
+        check_rendering_of_random_objects(store, std::slice::from_ref(&store.resource), count).await;
     }
 
     let mut crd = definition();
@@ -168,7 +168,7 @@ async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
     versions.push(same_schema);
     let widgets = Compiled::in_release(&crd, Release::LATEST).unwrap().serve(false);
     let store = opener.open(&widgets.stored).await.unwrap();
-    check_generated(&store, &widgets.served, 40).await;
+    check_rendering_of_random_objects(&store, &widgets.served, 40).await;
 
     // The printer columns read most of this object, so its computed cells are cached instead of its
     // parsed fields.

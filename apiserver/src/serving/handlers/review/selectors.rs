@@ -55,10 +55,10 @@ fn label_term(requirement: &Value) -> Option<String> {
 /// The evaluation errors for invalid selectors.
 pub(super) fn evaluation_errors(resource: &Value) -> Vec<String> {
     let fields = object_field(resource, "fieldSelector").and_then(|selector| {
-        how_ignored(selector, |raw| FieldSelector::parse(raw).is_ok(), is_valid_field_requirement)
+        ignored_selector_wording(selector, |raw| FieldSelector::parse(raw).is_ok(), is_valid_field_requirement)
     });
     let labels = object_field(resource, "labelSelector").and_then(|selector| {
-        how_ignored(selector, |raw| LabelSelector::parse(raw).is_ok(), is_valid_label_requirement)
+        ignored_selector_wording(selector, |raw| LabelSelector::parse(raw).is_ok(), is_valid_label_requirement)
     });
     [("fieldSelector", fields), ("labelSelector", labels)]
         .into_iter()
@@ -69,7 +69,7 @@ pub(super) fn evaluation_errors(resource: &Value) -> Vec<String> {
 }
 
 /// Returns `ignored` or `partially ignored` for an invalid selector, and `None` for a valid one.
-fn how_ignored(
+fn ignored_selector_wording(
     selector: &Value,
     is_selector: impl Fn(&str) -> bool,
     is_requirement: impl Fn(&Value) -> bool,

@@ -79,7 +79,7 @@ impl ChangeQueue {
     /// change up to it. Returns `None` if there is no such guarantee, for example while changes are
     /// waiting in the channel. `progress` is the cache's revision, which the caller must read
     /// before this call.
-    pub(super) fn complete_up_to(&self, progress: Revision) -> Option<Revision> {
+    pub(super) fn safe_bookmark_revision(&self, progress: Revision) -> Option<Revision> {
         // An empty channel means that the watch has caught up only if the channel is still open. A
         // closed channel no longer receives changes.
         let is_complete = self.channel.is_empty() && !self.channel.is_closed();

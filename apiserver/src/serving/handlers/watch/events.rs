@@ -113,7 +113,7 @@ impl WatchContext {
             // The common case copies the stored text without parsing it.
             PendingEvent::Object(event_type, entry) if is_plain_json => {
                 let object = |out: &mut Vec<u8>| entry.object.push_full_json(&self.resource, out);
-                frame::push_line(out, event_type, object);
+                frame::push_json_event(out, event_type, object);
             }
             PendingEvent::Object(event_type, entry) => {
                 self.push_object(event_type, &entry.object, out);

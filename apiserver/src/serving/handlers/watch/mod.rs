@@ -87,7 +87,7 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     if !call.server.catalog.features().on(Gate::WatchList) {
         super::options::forbid_watch_list(&call.request.query)?;
     }
-    call.complete_selectors(&mut options).await?;
+    call.validate_and_parse_selectors(&mut options).await?;
     let include_object = call.presenter(accepted)?.form.include_object;
     let start = WatchStart::parse(&options.resource_version)?;
     accepted

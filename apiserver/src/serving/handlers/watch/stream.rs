@@ -27,7 +27,7 @@ use tuning::Tunable;
 /// The delay before retrying a bookmark that was skipped because events were waiting.
 const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
 /// The capacity that the queue of pending events keeps while it is empty.
-const PENDING_ROOM: usize = 4;
+const IDLE_QUEUE_CAPACITY: usize = 4;
 
 /// How many changes are taken from the cache for one batch.
 const BATCH_EVENTS: Tunable = Tunable::new(32);
@@ -147,7 +147,7 @@ impl WatchStream {
         let deadline = watch.ends_at.min(Instant::now() + watch.server.request_timeout);
         let state = match cursor {
             Some(cursor) if pending.is_empty() => WatchState::following(&watch, cursor),
-            Some(cursor) => WatchState::Initial { cursor, _seats: seats.sending_until(deadline) },
+            Some(cursor) => WatchState::Initial { cursor, _seats: seats.hold_until(deadline) },
             None => WatchState::Ending,
         };
         Self { watch, state, pending, bytes_in_a_row: 0 }
@@ -277,7 +277,7 @@ impl WatchStream {
         }
         if self.pending.is_empty() {
             // Free the capacity that the initial events needed, since watches are long-lived.
-            self.pending.shrink_to(PENDING_ROOM);
+            self.pending.shrink_to(IDLE_QUEUE_CAPACITY);
             self.release_seats();
         }
         if out.is_empty() { None } else { Some(out) }
@@ -314,7 +314,7 @@ impl WatchStream {
         // a change could arrive in between, and the bookmark would cover a change that the client
         // has not received.
         let progress = self.watch.store.cache.progress();
-        if let Some(revision) = cursor.changes.complete_up_to(progress) {
+        if let Some(revision) = cursor.changes.safe_bookmark_revision(progress) {
             self.pending.push_back(PendingEvent::Bookmark(revision.max(cursor.position)));
             cursor.next_bookmark = Some(self.watch.bookmark_after(now));
         } else {

@@ -86,7 +86,7 @@ impl WatchContext {
         let resets = cache.resets();
         let subscription = match start {
             WatchStart::After(revision) if !wants_initial_events => {
-                let first = self.first_revision_needed(revision).await;
+                let first = self.effective_start_revision(revision).await;
                 // A future revision is not an error: the watch skips changes until it is reached.
                 match cache.subscribe_matching(filter, first.min(cache.progress())) {
                     Err(ReadError::TooOld { oldest, .. }) => {
@@ -107,7 +107,7 @@ impl WatchContext {
     /// Some clients watch from resourceVersion 1, which works on a new kube-apiserver. The history
     /// of our caches starts a few revisions later. To avoid a 410, this skips the early revisions
     /// at which the resource had no objects.
-    async fn first_revision_needed(&self, asked: Revision) -> Revision {
+    async fn effective_start_revision(&self, asked: Revision) -> Revision {
         let cache = &self.store.cache;
         let last = REVISIONS_BEFORE_CACHES_MAX.min(cache.progress());
         let mut needed = asked;

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_version_is_rejected_with_the_supported_one() {
+    fn the_error_for_a_wrong_websocket_version_names_the_supported_version() {
         let refused = read(&[(SEC_WEBSOCKET_VERSION, "8")]).unwrap_err().response();
         assert_eq!(refused.status(), 400);
         assert_eq!(refused.headers()[SEC_WEBSOCKET_VERSION], "13");
