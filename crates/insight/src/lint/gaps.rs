@@ -47,7 +47,7 @@ pub(super) fn check_coverage(
             let discovery_gap = (!has_paths).then(|| check.check_missing_discovery()).flatten();
             found.extend([
                 check.check_all_resources_exempt(),
-                check.check_leases_share_level(),
+                check.check_leases_not_isolated(),
                 discovery_gap,
             ]);
         }
@@ -135,7 +135,7 @@ impl ResourceRuleCheck<'_> {
         Some(self.finding(Rule::DiscoveryGap, what, fix, Some(missed.witness())))
     }
 
-    fn check_leases_share_level(&self) -> Option<Finding> {
+    fn check_leases_not_isolated(&self) -> Option<Finding> {
         if [EXEMPT, LEADER_ELECTION].contains(&self.schema.level()) {
             return None;
         }

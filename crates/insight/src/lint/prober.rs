@@ -17,8 +17,8 @@ use crate::{Configuration, Entry};
 /// The most requests that are tried for one configuration.
 pub(super) const PROBES_MAX: u64 = 5_000_000;
 /// Long lists are slow to match, so a probe counts once more towards `PROBES_MAX` for each
-/// `VALUES_PER_TRY` values in its rule.
-const VALUES_PER_TRY: u64 = 500;
+/// `VALUES_PER_EXTRA_PROBE` values in its rule.
+const VALUES_PER_EXTRA_PROBE: u64 = 500;
 
 pub(super) struct Prober<'c> {
     pub(super) configuration: &'c Configuration,
@@ -90,7 +90,7 @@ impl<'c> Prober<'c> {
         clause: &'p RuleClause<'_>,
     ) -> impl Iterator<Item = Probe<'p>> {
         let lengths = clause.list_lengths();
-        let tries = 1 + lengths.iter().sum::<u64>() / VALUES_PER_TRY;
+        let tries = 1 + lengths.iter().sum::<u64>() / VALUES_PER_EXTRA_PROBE;
         // Fail at once if this clause alone could exceed the limit.
         if lengths.into_iter().fold(tries * users.len() as u64, u64::saturating_mul) > PROBES_MAX {
             self.probes.set(PROBES_MAX + 1);

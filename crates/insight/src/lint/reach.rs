@@ -11,7 +11,7 @@ use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
 use crate::configuration::level_name;
 
 /// How many of the shadowing FlowSchemas a finding names.
-const NAMED: usize = 3;
+const LISTED_SCHEMAS_MAX: usize = 3;
 
 /// A rule that gets no requests, because earlier FlowSchemas match them all.
 struct ShadowedRule {
@@ -73,9 +73,9 @@ fn shadowed_finding(
     let earlier = || by.iter().map(|position| &prober.configuration.schemas()[*position]);
     let names =
         earlier().map(|it| format!("{} ({})", it.metadata.name, it.spec.matching_precedence));
-    let mut names = names.take(NAMED).collect::<Vec<_>>().join(", ");
-    if by.len() > NAMED {
-        names += &format!(" and {} more", by.len() - NAMED);
+    let mut names = names.take(LISTED_SCHEMAS_MAX).collect::<Vec<_>>().join(", ");
+    if by.len() > LISTED_SCHEMAS_MAX {
+        names += &format!(" and {} more", by.len() - LISTED_SCHEMAS_MAX);
     }
     if earlier().all(|it| has_equivalent_level_and_flows(prober, it, schema)) {
         let message =

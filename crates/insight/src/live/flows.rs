@@ -8,7 +8,7 @@ use apf::dump::RequestRow;
 use super::WINDOW;
 
 /// How many flows of each sample are kept. This bounds the memory.
-const KEPT: usize = 64;
+const FLOWS_PER_SAMPLE_MAX: usize = 64;
 
 /// Identifies a row: [level, FlowSchema, distinguisher] in the table of flows, or [user, request,
 /// level] in the table of users.
@@ -50,7 +50,7 @@ impl FlowSamples {
         }
         let mut loads = Vec::from_iter(loads);
         loads.sort_by_key(|(_, load)| Reverse(load.seats + load.waiting));
-        loads.truncate(KEPT);
+        loads.truncate(FLOWS_PER_SAMPLE_MAX);
         loads.shrink_to_fit();
         self.samples.retain(|(time, _)| *time < now && time + WINDOW as u64 > now);
         self.samples.push_back((now, loads));

@@ -8,26 +8,26 @@ use crate::simulate::Point;
 pub(crate) struct LevelHistory {
     pub(crate) points: Vec<Point>,
     /// How many points were added since `/metrics` was last scraped.
-    unscraped: usize,
+    points_since_scrape: usize,
 }
 
 impl LevelHistory {
     /// Adds a sample taken `elapsed` seconds after the previous sample, and spreads its 429s over
     /// those seconds. The seconds in between get copies of the sample, or zeros if the server was
-    /// unreachable (`was_away`).
-    pub(super) fn add(&mut self, elapsed: u64, was_away: bool, mut point: Point) {
+    /// unreachable (`was_unreachable`).
+    pub(super) fn add(&mut self, elapsed: u64, was_unreachable: bool, mut point: Point) {
         point.mean_wait = self.points.last().map_or(0.0, |last| last.mean_wait);
         if elapsed == 0 {
             point.rejected += self.points.pop().map_or(0, |replaced| replaced.rejected);
         }
         let seconds = elapsed.max(1);
         let (each, rest) = (point.rejected / seconds, point.rejected % seconds);
-        let between = Point { rejected: each, ..if was_away { Point::default() } else { point } };
+        let between = Point { rejected: each, ..if was_unreachable { Point::default() } else { point } };
         let added = seconds.min(WINDOW as u64) as usize;
         self.points.extend(std::iter::repeat_n(between, added - 1));
         self.points.push(Point { rejected: each + rest, ..point });
         self.points.drain(..self.points.len().saturating_sub(WINDOW));
-        self.unscraped += added;
+        self.points_since_scrape += added;
     }
 
     /// Sets the mean wait of the points since the last scrape, and the limit of the newest point.
@@ -41,7 +41,7 @@ impl LevelHistory {
         for (age, point) in (0..seconds).zip(self.points.iter_mut().rev()) {
             point.rejected += rejected / seconds + u64::from(age < rejected % seconds);
         }
-        let since = std::mem::take(&mut self.unscraped);
+        let since = std::mem::take(&mut self.points_since_scrape);
         self.points.iter_mut().rev().take(since).for_each(|point| point.mean_wait = mean_wait);
         self.points.last_mut().into_iter().for_each(|point| point.limit = limit);
     }

@@ -128,7 +128,7 @@ pub struct Monitor {
     users: FlowSamples,
     pub(crate) servers: ScrapedServers,
     /// Whether a 429 counter in the debug dumps has changed since `/metrics` was last scraped.
-    is_scrape_behind: bool,
+    are_metrics_stale: bool,
     metrics: Metrics,
     pub(crate) linted: Option<Linted>,
     pub(crate) faults: Vec<FaultCounters>,
@@ -149,14 +149,14 @@ impl Monitor {
 
     /// Records the dumps that were read at `now`.
     pub fn sample(&mut self, now: u64, Sample { levels, queues, requests, senders }: Sample) {
-        let was_away = self.problems.remove(&Source::Dumps).is_some();
+        let was_unreachable = self.problems.remove(&Source::Dumps).is_some();
         let elapsed = self.sampled.replace(now).map_or(1, |before| now.saturating_sub(before));
         let mut before = std::mem::take(&mut self.levels);
         let mut rejections = Vec::new();
         for row in levels {
             let (known, history) =
                 before.remove(&row.level).map(|it| (it.row.rejected, it.history)).unzip();
-            self.is_scrape_behind |= known.unwrap_or(0) != row.rejected;
+            self.are_metrics_stale |= known.unwrap_or(0) != row.rejected;
             let known = known.filter(|_| !self.can_identify_servers()).unwrap_or(row.rejected);
             if known > row.rejected {
                 self.server_changed = Some(now);
@@ -173,7 +173,7 @@ impl Monitor {
             let (seats, waiting) = (level.seats as f64, level.row.waiting as f64);
             level.history.add(
                 elapsed,
-                was_away,
+                was_unreachable,
                 Point { limit, seats, waiting, rejected, mean_wait: 0.0 },
             );
         }
@@ -220,7 +220,7 @@ impl Monitor {
     /// new 429s or another server, and only the metrics show which.
     #[must_use]
     pub fn wants_scrape(&self) -> bool {
-        self.is_scrape_behind && !self.problems.contains_key(&Source::Metrics)
+        self.are_metrics_stale && !self.problems.contains_key(&Source::Metrics)
     }
 
     fn record_seats_and_waits(&mut self, queues: Vec<QueueRow>, requests: &[RequestRow]) {
@@ -247,13 +247,13 @@ impl Monitor {
     /// Records the metrics that were scraped at `now`.
     pub fn scrape(&mut self, now: u64, metrics: Metrics) {
         self.problems.remove(&Source::Metrics);
-        self.is_scrape_behind = false;
+        self.are_metrics_stale = false;
         match (self.metrics.started, metrics.started) {
             (None, Some(_)) => self.clear_rejection_counts(),
             (before, after) if before != after => self.server_changed = Some(now),
             _ => {}
         }
-        let changes = self.servers.take(now, &metrics);
+        let changes = self.servers.record_scrape(now, &metrics);
         for (name, level) in &mut self.levels {
             let Some(limits) = metrics.levels.get(name) else { continue };
             let mut change = changes.get(name).copied().unwrap_or_default();

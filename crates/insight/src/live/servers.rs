@@ -10,7 +10,7 @@ use crate::Metrics;
 use crate::metrics::LevelMetrics;
 
 /// How many servers are remembered. The server that has been silent longest is dropped first.
-const KEPT: usize = 64;
+const SERVERS_MAX: usize = 64;
 
 /// One API server process.
 pub(crate) struct ScrapedServer {
@@ -39,7 +39,7 @@ pub(crate) struct ScrapedServers {
 impl ScrapedServers {
     /// Records a scrape, and returns each level's change since that server's previous scrape.
     /// Returns no changes if the previous scrape is older than the window.
-    pub(super) fn take(&mut self, now: u64, metrics: &Metrics) -> BTreeMap<String, ScrapeDelta> {
+    pub(super) fn record_scrape(&mut self, now: u64, metrics: &Metrics) -> BTreeMap<String, ScrapeDelta> {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
         self.seen += u64::from(before.is_none());
@@ -54,7 +54,7 @@ impl ScrapedServers {
                 changes.extend((seconds < WINDOW as u64).then(|| (name.clone(), change)));
             }
         }
-        if self.known.len() == KEPT {
+        if self.known.len() == SERVERS_MAX {
             self.known.pop_front();
         }
         let (started, levels) = (metrics.started, metrics.levels.clone());

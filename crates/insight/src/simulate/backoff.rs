@@ -8,7 +8,7 @@ use crate::trace::SECOND;
 /// `Retry-After` reaches its maximum after this many seconds of rejections.
 pub(super) const GROWTH_SECONDS: u64 = 32;
 /// This many rejections in a second are enough to make `Retry-After` grow.
-const FREQUENT: usize = 8;
+const OVERLOAD_REJECTIONS_PER_SECOND: usize = 8;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct RetryAfterState {
@@ -23,7 +23,7 @@ impl RetryAfterState {
     pub(super) fn new(phase: u64, overloaded_seconds: u64) -> Self {
         let (mut retry_after, start) = (RetryAfter::default(), 2 * GROWTH_SECONDS);
         for second in start - overloaded_seconds..start {
-            (0..FREQUENT).for_each(|_| retry_after.record_drop(second.cast_signed()));
+            (0..OVERLOAD_REJECTIONS_PER_SECOND).for_each(|_| retry_after.record_drop(second.cast_signed()));
         }
         Self { retry_after, clock: start * SECOND + phase }
     }

@@ -12,7 +12,7 @@ use crate::text::{count_with_noun, join_first_names};
 use crate::trace::{Outcome, SECOND, Trace};
 
 /// A difference of up to this many 429s is always tolerated.
-pub(super) const FEW_REJECTIONS: u64 = 5;
+pub(super) const REJECTION_TOLERANCE: u64 = 5;
 
 const LOAD: &str =
     "Service times stay the same under any load. More seats do not add CPU or make etcd faster.";
@@ -28,7 +28,7 @@ pub(super) fn replay_mismatch_warnings(
     replayed: u64,
 ) -> Vec<String> {
     let logged: u64 = logged_rejections(trace).iter().sum();
-    let rejections = (logged.abs_diff(replayed) > FEW_REJECTIONS.max(logged / 5)).then(|| {
+    let rejections = (logged.abs_diff(replayed) > REJECTION_TOLERANCE.max(logged / 5)).then(|| {
         let hint = cancelled_requests_hint(trace, base, logged.saturating_sub(replayed));
         format!(
             "the replay of the base configuration has {replayed} 429s, but the log has {logged}. {}",
@@ -120,7 +120,7 @@ pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String>
             && is
                 > was
                     + watches.saturating_sub(watched)
-                    + FEW_REJECTIONS.max(new.requests as u64 / 10)
+                    + REJECTION_TOLERANCE.max(new.requests as u64 / 10)
     });
     let users = user_names(plan, informers.flatten().copied());
     (!users.is_empty()).then(|| {
@@ -139,7 +139,7 @@ pub(super) fn dependent_bursts_warning(
 ) -> Option<String> {
     let (plan, new) = runs.new.as_ref()?;
     let classes = Vec::from_iter(habits.classes_with_dependent_bursts());
-    (new.outcomes(&classes).rejected > FEW_REJECTIONS.max(new.rejected() / 10)).then(|| {
+    (new.outcomes(&classes).rejected > REJECTION_TOLERANCE.max(new.rejected() / 10)).then(|| {
         format!(
             "each burst of {} waits for the one before, but is replayed at its logged time.",
             join_first_names(&user_names(plan, classes.into_iter()))

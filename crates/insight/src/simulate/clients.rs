@@ -23,7 +23,7 @@ pub(super) struct Client<'a> {
     pub(super) workers: usize,
     pub(super) extra_pause: ExtraPause,
     /// For how long after its first attempt a request is retried; 0 for no retries.
-    pub(super) patience: u64,
+    pub(super) retry_window: u64,
     /// The client-side timeout. A request that is still queued after this long is cancelled, and
     /// not retried.
     pub(super) timeout: u64,
@@ -56,7 +56,7 @@ pub(super) struct WorkerTask<'a> {
     /// When the client exits. The current request then leaves its queue, and is not retried.
     pub(super) deadline: u64,
     /// Whether the remaining requests are sent only if the current one is served.
-    pub(super) needs_success: bool,
+    pub(super) stops_on_rejection: bool,
     /// Tasks with the same ID are repeated attempts at the same operation. Such a task is skipped
     /// unless all earlier attempts were rejected.
     pub(super) work_item: Option<u32>,
@@ -71,7 +71,7 @@ impl WorkerTask<'_> {
             rest,
             end: start,
             deadline: u64::MAX,
-            needs_success: false,
+            stops_on_rejection: false,
             work_item: None,
         }
     }
@@ -90,9 +90,9 @@ struct Worker<'a> {
     sent: u64,
     retries: u8,
     /// When the current attempt times out.
-    gives_up: u64,
+    timeout_at: u64,
     /// The task is done, and the worker pauses before it takes another.
-    is_resting: bool,
+    is_between_tasks: bool,
 }
 
 pub(super) struct ClientScheduler<'a> {
@@ -107,14 +107,14 @@ pub(super) struct ClientScheduler<'a> {
     due: BinaryHeap<Reverse<(u64, usize, usize)>>,
     /// The (client, `WorkerTask::work_item`) pairs that are in flight or were served. Further
     /// attempts at them are skipped.
-    accepted: BTreeSet<(usize, u32)>,
+    claimed_work_items: BTreeSet<(usize, u32)>,
 }
 
 impl<'a> ClientScheduler<'a> {
     pub(super) fn new(clients: Vec<Client<'a>>) -> Self {
-        let (workers, vacant, due, accepted) = Default::default();
+        let (workers, vacant, due, claimed_work_items) = Default::default();
         let mut all =
-            Self { starting: vec![None; clients.len()], clients, workers, vacant, due, accepted };
+            Self { starting: vec![None; clients.len()], clients, workers, vacant, due, claimed_work_items };
         (0..all.clients.len()).for_each(|client| all.assign_task(client, 0));
         all
     }
@@ -130,18 +130,18 @@ impl<'a> ClientScheduler<'a> {
         if self.starting[client].take_if(|it| *it == worker).is_some() {
             self.assign_task(client, now);
         }
-        let Worker { task, gives_up, is_resting, .. } = &mut self.workers[worker];
-        if *is_resting || task.work_item.is_some_and(|item| !self.accepted.insert((client, item))) {
+        let Worker { task, timeout_at, is_between_tasks, .. } = &mut self.workers[worker];
+        if *is_between_tasks || task.work_item.is_some_and(|item| !self.claimed_work_items.insert((client, item))) {
             self.free_worker(now, worker);
             return None;
         }
-        *gives_up = now.saturating_add(self.clients[client].timeout);
+        *timeout_at = now.saturating_add(self.clients[client].timeout);
         Some((worker, task.job))
     }
 
     pub(super) fn deadline(&self, worker: usize) -> u64 {
         let worker = &self.workers[worker];
-        worker.task.deadline.min(worker.gives_up)
+        worker.task.deadline.min(worker.timeout_at)
     }
 
     /// Records that the worker's request was served, and schedules its next request. Returns the
@@ -153,14 +153,14 @@ impl<'a> ClientScheduler<'a> {
     }
 
     pub(super) fn on_rejected(&mut self, now: u64, worker: usize, retry_after_seconds: u64) {
-        let Worker { client, sent, retries, task, gives_up, .. } = &mut self.workers[worker];
+        let Worker { client, sent, retries, task, timeout_at, .. } = &mut self.workers[worker];
         if let Some(item) = task.work_item {
-            self.accepted.remove(&(*client, item));
+            self.claimed_work_items.remove(&(*client, item));
         }
         let at = now + retry_after_seconds * SECOND;
         if *retries == RETRIES
-            || now >= *gives_up
-            || at - *sent > self.clients[*client].patience
+            || now >= *timeout_at
+            || at - *sent > self.clients[*client].retry_window
             || !is_retry_before_deadline(at, task.deadline)
         {
             return self.schedule_next_request(now, worker, true);
@@ -173,13 +173,13 @@ impl<'a> ClientScheduler<'a> {
         let worker = &mut self.workers[number];
         let client = worker.client;
         let ready = now + self.clients[client].extra_pause.after(is_rejected);
-        match worker.task.rest.next().filter(|_| !(is_rejected && worker.task.needs_success)) {
+        match worker.task.rest.next().filter(|_| !(is_rejected && worker.task.stops_on_rejection)) {
             Some((pause, job)) if ready + pause < worker.task.end => {
                 (worker.sent, worker.retries, worker.task.job) = (ready + pause, 0, job);
                 self.schedule_worker(ready + pause, number);
             }
             _ if ready > now => {
-                worker.is_resting = true;
+                worker.is_between_tasks = true;
                 self.schedule_worker(ready, number);
             }
             _ => self.free_worker(now, number),
@@ -200,7 +200,7 @@ impl<'a> ClientScheduler<'a> {
         let Some(task) = self.clients[client].tasks.next() else { return };
         let sent = task.start.max(now);
         let worker =
-            Worker { client, task, sent, retries: 0, gives_up: u64::MAX, is_resting: false };
+            Worker { client, task, sent, retries: 0, timeout_at: u64::MAX, is_between_tasks: false };
         let number = self.vacant.pop().unwrap_or(self.workers.len());
         match self.workers.get_mut(number) {
             Some(place) => *place = worker,

@@ -106,14 +106,14 @@ pub(super) fn simulate_server(
         {
             engine.handle_event(event);
         } else {
-            engine.next_arrival();
+            engine.handle_next_arrival();
         }
     }
     engine.run.timeline.end_server();
 }
 
 impl ServerSimulator<'_, '_> {
-    fn next_arrival(&mut self) {
+    fn handle_next_arrival(&mut self) {
         let Some((worker, job)) = self.traffic.pop_next_arrival() else { return };
         self.run.requests += 1;
         let route = self.plan.route(job.class);

@@ -47,10 +47,10 @@ impl<'t> LogReplayer<'t> {
             self.habits.alternative_assumptions(ClientAssumptions::default(), likely),
         );
         std::iter::from_fn(move || {
-            let reading = pending.pop_front()?;
-            let run = self.run_with_assumptions(plan, ServiceTimeEstimate::LIKELY, reading);
-            pending.extend(self.habits.alternative_assumptions(reading, &run));
-            Some((reading, run))
+            let assumptions = pending.pop_front()?;
+            let run = self.run_with_assumptions(plan, ServiceTimeEstimate::LIKELY, assumptions);
+            pending.extend(self.habits.alternative_assumptions(assumptions, &run));
+            Some((assumptions, run))
         })
     }
 
@@ -70,11 +70,11 @@ impl<'t> LogReplayer<'t> {
         &self,
         plan: &RoutingPlan<'_>,
         estimate: ServiceTimeEstimate,
-        reading: ClientAssumptions,
+        assumptions: ClientAssumptions,
     ) -> RunResults {
         let most = REQUESTS_MAX.min(GROWTH_MAX * self.habits.call_count()) + SPARE_REQUESTS;
         let mut run = RunResults::new(plan, self.trace.span, most);
-        for traffic in self.habits.clients(reading) {
+        for traffic in self.habits.clients(assumptions) {
             engine::simulate_server(
                 plan,
                 traffic,

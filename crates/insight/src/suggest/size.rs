@@ -14,11 +14,11 @@ use crate::trace::Trace;
 const JAIL_SHARES: [u32; 4] = [1, 2, 3, 5];
 const PROTECTED_SHARES: [u32; 5] = [5, 10, 15, 20, 25];
 /// The index of the candidate that is chosen if there is no log to simulate.
-const DEFAULT: usize = 1;
+const DEFAULT_CANDIDATE: usize = 1;
 /// A result counts as equal to the best if it is within this factor. A wait may exceed that by
-/// another `WAIT_SECONDS`.
+/// another `WAIT_TOLERANCE_SECONDS`.
 const TOLERANCE: f64 = 1.1;
-const WAIT_SECONDS: f64 = 0.05;
+const WAIT_TOLERANCE_SECONDS: f64 = 0.05;
 
 /// Returns the share counts that cost no other level more than 10 % of its seats, each with the
 /// resulting configuration. Falls back to one share if none qualifies.
@@ -44,7 +44,7 @@ fn candidate_shares(draft: &SuggestionDraft<'_>) -> Result<Vec<(u32, Configurati
 pub(super) fn default_shares(draft: &SuggestionDraft<'_>) -> Result<u32, Error> {
     Ok(candidate_shares(draft)?
         .iter()
-        .take(DEFAULT + 1)
+        .take(DEFAULT_CANDIDATE + 1)
         .next_back()
         .map_or(1, |(shares, _)| *shares))
 }
@@ -69,7 +69,7 @@ pub(super) fn best_shares_by_simulation(
         tried.retain(|(_, sides)| measure(sides) <= best * TOLERANCE + slack);
     };
     keep_best(|[helped, _]| helped.rejected as f64, 0.0);
-    keep_best(|[helped, _]| helped.p99_wait_seconds, WAIT_SECONDS);
+    keep_best(|[helped, _]| helped.p99_wait_seconds, WAIT_TOLERANCE_SECONDS);
     keep_best(|[_, rest]| rest.rejected as f64, 0.0);
     Ok(tried.first().map_or(1, |(shares, _)| *shares))
 }

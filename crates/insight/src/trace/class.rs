@@ -36,7 +36,7 @@ pub(crate) struct RequestShape {
     pub(crate) namespace: String,
     pub(crate) has_name: bool,
     /// Whether this is a watch that selects one `spec.nodeName`, as a kubelet's watch of pods does.
-    pub(crate) is_of_one_node: bool,
+    pub(crate) selects_single_node: bool,
     pub(crate) query: String,
     pub(crate) timeout: Option<Duration>,
 }
@@ -59,7 +59,7 @@ impl RequestShape {
             } else {
                 String::new()
             },
-            is_of_one_node: node.is_some_and(|node| !node.is_empty()),
+            selects_single_node: node.is_some_and(|node| !node.is_empty()),
             has_name: !info.name.is_empty(),
             verb: info.verb,
             path: (!info.is_resource_request).then_some(info.path),

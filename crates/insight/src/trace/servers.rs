@@ -38,19 +38,19 @@ impl LogSource {
 pub(super) fn server_name_from_path(path: &str) -> String {
     let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     let is_number = |word: &str| word.chars().all(|it| it.is_ascii_digit() || "TZ".contains(it));
-    let (mut kept, mut counts_parts) = (Vec::new(), !contains_ipv4_address(name));
+    let (mut kept, mut ignores_numbers) = (Vec::new(), !contains_ipv4_address(name));
     for word in name.split(|it: char| !it.is_alphanumeric()).filter(|word| !word.is_empty()) {
         let stem = word.trim_end_matches(|it: char| it.is_ascii_digit());
         if COMMON_WORDS.contains(&stem) {
             kept.extend((stem == "audit").then_some(stem));
-            counts_parts = stem != "audit" || !contains_ipv4_address(name) || kept.len() > 1;
+            ignores_numbers = stem != "audit" || !contains_ipv4_address(name) || kept.len() > 1;
         } else if !is_number(word) {
             kept.push(word);
-            counts_parts = false;
+            ignores_numbers = false;
         } else {
             // A year begins the timestamp that log rotation adds.
-            counts_parts |= word.len() >= 4 && word.starts_with("20");
-            kept.extend((!counts_parts).then_some(word));
+            ignores_numbers |= word.len() >= 4 && word.starts_with("20");
+            kept.extend((!ignores_numbers).then_some(word));
         }
     }
     format!("{directory}{}", kept.join("-"))
@@ -75,9 +75,9 @@ pub(super) fn group_by_server(
     count: Option<u16>,
 ) -> Result<Vec<ServerTrace>, TraceError> {
     let named = sources.iter().filter(|(_, source)| source.is_named_by_envelope).count();
-    let are_as_said = count.map(usize::from) == Some(sources.len());
+    let matches_given_count = count.map(usize::from) == Some(sources.len());
     let (whole, parts): (Vec<_>, Vec<_>) = sources.into_iter().partition(|(name, it)| {
-        are_as_said || it.is_named_by_envelope || is_apiserver_audit_file(name)
+        matches_given_count || it.is_named_by_envelope || is_apiserver_audit_file(name)
     });
     let all =
         merge_overlapping_files(whole.into_iter().chain(merge_consecutive_files(parts)).collect());

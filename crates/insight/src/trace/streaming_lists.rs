@@ -101,23 +101,23 @@ impl Trace {
     }
 
     /// Formats the names of the users who have served, non-exempt requests that satisfy both
-    /// `has_shape` and `has_basis`.
+    /// `shape_filter` and `source_filter`.
     fn matching_non_exempt_users(
         &self,
         configuration: &Configuration,
-        has_shape: impl Fn(&RequestShape) -> bool,
-        has_basis: impl Fn(ServiceTimeSource) -> bool,
+        shape_filter: impl Fn(&RequestShape) -> bool,
+        source_filter: impl Fn(ServiceTimeSource) -> bool,
     ) -> Option<String> {
         let mut is_selected = vec![false; self.classes.len()];
         for request in self.servers.iter().flat_map(|server| &server.requests) {
-            if request.outcome == Outcome::Served && has_basis(request.basis) {
+            if request.outcome == Outcome::Served && source_filter(request.basis) {
                 is_selected[request.class as usize] = true;
             }
         }
         let mut users = BTreeSet::new();
         for (class, is_selected) in self.classes.iter().zip(is_selected) {
             if is_selected
-                && has_shape(&class.shape)
+                && shape_filter(&class.shape)
                 && configuration.classify(&class.digest()).level_name() != EXEMPT
             {
                 users.insert(class.user.name.as_str());

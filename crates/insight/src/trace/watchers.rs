@@ -33,7 +33,7 @@ pub(super) fn count_watchers_per_write(
                 + watches_missing_from_log(shape, &logged, metrics);
             request.watch = u32::try_from(watchers).unwrap_or(u32::MAX);
         } else if request.outcome == Outcome::Served {
-            let node = shape.is_of_one_node.then_some("node");
+            let node = shape.selects_single_node.then_some("node");
             open.insert((request.watch_end(), number), tracker.register(&target, node));
         }
     }

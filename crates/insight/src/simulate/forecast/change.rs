@@ -52,9 +52,9 @@ pub enum Verdict {
     Jailed,
 }
 
-/// Compares each user's outcomes under the two configurations. `ends` are the runs under less
+/// Compares each user's outcomes under the two configurations. `alternatives` are the runs under less
 /// likely assumptions, which give the range of 429s.
-pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, ends: &[RunResults]) -> Vec<Change> {
+pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, alternatives: &[RunResults]) -> Vec<Change> {
     let Some((plan, run)) = &runs.new else { return Vec::new() };
     let flows = group_classes_by(plan, |class| {
         (runs.flow_key(class), plan.classes[class].user.name.as_str())
@@ -82,8 +82,8 @@ pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, ends: &[RunResults]) -> V
             && (is_capped || (others_gain && is.nominal < was.nominal));
         let pays = verdict == Verdict::Loses || new.p99_wait_seconds > base.p99_wait_seconds;
         let verdict = if is_jail && pays { Verdict::Jailed } else { verdict };
-        let counts = ends.iter().chain([run]).map(|run| run.outcomes(classes).rejected);
-        let range = (!ends.is_empty()).then(|| Range::of(counts));
+        let counts = alternatives.iter().chain([run]).map(|run| run.outcomes(classes).rejected);
+        let range = (!alternatives.is_empty()).then(|| Range::of(counts));
         Some(Change {
             verdict,
             user: (*user).to_owned(),

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::simulate::caveats::FEW_REJECTIONS;
+use crate::simulate::caveats::REJECTION_TOLERANCE;
 use crate::simulate::habits::{ClientAssumptions, InferredClients};
 use crate::simulate::plan::RoutingPlan;
 use crate::simulate::tally::RunResults;
@@ -11,7 +11,7 @@ use crate::text::join_first_names;
 
 /// Whether two counts of 429s differ by enough to be worth reporting.
 fn differ_significantly(least: u64, most: u64) -> bool {
-    most.saturating_sub(least) > FEW_REJECTIONS.max(most / 5)
+    most.saturating_sub(least) > REJECTION_TOLERANCE.max(most / 5)
 }
 
 fn format_approximate_rejections(run: &RunResults) -> String {
@@ -55,10 +55,10 @@ pub(super) fn explain_client_uncertainty(
             .filter(move |(_, run)| run.rejected().abs_diff(end) <= end.min(most - least) / 10)
     };
     let pairs = near(least).flat_map(|low| near(most).map(move |high| (*low, *high)));
-    let ((low_reading, low), (high_reading, high)) =
+    let ((low_assumptions, low), (high_assumptions, high)) =
         pairs.min_by_key(|(low, high)| low.0.count_differences(high.0))?;
 
-    let clients = habits.behaviour_differences([low_reading, high_reading]).map(|contrast| {
+    let clients = habits.behaviour_differences([low_assumptions, high_assumptions]).map(|contrast| {
         let classes = Vec::from_iter(contrast.classes.iter().copied());
         let [low, high] = [low, high].map(|run| run.outcomes(&classes));
         let effect = (low.rejected.abs_diff(high.rejected), low.requests.abs_diff(high.requests));

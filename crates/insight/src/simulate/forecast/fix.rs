@@ -20,7 +20,7 @@ const NAME: &str = "%trial-level";
 /// Kubernetes' default `queueLengthLimit`.
 const QUEUE_LENGTH_MIN: usize = 50;
 /// How many level sizes are tried. The shares double with each try.
-const SIZES: usize = 6;
+const CANDIDATE_COUNT: usize = 6;
 
 /// A level for one user, with one queue, that neither lends nor borrows.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -84,7 +84,7 @@ fn candidate_shares(configuration: &Configuration, seats: u64) -> impl Iterator<
         apf::config::share_sum(configuration.seating.levels().values().map(|level| &level.spec));
     let first = (seats * sum / configuration.server.seats.max(1)).max(1);
     successors(Some(first), |shares| Some(2 * shares))
-        .take(SIZES)
+        .take(CANDIDATE_COUNT)
         .take_while(move |shares| 2 * shares <= sum)
 }
 

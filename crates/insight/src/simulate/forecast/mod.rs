@@ -22,10 +22,10 @@ pub use change::{Change, Verdict};
 pub(crate) use pools::PoolRow;
 
 /// The largest relative error that a trusted prediction may have.
-const WIDTH_MAX: f64 = 0.25;
+const RELATIVE_ERROR_MAX: f64 = 0.25;
 /// The report warns of extrapolation if more than this fraction of the simulated execution time is
 /// at a concurrency that the log does not cover.
-const UNSEEN_MIN: f64 = 0.1;
+const EXTRAPOLATION_WARNING_THRESHOLD: f64 = 0.1;
 
 /// A [`Report`], plus its uncertainty and the users who gain or lose.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -103,25 +103,25 @@ impl Forecast {
         let (plan, likely) = runs.new_or_base();
         // Without a new configuration or scaled traffic, the log shows exactly what the clients do,
         // so no other assumptions about them are simulated.
-        let (readings, mut ends) = if new.is_none() && simulation.scales.is_empty() {
+        let (assumption_sets, mut alternatives) = if new.is_none() && simulation.scales.is_empty() {
             (Vec::new(), Vec::new())
         } else {
             replayer.run_alternative_assumptions(plan, likely).unzip()
         };
-        ends.extend(replayer.run_extreme_service_times(plan));
-        let all_runs = Vec::from_iter([likely].into_iter().chain(&ends));
-        let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.worker_pools());
+        alternatives.extend(replayer.run_extreme_service_times(plan));
+        let all_runs = Vec::from_iter([likely].into_iter().chain(&alternatives));
+        let mut forecast = Self::new(report, &runs, &alternatives, &replayer.habits.worker_pools());
         forecast.report.distrust.extend(caveats::metrics_mismatch_warning(&base));
         forecast.report.distrust.extend(caveats::missing_watches_warning(&runs));
         forecast.report.distrust.extend(caveats::dependent_bursts_warning(&replayer.habits, &runs));
-        let range = Range::of(ends.iter().chain([likely]).map(RunResults::rejected));
+        let range = Range::of(alternatives.iter().chain([likely]).map(RunResults::rejected));
         for (expectation, judged) in
             simulation.expectations.iter().zip(&mut forecast.report.expectations)
         {
-            for end in &ends {
-                let at_end = expectation.evaluate(plan, end)?;
-                if judged.met && !at_end.met {
-                    judged.found += &format!("; elsewhere in the range, {}", at_end.found);
+            for alternative in &alternatives {
+                let alternative_result = expectation.evaluate(plan, alternative)?;
+                if judged.met && !alternative_result.met {
+                    judged.found += &format!("; elsewhere in the range, {}", alternative_result.found);
                     judged.met = false;
                 }
             }
@@ -133,15 +133,15 @@ impl Forecast {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
         }
         if range.is_too_wide_to_trust()
-            || ends.iter().any(|end| exceeds_error_tolerance(likely, end))
+            || alternatives.iter().any(|alternative| exceeds_error_tolerance(likely, alternative))
         {
             let service_times =
-                disagreement::explain_service_time_uncertainty(&ends[readings.len()..]);
-            let readings = [ClientAssumptions::default()].into_iter().chain(readings);
+                disagreement::explain_service_time_uncertainty(&alternatives[assumption_sets.len()..]);
+            let assumption_sets = [ClientAssumptions::default()].into_iter().chain(assumption_sets);
             let clients = disagreement::explain_client_uncertainty(
                 &replayer.habits,
                 plan,
-                &Vec::from_iter(readings.zip(all_runs)),
+                &Vec::from_iter(assumption_sets.zip(all_runs)),
             );
             let Range { least, most } = range;
             let mut doubt =
@@ -173,15 +173,15 @@ impl Forecast {
     fn new(
         report: Report,
         runs: &ComparedRuns<'_>,
-        ends: &[RunResults],
+        alternatives: &[RunResults],
         pools: &[WorkerPool],
     ) -> Self {
         let base_seats = runs.base.0.configuration.server.seats;
-        let worker_pools = pools::rows_by_user(pools, runs, ends);
+        let worker_pools = pools::rows_by_user(pools, runs, alternatives);
         Self {
             base_seats,
             worker_pools,
-            changes: change::changes_by_user(runs, ends),
+            changes: change::changes_by_user(runs, alternatives),
             ..Self::from_report(report)
         }
     }
@@ -221,18 +221,18 @@ impl Range {
 
     fn is_too_wide_to_trust(self) -> bool {
         let width = self.most - self.least;
-        width > caveats::FEW_REJECTIONS
-            && width as f64 > WIDTH_MAX * (self.least + self.most) as f64
+        width > caveats::REJECTION_TOLERANCE
+            && width as f64 > RELATIVE_ERROR_MAX * (self.least + self.most) as f64
     }
 }
 
-/// Whether the predicted 429s (`likely`) would be too far off if the alternative run `end` were
+/// Whether the predicted 429s (`likely`) would be too far off if the alternative run `alternative` were
 /// correct. That can happen even in a narrow range, because the prediction need not be in its
 /// middle.
-fn exceeds_error_tolerance(likely: &RunResults, end: &RunResults) -> bool {
-    let miss = likely.rejected().abs_diff(end.rejected());
-    miss > caveats::FEW_REJECTIONS.max(end.requests as u64 / 100)
-        && miss as f64 > WIDTH_MAX * end.rejected() as f64
+fn exceeds_error_tolerance(likely: &RunResults, alternative: &RunResults) -> bool {
+    let miss = likely.rejected().abs_diff(alternative.rejected());
+    miss > caveats::REJECTION_TOLERANCE.max(alternative.requests as u64 / 100)
+        && miss as f64 > RELATIVE_ERROR_MAX * alternative.rejected() as f64
 }
 
 fn describe_slowdowns(slowdown: &SlowdownModel, plan: &RoutingPlan<'_>) -> Vec<Slowed> {
@@ -258,13 +258,13 @@ fn describe_slowdowns(slowdown: &SlowdownModel, plan: &RoutingPlan<'_>) -> Vec<S
 }
 
 fn extrapolation_warning(usage: ExecutionTotals) -> Option<String> {
-    (usage.unseen > UNSEEN_MIN * usage.all).then(|| {
+    (usage.extrapolated > EXTRAPOLATION_WARNING_THRESHOLD * usage.all).then(|| {
         format!(
             "The log does not cover the predicted load. For {:.0}% of the execution time, the \
              number of requests that run at once is about {:.0}, and the log does not show how \
              fast requests are then.",
-            100.0 * usage.unseen / usage.all,
-            usage.unseen_concurrency / usage.unseen,
+            100.0 * usage.extrapolated / usage.all,
+            usage.extrapolated_concurrency / usage.extrapolated,
         )
     })
 }

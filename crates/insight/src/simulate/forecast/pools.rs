@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::WIDTH_MAX;
+use super::RELATIVE_ERROR_MAX;
 use crate::simulate::habits::WorkerPool;
 use crate::simulate::summary::ComparedRuns;
 use crate::simulate::tally::RunResults;
@@ -46,12 +46,12 @@ struct PoolPerformance {
     mean_latency_seconds: f64,
 }
 
-/// Builds a row for each user, sorted by workers, descending. `ends` are the runs under less likely
+/// Builds a row for each user, sorted by workers, descending. `alternatives` are the runs under less likely
 /// assumptions, which give the range of the throughput.
 pub(super) fn rows_by_user(
     pools: &[WorkerPool],
     runs: &ComparedRuns<'_>,
-    ends: &[RunResults],
+    alternatives: &[RunResults],
 ) -> Vec<PoolRow> {
     let mut users = BTreeMap::<&str, Vec<&WorkerPool>>::new();
     for pool in pools {
@@ -67,7 +67,7 @@ pub(super) fn rows_by_user(
             PoolPerformance { served_per_second, mean_latency_seconds }
         };
         let rates = || {
-            ends.iter().chain([&runs.new_or_base().1]).map(|run| progress(run).served_per_second)
+            alternatives.iter().chain([&runs.new_or_base().1]).map(|run| progress(run).served_per_second)
         };
         Some(PoolRow {
             user: user.to_owned(),
@@ -76,7 +76,7 @@ pub(super) fn rows_by_user(
             retries: largest.retries,
             base: progress(&runs.base.1),
             new: runs.new.as_ref().map(|(_, run)| progress(run)),
-            served_per_second_range: (!ends.is_empty()).then(|| ThroughputRange {
+            served_per_second_range: (!alternatives.is_empty()).then(|| ThroughputRange {
                 least: rates().fold(f64::INFINITY, f64::min),
                 most: rates().fold(0.0, f64::max),
             }),
@@ -97,7 +97,7 @@ impl PoolRow {
         };
         let mut throughput = sides(|side| format!("{:.1}/s", side.served_per_second));
         if let Some(ThroughputRange { least, most }) = self.served_per_second_range
-            && most - least > WIDTH_MAX * most
+            && most - least > RELATIVE_ERROR_MAX * most
         {
             throughput += &format!(" ({least:.1}..{most:.1})");
         }

@@ -10,9 +10,9 @@ use crate::trace::{LoggedRequest, Outcome, SECOND, Trace};
 
 /// Watches that end within this time of each other are taken as a sign that their client process
 /// stopped.
-const RESTART: u64 = SECOND / 10;
+const PROCESS_STOP_WINDOW: u64 = SECOND / 10;
 /// The longest pause between a list and the watch that belongs to it.
-const PAUSE_MAX: u64 = 2 * SECOND;
+const LIST_TO_WATCH_DELAY_MAX: u64 = 2 * SECOND;
 
 type RequestsWithJobs<'a> = Vec<(&'a LoggedRequest, SimulatedRequest)>;
 
@@ -55,7 +55,7 @@ fn looks_like_informer(trace: &Trace, requests: &[(&LoggedRequest, SimulatedRequ
 /// The requests of a client process between two restarts.
 #[derive(Default)]
 struct ProcessLifetime {
-    numbers: Vec<usize>,
+    call_indexes: Vec<usize>,
     /// When the last two watches ended, the earlier time first.
     ends: [u64; 2],
 }
@@ -65,11 +65,11 @@ impl ProcessLifetime {
     /// indicate a stop.
     fn stop_time(&self) -> Option<u64> {
         let [earlier, last] = self.ends;
-        (earlier > 0 && last - earlier < RESTART).then_some(last)
+        (earlier > 0 && last - earlier < PROCESS_STOP_WINDOW).then_some(last)
     }
 
     fn cancel_calls_at(&self, stop: u64, attempts: &mut [ClientCall]) {
-        for number in &self.numbers {
+        for number in &self.call_indexes {
             if attempts[*number].start < stop {
                 attempts[*number].deadline = stop;
             }
@@ -79,7 +79,7 @@ impl ProcessLifetime {
 
 /// Sets each call's deadline to the time when its client process stopped. `attempts[i]` belongs to
 /// `requests[i]`.
-pub(super) fn set_deadlines(
+pub(super) fn set_deadlines_to_process_stop(
     trace: &Trace,
     requests: &[(&LoggedRequest, SimulatedRequest)],
     attempts: &mut [ClientCall],
@@ -88,14 +88,14 @@ pub(super) fn set_deadlines(
     for (number, (request, job)) in requests.iter().enumerate() {
         let life = lives.entry(request.client).or_default();
         if !is_watch(trace, *job) {
-            if let Some(stop) = life.stop_time().filter(|stop| *stop < request.arrival + RESTART) {
+            if let Some(stop) = life.stop_time().filter(|stop| *stop < request.arrival + PROCESS_STOP_WINDOW) {
                 std::mem::take(life).cancel_calls_at(stop.min(request.arrival), attempts);
             }
         } else if request.outcome == Outcome::Served {
             life.ends[0] = life.ends[0].max(request.watch_end());
             life.ends.sort_unstable();
         }
-        life.numbers.push(number);
+        life.call_indexes.push(number);
     }
     for life in lives.values() {
         life.cancel_calls_at(life.stop_time().unwrap_or(u64::MAX), attempts);
@@ -112,7 +112,7 @@ pub(super) fn attach_watches_to_lists(trace: &Trace, calls: &mut Vec<ClientCall>
     let mut watches = Vec::new();
     calls.retain(|call| {
         let ends = ends.entry(call.source).or_default();
-        ends.drain(..ends.partition_point(|end| end + PAUSE_MAX < call.start));
+        ends.drain(..ends.partition_point(|end| end + LIST_TO_WATCH_DELAY_MAX < call.start));
         let follows = is_watch(trace, call.job) && ends.front().is_some_and(|it| *it <= call.start);
         if follows {
             watches.extend(ends.pop_front().map(|end| (call.start - end, call.job)));

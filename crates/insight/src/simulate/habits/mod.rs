@@ -55,8 +55,8 @@ impl ClientCall {
     fn from_single_attempt(&(request, job): &(&LoggedRequest, SimulatedRequest)) -> Self {
         Self {
             start: request.arrival,
-            end: retries::response_time(request),
-            last_response: retries::response_time(request),
+            end: retries::response_sent_at(request),
+            last_response: retries::response_sent_at(request),
             job,
             name: request.name,
             work_item: None,
@@ -87,7 +87,7 @@ pub(super) struct BehaviourDifference<'a> {
 }
 
 struct ServerClients {
-    senders: Vec<LoggedClient>,
+    logged_clients: Vec<LoggedClient>,
     backoff: RetryAfterState,
 }
 
@@ -124,50 +124,50 @@ impl InferredClients {
         Self { servers: servers.collect(), end: trace.span + 1 }
     }
 
-    fn senders(&self) -> impl Iterator<Item = &LoggedClient> {
-        self.servers.iter().flat_map(|server| &server.senders)
+    fn logged_clients(&self) -> impl Iterator<Item = &LoggedClient> {
+        self.servers.iter().flat_map(|server| &server.logged_clients)
     }
 
     /// Builds each server's simulated clients under the given assumptions, with its initial
     /// `Retry-After` state.
     pub(super) fn clients(
         &self,
-        reading: ClientAssumptions,
+        assumptions: ClientAssumptions,
     ) -> impl Iterator<Item = (ClientScheduler<'_>, RetryAfterState)> {
         self.servers.iter().map(move |server| {
             let clients =
-                server.senders.iter().map(|sender| sender.to_simulated_client(reading, self.end));
+                server.logged_clients.iter().map(|client| client.to_simulated_client(assumptions, self.end));
             (ClientScheduler::new(clients.collect()), server.backoff.clone())
         })
     }
 
     /// The clients that are worker pools under the likeliest assumptions.
     pub(super) fn worker_pools(&self) -> Vec<WorkerPool> {
-        self.senders().filter_map(LoggedClient::as_worker_pool).collect()
+        self.logged_clients().filter_map(LoggedClient::as_worker_pool).collect()
     }
 
-    /// Returns the sets of assumptions that differ from `reading` in one more point. Skips changes
+    /// Returns the sets of assumptions that differ from `assumptions` in one more point. Skips changes
     /// that cannot affect `run`. Applied repeatedly from the likeliest set, this reaches each
     /// combination once.
     pub(super) fn alternative_assumptions(
         &self,
-        reading: ClientAssumptions,
+        assumptions: ClientAssumptions,
         run: &RunResults,
     ) -> Vec<ClientAssumptions> {
         let mut variations = Vec::new();
-        if reading == ClientAssumptions::default() {
+        if assumptions == ClientAssumptions::default() {
             variations.extend(ClientAssumptions::with_each_alternative_pace().filter(|other| {
-                self.senders().any(|sender| sender.behaviour(*other) != sender.behaviour(reading))
+                self.logged_clients().any(|client| client.behaviour(*other) != client.behaviour(assumptions))
             }));
         }
-        if reading.gives_up {
+        if assumptions.uses_shortest_timeout {
             return variations;
         }
-        if self.senders().any(|sender| sender.depends_on_retry_assumption(reading, run)) {
-            variations.push(ClientAssumptions { swaps_retries: true, ..reading });
+        if self.logged_clients().any(|client| client.depends_on_retry_assumption(assumptions, run)) {
+            variations.push(ClientAssumptions { inverts_retry_guess: true, ..assumptions });
         }
-        if self.senders().any(|sender| sender.might_time_out(run)) {
-            variations.push(ClientAssumptions { gives_up: true, ..reading });
+        if self.logged_clients().any(|client| client.might_time_out(run)) {
+            variations.push(ClientAssumptions { uses_shortest_timeout: true, ..assumptions });
         }
         variations
     }
@@ -175,13 +175,13 @@ impl InferredClients {
     /// Describes each client that behaves differently under the two sets of assumptions.
     pub(super) fn behaviour_differences(
         &self,
-        readings: [ClientAssumptions; 2],
+        assumption_sets: [ClientAssumptions; 2],
     ) -> impl Iterator<Item = BehaviourDifference<'_>> {
-        self.senders().filter_map(move |sender| {
-            let [first, second] = readings.map(|reading| sender.behaviour(reading));
-            let likely = sender.behaviour(ClientAssumptions::default());
+        self.logged_clients().filter_map(move |client| {
+            let [first, second] = assumption_sets.map(|assumptions| client.behaviour(assumptions));
+            let likely = client.behaviour(ClientAssumptions::default());
             (first != second).then(|| BehaviourDifference {
-                classes: &sender.classes,
+                classes: &client.classes,
                 phrases: [
                     first.describe_difference_from(second, likely),
                     second.describe_difference_from(first, likely),
@@ -194,7 +194,7 @@ impl InferredClients {
     /// request classes.
     pub(super) fn max_concurrent_calls(&self, classes: &BTreeSet<usize>) -> usize {
         let sums = self.servers.iter().map(|server| {
-            let own = server.senders.iter().filter(|sender| sender.classes.is_subset(classes));
+            let own = server.logged_clients.iter().filter(|client| client.classes.is_subset(classes));
             own.map(LoggedClient::max_concurrent_calls).sum()
         });
         sums.max().unwrap_or(0)
@@ -203,12 +203,12 @@ impl InferredClients {
     /// Returns the request classes of clients that send in bursts, and wait for all responses
     /// before the next burst.
     pub(super) fn classes_with_dependent_bursts(&self) -> BTreeSet<usize> {
-        let senders = self.senders().filter(|sender| sender.waits_between_bursts);
-        senders.flat_map(|sender| &sender.calls).map(|call| call.job.class as usize).collect()
+        let logged_clients = self.logged_clients().filter(|client| client.waits_between_bursts);
+        logged_clients.flat_map(|client| &client.calls).map(|call| call.job.class as usize).collect()
     }
 
     pub(super) fn call_count(&self) -> usize {
-        self.senders().map(|sender| sender.calls.len()).sum()
+        self.logged_clients().map(|client| client.calls.len()).sum()
     }
 
     /// Multiplies the traffic as `--scale` asks. `factors` has one entry for each request class.
@@ -218,11 +218,11 @@ impl InferredClients {
         random: &mut fastrand::Rng,
     ) -> Result<(), Error> {
         let factor = |call: &ClientCall| factors[call.job.class as usize];
-        if self.senders().flat_map(|it| &it.calls).map(factor).sum::<f64>() > REQUESTS_MAX as f64 {
+        if self.logged_clients().flat_map(|it| &it.calls).map(factor).sum::<f64>() > REQUESTS_MAX as f64 {
             return Err(Error::TooMany);
         }
-        for sender in self.servers.iter_mut().flat_map(|server| &mut server.senders) {
-            sender.scale(factor, self.end, random);
+        for client in self.servers.iter_mut().flat_map(|server| &mut server.logged_clients) {
+            client.scale(factor, self.end, random);
         }
         Ok(())
     }
@@ -234,7 +234,7 @@ impl ServerClients {
         rejections: &RetryAfterHistories<'_>,
         programs: Vec<Vec<(&LoggedRequest, SimulatedRequest)>>,
     ) -> Self {
-        let (mut senders, mut backoff, mut most_retries) =
+        let (mut logged_clients, mut backoff, mut most_retries) =
             (Vec::new(), rejections.initial_state(0), 0);
         for (requests, is_informer) in
             programs.into_iter().flat_map(|it| informers::split_off_informers(trace, it))
@@ -242,7 +242,7 @@ impl ServerClients {
             let mut attempts: Vec<_> =
                 requests.iter().map(ClientCall::from_single_attempt).collect();
             if is_informer {
-                informers::set_deadlines(trace, &requests, &mut attempts);
+                informers::set_deadlines_to_process_stop(trace, &requests, &mut attempts);
             }
             let mut joined = retries::merge_retries(&requests, attempts, rejections, is_informer);
             if requests.len() - joined.calls.len() > most_retries {
@@ -258,7 +258,7 @@ impl ServerClients {
                     is_timed && !is_watch_or_lease(&trace.classes[call.job.class as usize]);
                 by_source.entry(may_wait.then_some(call.source)).or_default().push(call);
             }
-            senders.extend(by_source.into_iter().map(|(source, calls)| {
+            logged_clients.extend(by_source.into_iter().map(|(source, calls)| {
                 let kind = match source {
                     None => LoggedClientKind::Background,
                     Some(_) if is_informer => LoggedClientKind::Informer,
@@ -267,7 +267,7 @@ impl ServerClients {
                 LoggedClient::new(trace, calls, kind, joined.retries)
             }));
         }
-        Self { senders, backoff }
+        Self { logged_clients, backoff }
     }
 }
 

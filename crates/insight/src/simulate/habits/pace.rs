@@ -9,36 +9,36 @@ use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
 
 /// How many alternative `Pace` values are inferred for each client. The first is the likeliest.
-pub(super) const PACES: usize = 3;
+pub(super) const PACE_CANDIDATES: usize = 3;
 /// The minimum numbers of calls, and of pauses between calls, that are needed to infer a client's
 /// `Pace`.
 const CALLS_MIN: usize = 20;
 const PAUSES_MIN: usize = 10;
 /// Above this many calls, the busiest half is also analysed alone, because a log may have quiet
 /// times.
-const HALVED_FROM: usize = 200;
+const BUSIEST_HALF_THRESHOLD: usize = 200;
 const WORKERS_MAX: usize = 1000;
 /// When two models of a client's timing are compared, one fits clearly better if its
 /// `IntervalStats::spread` is below this fraction of the other's.
-const CLEARLY: f64 = 0.6;
+const BETTER_FIT_RATIO: f64 = 0.6;
 /// Thresholds for `IntervalStats::dispersion`, which is 1 for random arrivals. Start times count as
-/// steady below `STEADY`, and pauses count as constant below `CONSTANT`.
-const STEADY: f64 = 0.5;
-const CONSTANT: f64 = 0.15;
+/// steady below `STEADY_DISPERSION_MAX`, and pauses count as constant below `CONSTANT_DISPERSION_MAX`.
+const STEADY_DISPERSION_MAX: f64 = 0.5;
+const CONSTANT_DISPERSION_MAX: f64 = 0.15;
 /// A pool counts as never pausing if fewer than this many workers are idle on average.
-const ALWAYS_BUSY: f64 = 0.25;
+const BUSY_POOL_IDLE_WORKERS_MAX: f64 = 0.25;
 /// The threshold for detecting delays that accumulate, as they do for workers but not for a timer:
 /// the time for a few calls must vary by less than this fraction of the variation for many calls.
-const DRIFTING: f64 = 0.8;
+const DRIFT_SPREAD_RATIO: f64 = 0.8;
 /// Candidate sleep times in milliseconds, for a worker that sleeps only after a success or only
 /// after a 429.
-const SLEEPS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500, 1000, 2000, 5000];
-/// A burst has at most `BURST_CALLS_MAX` calls, and ends with a gap of at least `SILENCE_MIN`.
+const SLEEP_CANDIDATES_MILLIS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500, 1000, 2000, 5000];
+/// A burst has at most `BURST_CALLS_MAX` calls, and ends with a gap of at least `BURST_GAP_MIN`.
 const BURST_CALLS_MAX: usize = 100;
-const SILENCE_MIN: u64 = SECOND / 20;
+const BURST_GAP_MIN: u64 = SECOND / 20;
 /// The minimum number of gaps between bursts that is needed to tell whether each burst waits for
 /// the previous burst.
-const SILENCES_MIN: usize = 5;
+const BURST_GAP_COUNT_MIN: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
@@ -55,7 +55,7 @@ pub(super) enum Pace {
     LoggedWork(usize, ExtraPause),
 }
 
-type PaceCandidates = [Pace; PACES];
+type PaceCandidates = [Pace; PACE_CANDIDATES];
 
 fn pool_without_extra_pause(workers: usize) -> Pace {
     Pace::Pool(workers, ExtraPause::default())
@@ -65,7 +65,7 @@ fn pool_without_extra_pause(workers: usize) -> Pace {
 /// also fit the log.
 pub(super) fn infer_pace_candidates(calls: &[ClientCall]) -> PaceCandidates {
     if calls.len() < CALLS_MIN {
-        return [Pace::Open; PACES];
+        return [Pace::Open; PACE_CANDIDATES];
     }
     let peak = peak_in_flight(calls);
     let recognised = [calls].into_iter().chain(busiest_half(calls)).find_map(|calls| {
@@ -75,7 +75,7 @@ pub(super) fn infer_pace_candidates(calls: &[ClientCall]) -> PaceCandidates {
         found.or_else(|| detect_pool_from_steady_rate(&timing, peak))
     });
     recognised.unwrap_or_else(|| match is_bursty(calls) {
-        true => [Pace::Open; PACES],
+        true => [Pace::Open; PACE_CANDIDATES],
         // The start times look random. That fits an open loop, but also a work queue, or workers
         // with long random pauses.
         false => fallback_pace_candidates(calls.len(), peak, 4 * peak),
@@ -108,7 +108,7 @@ fn fallback_pace_candidates(calls: usize, peak: usize, workers: usize) -> PaceCa
 fn busiest_half(calls: &[ClientCall]) -> Option<&[ClientCall]> {
     let length = |calls: &[ClientCall]| calls[calls.len() - 1].start - calls[0].start;
     let half = calls.windows(calls.len() / 2).min_by_key(|half| length(half))?;
-    (calls.len() > HALVED_FROM && 3 * length(half) < length(calls)).then_some(half)
+    (calls.len() > BUSIEST_HALF_THRESHOLD && 3 * length(half) < length(calls)).then_some(half)
 }
 
 /// The pool sizes to try: every small number, and then steps of 4 %.
@@ -124,7 +124,7 @@ fn is_often_rejected(calls: &[ClientCall]) -> bool {
 /// Recognises a pool by the regular pause between the end of a call and the start of another.
 fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCandidates> {
     let is_rejected = is_often_rejected(calls);
-    let sleeps = SLEEPS.iter().filter(|_| is_rejected).flat_map(|millis| {
+    let sleeps = SLEEP_CANDIDATES_MILLIS.iter().filter(|_| is_rejected).flat_map(|millis| {
         [(millis * 1000, 0), (0, millis * 1000)]
             .map(|(served, rejected)| ExtraPause { served, rejected })
     });
@@ -136,13 +136,13 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
         let fits = sizes.map(|workers| (workers, timing.pause_stats(workers)));
         let (workers, pauses) = fits.min_by(|a, b| a.1.spread.total_cmp(&b.1.spread))?;
         // Assume a sleep only if it fits clearly better than no sleep.
-        let bonus = if extra == ExtraPause::default() { CLEARLY } else { 1.0 };
+        let bonus = if extra == ExtraPause::default() { BETTER_FIT_RATIO } else { 1.0 };
         Some((pauses.spread * bonus, extra, workers, pauses, timing.start_interval_stats(workers)))
     });
     let (_, extra, workers, pauses, periods) = fits.min_by(|a, b| a.0.total_cmp(&b.0))?;
     let spacing = periods.median.max(1.0) / workers as f64;
-    let (idle, is_constant) = (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT);
-    let follows_ends = pauses.spread < CLEARLY * periods.spread;
+    let (idle, is_constant) = (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT_DISPERSION_MAX);
+    let follows_ends = pauses.spread < BETTER_FIT_RATIO * periods.spread;
     let is_mostly_busy = idle < workers as f64 / 2.0;
     // A full queue keeps the number of calls in flight constant, just as a pool does. So if there
     // are many 429s, also require constant pauses.
@@ -151,18 +151,18 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
         false if follows_ends => is_constant || is_mostly_busy,
         // If all calls take equally long, a pool looks like a timer. But here calls start right
         // after responses, which is unlikely for a timer.
-        false if 0.0 < idle && idle < ALWAYS_BUSY => true,
+        false if 0.0 < idle && idle < BUSY_POOL_IDLE_WORKERS_MAX => true,
         false => {
             is_mostly_busy
                 && pauses.spread < periods.spread
-                && pauses.dispersion(spacing) < STEADY / 2.0
+                && pauses.dispersion(spacing) < STEADY_DISPERSION_MAX / 2.0
         }
     };
     // If pauses vary, the workers are never all in flight at once, so `workers` is an
     // underestimate. Allow for the idle workers.
-    let unseen = if is_constant { 0 } else { idle.round() as usize };
-    let most = workers.max(peak) + 2 * unseen;
-    is_pool.then(|| [workers + unseen / 2, workers, most].map(|it| Pace::Pool(it, extra)))
+    let idle_workers = if is_constant { 0 } else { idle.round() as usize };
+    let most = workers.max(peak) + 2 * idle_workers;
+    is_pool.then(|| [workers + idle_workers / 2, workers, most].map(|it| Pace::Pool(it, extra)))
 }
 
 /// Recognises start times that repeat in rounds of N calls, as with N timers or N workers with a
@@ -174,7 +174,7 @@ fn detect_periodic_starts(
 ) -> Option<PaceCandidates> {
     let spread = |size: usize| timing.start_interval_stats(size).spread;
     let first = candidate_pool_sizes(2, timing.count() / 5).find(|size| {
-        let bound = spread(*size) / CLEARLY;
+        let bound = spread(*size) / BETTER_FIT_RATIO;
         bound < spread(size / 2) && bound < spread(size + size / 2)
     })?;
     let best = |spread: &dyn Fn(usize) -> f64| {
@@ -185,17 +185,17 @@ fn detect_periodic_starts(
     let (workers, of_pauses) = best(&|size| timing.pause_stats(size).spread)?;
     // A timer returns to its schedule after a delay, but a worker's delays accumulate. So more
     // variation over four rounds than over one indicates workers.
-    let drifts = timing.count() >= 8 * round && of_periods < CLEARLY * spread(4 * round);
+    let drifts = timing.count() >= 8 * round && of_periods < BETTER_FIT_RATIO * spread(4 * round);
     let capped = Pace::Capped(round.max(peak));
     Some(if timing.in_flight_percentile(95) > workers {
         [Pace::Open, capped, Pace::Open]
-    } else if of_pauses < CLEARLY * of_periods || (drifts && CLEARLY * of_pauses < of_periods) {
+    } else if of_pauses < BETTER_FIT_RATIO * of_periods || (drifts && BETTER_FIT_RATIO * of_pauses < of_periods) {
         let counted = timing.first_burst_size(peak.max(workers * 2 / 3)..=workers * 3 / 2);
         let most = workers.max(peak) + workers / 20;
-        counted.map_or([workers, workers, most], |it| [it; PACES]).map(pool_without_extra_pause)
+        counted.map_or([workers, workers, most], |it| [it; PACE_CANDIDATES]).map(pool_without_extra_pause)
     } else if !is_often_rejected(calls) && is_bursty(calls) {
-        [Pace::Open; PACES]
-    } else if of_periods < CLEARLY * of_pauses || timing.keeps_schedule_after_slow_responses(round)
+        [Pace::Open; PACE_CANDIDATES]
+    } else if of_periods < BETTER_FIT_RATIO * of_pauses || timing.keeps_schedule_after_slow_responses(round)
     {
         [Pace::Open, capped, Pace::Open]
     } else {
@@ -209,7 +209,7 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     let many = (timing.count() / CALLS_MIN).min(WORKERS_MAX / 2);
     let scales = [many / 4, many / 2, many].into_iter().filter(|it| *it >= PAUSES_MIN);
     let least = scales.map(|calls| timing.dispersion(calls)).min_by(f64::total_cmp)?;
-    if least > STEADY {
+    if least > STEADY_DISPERSION_MAX {
         return None;
     }
     // A busy server accepts requests in batches, which raises the dispersion over a few calls. So
@@ -219,12 +219,12 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     let workers = peak.max(2 * halfway + timing.in_flight_percentile(50));
     let [short, long, longer] =
         [halfway, many, 3 * many].map(|calls| timing.start_interval_stats(calls).spread);
-    Some(match short < DRIFTING * long.max(longer) && timing.dispersion(1) > CONSTANT {
+    Some(match short < DRIFT_SPREAD_RATIO * long.max(longer) && timing.dispersion(1) > CONSTANT_DISPERSION_MAX {
         true => {
             let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
             timing
                 .first_burst_size(least..=most)
-                .map_or([workers, least, most], |it| [it; PACES])
+                .map_or([workers, least, most], |it| [it; PACE_CANDIDATES])
                 .map(pool_without_extra_pause)
         }
         // A rate limiter or a timer sets the start times, so they do not reveal the number of
@@ -242,25 +242,25 @@ pub(super) fn waits_between_bursts(calls: &[ClientCall]) -> bool {
     let (mut starts, mut ends, mut end) = (vec![calls[0].start], Vec::new(), 0);
     for (call, next) in calls.iter().zip(&calls[1..]) {
         end = call.end.max(end);
-        if next.start >= end.max(call.start + SILENCE_MIN) {
+        if next.start >= end.max(call.start + BURST_GAP_MIN) {
             starts.push(next.start);
             ends.push(end);
         }
     }
-    if ends.len() < SILENCES_MIN {
+    if ends.len() < BURST_GAP_COUNT_MIN {
         return false;
     }
     let [pauses, periods] = [&ends, &starts].map(|from| IntervalStats::between(from, &starts[1..]));
     // The second condition requires nearly constant pauses. It excludes random bursts that overlap,
     // which also meet the first condition.
-    pauses.spread < CLEARLY * periods.spread && pauses.spread < periods.median / 20.0
+    pauses.spread < BETTER_FIT_RATIO * periods.spread && pauses.spread < periods.median / 20.0
 }
 
 /// Whether most calls come in short bursts.
 fn is_bursty(calls: &[ClientCall]) -> bool {
     let spacing = (calls[calls.len() - 1].start - calls[0].start) / calls.len() as u64;
     let usual = median(calls.windows(2).map(|pair| (pair[1].start - pair[0].start) as f64));
-    let bursts = calls.chunk_by(|a, b| b.start - a.start < spacing.max(SILENCE_MIN));
+    let bursts = calls.chunk_by(|a, b| b.start - a.start < spacing.max(BURST_GAP_MIN));
     let in_short: usize = bursts.map(<[ClientCall]>::len).filter(|it| *it <= BURST_CALLS_MAX).sum();
     4.0 * usual < spacing as f64 && 2 * in_short > calls.len()
 }

@@ -1,6 +1,6 @@
 //! Assumptions about client behaviour that an audit log neither confirms nor rules out.
 
-use super::pace::{PACES, Pace};
+use super::pace::{PACE_CANDIDATES, Pace};
 use crate::text::{count_with_noun, format_seconds};
 use crate::trace::SECOND;
 
@@ -8,27 +8,27 @@ use crate::trace::SECOND;
 /// is the likeliest set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::simulate) struct ClientAssumptions {
-    /// Selects one of each client's `Pace` candidates by index. The value [`PACES`], one past the
+    /// Selects one of each client's `Pace` candidates by index. The value [`PACE_CANDIDATES`], one past the
     /// last index, means that clients send only the logged calls.
     pub(super) pace: usize,
     /// For clients where the log does not show whether they retry, assume the opposite of the
     /// likeliest guess.
-    pub(super) swaps_retries: bool,
+    pub(super) inverts_retry_guess: bool,
     /// Assume that each client has the shortest timeout that is consistent with the log.
-    pub(super) gives_up: bool,
+    pub(super) uses_shortest_timeout: bool,
 }
 
 impl ClientAssumptions {
     /// Counts the assumptions in which `self` and `other` differ.
     pub(in crate::simulate) fn count_differences(self, other: Self) -> usize {
         usize::from(self.pace != other.pace)
-            + usize::from(self.swaps_retries != other.swaps_retries)
-            + usize::from(self.gives_up != other.gives_up)
+            + usize::from(self.inverts_retry_guess != other.inverts_retry_guess)
+            + usize::from(self.uses_shortest_timeout != other.uses_shortest_timeout)
     }
 
     /// Returns the likeliest assumptions once for each alternative value of `pace`.
     pub(super) fn with_each_alternative_pace() -> impl Iterator<Item = Self> {
-        (1..=PACES).rev().map(|pace| Self { pace, ..Self::default() })
+        (1..=PACE_CANDIDATES).rev().map(|pace| Self { pace, ..Self::default() })
     }
 }
 
@@ -37,7 +37,7 @@ impl ClientAssumptions {
 pub(super) struct ClientBehaviour {
     pub(super) pace: Pace,
     /// For how long a request is retried; 0 for no retries.
-    pub(super) patience: u64,
+    pub(super) retry_window: u64,
     /// The client-side timeout in microseconds, after which a queued request is cancelled.
     pub(super) timeout: Option<u64>,
 }
@@ -70,8 +70,8 @@ impl ClientBehaviour {
                 }
             });
         }
-        if self.patience != other.patience || self.patience != likely.patience {
-            phrases.push(if self.patience > 0 { "retries" } else { "does not retry" }.to_owned());
+        if self.retry_window != other.retry_window || self.retry_window != likely.retry_window {
+            phrases.push(if self.retry_window > 0 { "retries" } else { "does not retry" }.to_owned());
         }
         if self.timeout != other.timeout {
             phrases.push(match self.timeout {

@@ -15,7 +15,7 @@ use crate::trace::{LoggedRequest, Outcome, SECOND, Trace};
 
 /// A request counts as a retry only if it arrives within this many microseconds after `Retry-After`
 /// expires. The margin allows for a busy server.
-const LATE_MAX: u64 = 300_000;
+const RETRY_LATENESS_MAX: u64 = 300_000;
 /// Retry detection needs at least `REJECTIONS_MIN` 429s, and examines at most `REJECTIONS_MAX`.
 const REJECTIONS_MIN: usize = 5;
 const REJECTIONS_MAX: usize = 1000;
@@ -24,16 +24,16 @@ const REJECTIONS_MAX: usize = 1000;
 const HISTORY_RETRIES_MIN: usize = 40;
 /// If the [`retry_lateness`] score is this much lower for `Retry-After` than for a fixed one-second
 /// sleep, the client obviously retries, and the [`excess_arrivals_near`] check is skipped.
-const OBVIOUSLY: f64 = 0.5;
+const CONCLUSIVE_SCORE_GAP: f64 = 0.5;
 /// Deliberately wrong offsets, in microseconds, that are added to the expected retry times to
 /// measure how many requests match by chance.
-const WRONG_TIMES: [i64; 3] = [1_000_000, -130_000, -370_000];
+const CONTROL_OFFSETS: [i64; 3] = [1_000_000, -130_000, -370_000];
 /// Requests count as retries only if their [`retry_lateness`] score is below this fraction of the
 /// score of chance matches. Also used as the share of expected retries that must arrive.
-const CLEARLY: f64 = 0.7;
+const EVIDENCE_RATIO: f64 = 0.7;
 /// kube-apiserver counts 429s per second of its wall clock. Other servers' seconds may start at any
 /// offset, so this many offsets are tried.
-const PHASES: u64 = 10;
+const CLOCK_OFFSET_COUNT: u64 = 10;
 
 /// What a retry has in common with its original: (request class, hash of the object's name, hash of
 /// the user and address).
@@ -45,7 +45,7 @@ fn request_key(request: &LoggedRequest) -> RequestKey {
     (request.class, request.name, request.client)
 }
 
-pub(super) fn response_time(request: &LoggedRequest) -> u64 {
+pub(super) fn response_sent_at(request: &LoggedRequest) -> u64 {
     request.arrival + u64::from(request.duration.unwrap_or(0))
 }
 
@@ -71,12 +71,12 @@ impl<'a> RetryAfterHistories<'a> {
     ) -> Self {
         let rejected = requests.iter().filter(|request| request.outcome == Outcome::Rejected);
         let mut times: Vec<_> = rejected
-            .map(|it| (base.route(it.class).placed.level_index, response_time(it)))
+            .map(|it| (base.route(it.class).placed.level_index, response_sent_at(it)))
             .collect();
         times.sort_unstable();
         let phase = trace.start.unsigned_abs() % SECOND;
         let overloads = (0..=GROWTH_SECONDS).map(|seconds| RetryAfterState::new(phase, seconds));
-        let phases = (0..PHASES).map(|step| RetryAfterState::new(step * SECOND / PHASES, 0));
+        let phases = (0..CLOCK_OFFSET_COUNT).map(|step| RetryAfterState::new(step * SECOND / CLOCK_OFFSET_COUNT, 0));
         let histories = overloads.chain(phases).map(|start| {
             let mut seconds = BTreeMap::new();
             for level in times.chunk_by(|a, b| a.0 == b.0) {
@@ -95,9 +95,9 @@ impl<'a> RetryAfterHistories<'a> {
 
     /// When the retry of a rejected request is due.
     fn expected_retry_time(&self, history: usize, request: &LoggedRequest) -> u64 {
-        let at = (self.base.route(request.class).placed.level_index, response_time(request));
+        let at = (self.base.route(request.class).placed.level_index, response_sent_at(request));
         let seconds = self.histories[history].seconds.range(..=at).next_back();
-        response_time(request) + seconds.map_or(1, |(_, seconds)| *seconds) * SECOND
+        response_sent_at(request) + seconds.map_or(1, |(_, seconds)| *seconds) * SECOND
     }
 }
 
@@ -156,11 +156,11 @@ pub(super) fn merge_retries(
 impl RetryDetector<'_> {
     /// Returns the expected retry times for the first `most` rejected requests.
     fn expected_retries(&self, history: usize, most: usize) -> Vec<KeyedArrival> {
-        let marks = self.rejected.iter().take(most).map(|number| {
+        let events = self.rejected.iter().take(most).map(|number| {
             let (request, _) = self.requests[*number];
             (request_key(request), self.rejections.expected_retry_time(history, request), *number)
         });
-        sorted(marks.filter(|(_, at, it)| {
+        sorted(events.filter(|(_, at, it)| {
             *at <= self.last && is_retry_before_deadline(*at, self.attempts[*it].deadline)
         }))
     }
@@ -169,11 +169,11 @@ impl RetryDetector<'_> {
     /// client does not retry.
     fn best_fitting_history(&self) -> Option<usize> {
         let fits = (0..self.rejections.histories.len()).filter_map(|history| {
-            let dues = self.expected_retries(history, REJECTIONS_MAX);
-            let support = self.estimate_on_time_retries(&dues)?;
+            let expected = self.expected_retries(history, REJECTIONS_MAX);
+            let support = self.estimate_on_time_retries(&expected)?;
             // Many histories are tried, so an alternative may match a few requests by chance.
             // Require more evidence for it than for the default.
-            (history == 0 || support > CLEARLY * dues.len().max(HISTORY_RETRIES_MIN) as f64)
+            (history == 0 || support > EVIDENCE_RATIO * expected.len().max(HISTORY_RETRIES_MIN) as f64)
                 .then_some((history, support))
         });
         // A less likely history wins only if it explains 10 % more retries.
@@ -181,42 +181,42 @@ impl RetryDetector<'_> {
         best.map(|(history, _)| history)
     }
 
-    /// Estimates how many retries arrived at the expected times `dues`. Returns `None` if chance or
+    /// Estimates how many retries arrived at the expected times `expected`. Returns `None` if chance or
     /// a fixed sleep explains the arrivals equally well.
-    fn estimate_on_time_retries(&self, dues: &[KeyedArrival]) -> Option<f64> {
-        let late = retry_lateness(dues, &self.arrivals);
+    fn estimate_on_time_retries(&self, expected: &[KeyedArrival]) -> Option<f64> {
+        let late = retry_lateness(expected, &self.arrivals);
         let beats = |shift| {
-            late < CLEARLY
+            late < EVIDENCE_RATIO
                 * self
-                    .lateness_with_shifted_times(dues, |(_, at, _)| at.saturating_add_signed(shift))
+                    .lateness_with_shifted_times(expected, |(_, at, _)| at.saturating_add_signed(shift))
         };
         // Compare with a client that always sleeps for one second after a 429, and ignores a
         // growing `Retry-After`.
-        let after_sleep = self.lateness_with_shifted_times(dues, |(.., it)| {
-            response_time(self.requests[*it].0) + SECOND
+        let after_sleep = self.lateness_with_shifted_times(expected, |(.., it)| {
+            response_sent_at(self.requests[*it].0) + SECOND
         });
-        let inner = || dues.iter().filter(|(_, at, _)| at + 2 * LATE_MAX < self.last);
-        let is_supported = dues.len() >= REJECTIONS_MIN
-            && WRONG_TIMES.into_iter().all(beats)
+        let inner = || expected.iter().filter(|(_, at, _)| at + 2 * RETRY_LATENESS_MAX < self.last);
+        let is_supported = expected.len() >= REJECTIONS_MIN
+            && CONTROL_OFFSETS.into_iter().all(beats)
             && late <= after_sleep
-            && (late + OBVIOUSLY < after_sleep
+            && (late + CONCLUSIVE_SCORE_GAP < after_sleep
                 || 2 * excess_arrivals_near(inner(), &self.arrivals)
-                    >= excess_arrivals_near(inner(), dues).max(0));
-        is_supported.then_some((1.0 - late) * dues.len() as f64)
+                    >= excess_arrivals_near(inner(), expected).max(0));
+        is_supported.then_some((1.0 - late) * expected.len() as f64)
     }
 
     fn lateness_with_shifted_times(
         &self,
-        dues: &[KeyedArrival],
+        expected: &[KeyedArrival],
         time: impl Fn(&KeyedArrival) -> u64,
     ) -> f64 {
-        let moved = dues.iter().map(|due| (due.0, time(due), due.2));
+        let moved = expected.iter().map(|due| (due.0, time(due), due.2));
         retry_lateness(&sorted(moved.filter(|(_, at, _)| *at <= self.last)), &self.arrivals)
     }
 
     fn merge_retries(&self, history: usize) -> MergedCalls {
-        let dues = self.expected_retries(history, usize::MAX);
-        let next: BTreeMap<_, _> = pair_retries_with_arrivals(&dues, &self.arrivals)
+        let expected = self.expected_retries(history, usize::MAX);
+        let next: BTreeMap<_, _> = pair_retries_with_arrivals(&expected, &self.arrivals)
             .map(|(from, to)| (from.2, to.2))
             .collect();
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
@@ -238,16 +238,16 @@ impl RetryDetector<'_> {
             ));
         }
         ages.sort_unstable();
-        let gives_up = (next.len() as f64) < CLEARLY * dues.len() as f64;
-        let patience = if gives_up { ages[ages.len() * 2 / 3] + LATE_MAX } else { u64::MAX };
+        let gives_up = (next.len() as f64) < EVIDENCE_RATIO * expected.len() as f64;
+        let retry_window = if gives_up { ages[ages.len() * 2 / 3] + RETRY_LATENESS_MAX } else { u64::MAX };
         let calls = calls.into_iter().map(|(mut call, due)| {
-            if call.is_rejected && due + LATE_MAX > self.last && due - call.start <= patience {
+            if call.is_rejected && due + RETRY_LATENESS_MAX > self.last && due - call.start <= retry_window {
                 (call.end, call.is_rejected) = (due.max(self.last + 1), false);
             }
             call
         });
         let backoff = self.rejections.initial_state(history);
-        MergedCalls { calls: calls.collect(), retries: RetryPolicy::Within(patience), backoff }
+        MergedCalls { calls: calls.collect(), retries: RetryPolicy::Within(retry_window), backoff }
     }
 }
 
@@ -267,44 +267,44 @@ pub(super) fn link_repeated_calls(calls: &mut [ClientCall]) {
     }
 }
 
-fn sorted(marks: impl Iterator<Item = KeyedArrival>) -> Vec<KeyedArrival> {
-    let mut marks: Vec<_> = marks.collect();
-    marks.sort_unstable();
-    marks
+fn sorted(events: impl Iterator<Item = KeyedArrival>) -> Vec<KeyedArrival> {
+    let mut events: Vec<_> = events.collect();
+    events.sort_unstable();
+    events
 }
 
 /// Pairs each expected retry with the next unpaired arrival that has the same key, if it comes
-/// within `LATE_MAX`.
+/// within `RETRY_LATENESS_MAX`.
 fn pair_retries_with_arrivals(
-    dues: &[KeyedArrival],
+    expected: &[KeyedArrival],
     arrivals: &[KeyedArrival],
 ) -> impl Iterator<Item = (KeyedArrival, KeyedArrival)> {
     let mut rest = arrivals;
-    dues.iter().filter_map(move |due| {
+    expected.iter().filter_map(move |due| {
         rest = &rest[rest.partition_point(|it| (it.0, it.1) < (due.0, due.1))..];
-        rest.first().filter(|it| it.0 == due.0 && it.1 < due.1 + LATE_MAX)?;
+        rest.first().filter(|it| it.0 == due.0 && it.1 < due.1 + RETRY_LATENESS_MAX)?;
         Some((*due, *rest.split_off_first()?))
     })
 }
 
 /// Scores how late the expected retries arrive: 0 if all are exactly on time, 1 if none arrives.
-fn retry_lateness(dues: &[KeyedArrival], arrivals: &[KeyedArrival]) -> f64 {
+fn retry_lateness(expected: &[KeyedArrival], arrivals: &[KeyedArrival]) -> f64 {
     let spare: u64 =
-        pair_retries_with_arrivals(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
-    1.0 - spare as f64 / (LATE_MAX * dues.len().max(1) as u64) as f64
+        pair_retries_with_arrivals(expected, arrivals).map(|(due, it)| due.1 + RETRY_LATENESS_MAX - it.1).sum();
+    1.0 - spare as f64 / (RETRY_LATENESS_MAX * expected.len().max(1) as u64) as f64
 }
 
-/// Counts how many more `marks` lie near the expected retry times than just before and after. A
+/// Counts how many more `events` lie near the expected retry times than just before and after. A
 /// busy client always has some request that looks like a retry, but real retries show as extra
 /// traffic.
 fn excess_arrivals_near<'m>(
-    dues: impl Iterator<Item = &'m KeyedArrival>,
-    marks: &[KeyedArrival],
+    expected: impl Iterator<Item = &'m KeyedArrival>,
+    events: &[KeyedArrival],
 ) -> i64 {
-    let each = dues.map(|(key, at, _)| {
-        let before = |time| marks.partition_point(|it| (it.0, it.1) < (*key, time)) as i64;
+    let each = expected.map(|(key, at, _)| {
+        let before = |time| events.partition_point(|it| (it.0, it.1) < (*key, time)) as i64;
         let within = |reach| before(at + reach) - before(at.saturating_sub(reach));
-        2 * within(LATE_MAX) - within(2 * LATE_MAX)
+        2 * within(RETRY_LATENESS_MAX) - within(2 * RETRY_LATENESS_MAX)
     });
     each.sum()
 }

@@ -22,8 +22,8 @@ const PAUSE_MIN: u64 = 100;
 
 pub(super) struct PoolReplayScript {
     /// Sorted by start time.
-    stretches: Vec<BusyPeriod>,
-    /// The `steps` of all entries in `stretches`, concatenated.
+    busy_periods: Vec<BusyPeriod>,
+    /// The `steps` of all entries in `busy_periods`, concatenated.
     all_steps: Vec<(u64, SimulatedRequest)>,
     /// The median pause between a worker's calls.
     pub(super) pause: u64,
@@ -50,33 +50,33 @@ impl PoolReplayScript {
             free.push(Reverse((ready(call), number)));
         }
         let pause = median(links.iter().flatten().map(|(_, pause)| *pause as f64)) as u64;
-        let mut script = Self { stretches: Vec::new(), all_steps: Vec::new(), pause, span };
-        let mut stretch_of: Vec<usize> = Vec::new();
+        let mut script = Self { busy_periods: Vec::new(), all_steps: Vec::new(), pause, span };
+        let mut period_of: Vec<usize> = Vec::new();
         for (call, link) in calls.iter().zip(links) {
             let (index, pause) = match link {
                 Some((previous, pause)) if pause < script.idle_threshold() => {
-                    (stretch_of[previous], pause)
+                    (period_of[previous], pause)
                 }
                 _ => {
-                    script.stretches.push(BusyPeriod {
+                    script.busy_periods.push(BusyPeriod {
                         start: call.start,
                         end: 0,
                         steps: Vec::new(),
                     });
-                    (script.stretches.len() - 1, pause)
+                    (script.busy_periods.len() - 1, pause)
                 }
             };
             // A simulated 429 takes no time, so add the duration of a quick logged 429 to the pause
             // instead.
-            let refusal =
+            let rejection_duration =
                 Some(call.end - call.start).filter(|it| call.is_rejected && *it < IDLE_MIN);
-            let stretch = &mut script.stretches[index];
-            stretch.steps.push(((pause + refusal.unwrap_or(0)).max(PAUSE_MIN), call.job));
-            stretch.end = ready(call);
-            stretch_of.push(index);
+            let period = &mut script.busy_periods[index];
+            period.steps.push(((pause + rejection_duration.unwrap_or(0)).max(PAUSE_MIN), call.job));
+            period.end = ready(call);
+            period_of.push(index);
         }
         script.all_steps =
-            script.stretches.iter().flat_map(|stretch| &stretch.steps).copied().collect();
+            script.busy_periods.iter().flat_map(|period| &period.steps).copied().collect();
         script
     }
 
@@ -87,7 +87,7 @@ impl PoolReplayScript {
     /// Creates `factor` tasks, on average, for each busy period of a worker.
     pub(super) fn tasks(&self, factor: f64) -> impl Iterator<Item = WorkerTask<'_>> {
         let total = move |count: usize| (count as f64 * factor).ceil() as usize;
-        let copies = self.stretches.iter().enumerate();
+        let copies = self.busy_periods.iter().enumerate();
         let copies = copies.flat_map(move |(at, it)| repeat_n(it, total(at + 1) - total(at)));
         let mut random = fastrand::Rng::with_seed(0);
         copies.filter_map(move |BusyPeriod { start, end, steps }| {

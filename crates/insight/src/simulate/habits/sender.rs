@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::pace::{self, PACES, Pace};
+use super::pace::{self, PACE_CANDIDATES, Pace};
 use super::reading::{ClientAssumptions, ClientBehaviour};
 use super::retries::{self, RetryPolicy};
 use super::script::PoolReplayScript;
@@ -35,10 +35,10 @@ pub(super) struct LoggedClient {
     retries: RetryPolicy,
     /// Whether most rejected calls are sent again, although not when `Retry-After` ends. These may
     /// be retries that the client's own backoff or rate limit has moved.
-    repeats_rejected: bool,
-    paces: [Pace; PACES],
+    resends_rejected_calls: bool,
+    paces: [Pace; PACE_CANDIDATES],
     /// For each entry of `paces` that is a worker pool, the calls that its workers replay.
-    scripts: [Option<PoolReplayScript>; PACES],
+    scripts: [Option<PoolReplayScript>; PACE_CANDIDATES],
     logged_work: Pace,
     shortest_timeout: Option<u64>,
     peak_in_flight: usize,
@@ -55,8 +55,8 @@ fn shortest_timeout(trace: &Trace, calls: &[ClientCall], retries: RetryPolicy) -
         return None;
     }
     let longest = calls.iter().map(|call| call.last_response - call.start).max()?;
-    let patience = if let RetryPolicy::Within(time) = retries { time } else { u64::MAX };
-    Some(longest.min(patience).max(TIMEOUT_MIN))
+    let retry_window = if let RetryPolicy::Within(time) = retries { time } else { u64::MAX };
+    Some(longest.min(retry_window).max(TIMEOUT_MIN))
 }
 
 impl LoggedClient {
@@ -67,7 +67,7 @@ impl LoggedClient {
         retries: RetryPolicy,
     ) -> Self {
         let paces = match kind {
-            LoggedClientKind::Background => [Pace::Open; PACES],
+            LoggedClientKind::Background => [Pace::Open; PACE_CANDIDATES],
             // What looks like an informer may be workers that list and watch in a loop, so keep
             // that as the last candidate.
             LoggedClientKind::Informer => {
@@ -84,7 +84,7 @@ impl LoggedClient {
         retries::link_repeated_calls(&mut calls);
         let rejected = || calls.iter().filter(|call| call.is_rejected);
         let repeated = rejected().filter(|call| call.work_item.is_some()).count();
-        let repeats_rejected = retries == RetryPolicy::Never && 2 * repeated > rejected().count();
+        let resends_rejected_calls = retries == RetryPolicy::Never && 2 * repeated > rejected().count();
         let is_foreground = kind == LoggedClientKind::Foreground;
         let logged_work = match (paces[0], &scripts[0]) {
             (Pace::Pool(workers, extra), Some(script)) => {
@@ -106,7 +106,7 @@ impl LoggedClient {
             peak_in_flight: pace::peak_in_flight(&calls),
             calls,
             retries,
-            repeats_rejected,
+            resends_rejected_calls,
             paces,
             scripts,
             logged_work,
@@ -143,11 +143,11 @@ impl LoggedClient {
     /// there, and the log does not show whether it retries.
     pub(super) fn depends_on_retry_assumption(
         &self,
-        reading: ClientAssumptions,
+        assumptions: ClientAssumptions,
         run: &RunResults,
     ) -> bool {
-        self.behaviour(reading)
-            != self.behaviour(ClientAssumptions { swaps_retries: true, ..reading })
+        self.behaviour(assumptions)
+            != self.behaviour(ClientAssumptions { inverts_retry_guess: true, ..assumptions })
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
     }
 
@@ -160,27 +160,27 @@ impl LoggedClient {
         })
     }
 
-    pub(super) fn behaviour(&self, reading: ClientAssumptions) -> ClientBehaviour {
+    pub(super) fn behaviour(&self, assumptions: ClientAssumptions) -> ClientBehaviour {
         // If the log does not tell, assume that a worker pool retries, because most use client-go.
         let is_pool = self.scripts[0].is_some();
-        let pace = self.paces.get(reading.pace).copied().unwrap_or(self.logged_work);
+        let pace = self.paces.get(assumptions.pace).copied().unwrap_or(self.logged_work);
         // Only `LoggedWork` skips logged repeats. With any other pace, simulated retries would
         // duplicate them.
-        let may_retry = self.repeats_rejected && matches!(pace, Pace::LoggedWork(..));
+        let may_retry = self.resends_rejected_calls && matches!(pace, Pace::LoggedWork(..));
         ClientBehaviour {
             pace,
-            patience: match self.retries {
+            retry_window: match self.retries {
                 RetryPolicy::Within(time) => time,
-                RetryPolicy::Unknown if is_pool != reading.swaps_retries => u64::MAX,
-                RetryPolicy::Never if may_retry && reading.swaps_retries => u64::MAX,
+                RetryPolicy::Unknown if is_pool != assumptions.inverts_retry_guess => u64::MAX,
+                RetryPolicy::Never if may_retry && assumptions.inverts_retry_guess => u64::MAX,
                 RetryPolicy::Unknown | RetryPolicy::Never => 0,
             },
-            timeout: if reading.gives_up { self.shortest_timeout } else { None },
+            timeout: if assumptions.uses_shortest_timeout { self.shortest_timeout } else { None },
         }
     }
 
-    pub(super) fn to_simulated_client(&self, reading: ClientAssumptions, end: u64) -> Client<'_> {
-        let ClientBehaviour { pace, patience, timeout } = self.behaviour(reading);
+    pub(super) fn to_simulated_client(&self, assumptions: ClientAssumptions, end: u64) -> Client<'_> {
+        let ClientBehaviour { pace, retry_window, timeout } = self.behaviour(assumptions);
         let (workers, mut extra_pause) = match pace {
             Pace::Open => (UNLIMITED, ExtraPause::default()),
             Pace::Capped(workers) => (self.scaled_worker_count(workers), ExtraPause::default()),
@@ -188,8 +188,8 @@ impl LoggedClient {
                 (self.scaled_worker_count(workers), extra)
             }
         };
-        let script = self.scripts.get(reading.pace).and_then(Option::as_ref);
-        if script.is_some() && self.retries == RetryPolicy::Unknown && patience == 0 {
+        let script = self.scripts.get(assumptions.pace).and_then(Option::as_ref);
+        if script.is_some() && self.retries == RetryPolicy::Unknown && retry_window == 0 {
             extra_pause.rejected += ASSUMED_BACKOFF;
         }
         let skips_repeats = matches!(pace, Pace::LoggedWork(..));
@@ -199,12 +199,12 @@ impl LoggedClient {
                 rest: Box::new(call.watch.iter().copied()),
                 end: call.deadline,
                 deadline: call.deadline,
-                needs_success: true,
+                stops_on_rejection: true,
                 work_item: if skips_repeats { call.work_item } else { None },
                 ..WorkerTask::single(call.start, call.job)
             })),
         };
-        Client { tasks, workers, extra_pause, patience, timeout: timeout.unwrap_or(u64::MAX), end }
+        Client { tasks, workers, extra_pause, retry_window, timeout: timeout.unwrap_or(u64::MAX), end }
     }
 
     /// Multiplies the client's traffic as `--scale` asks. A pool gets more workers. Otherwise each

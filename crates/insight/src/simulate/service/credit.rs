@@ -24,7 +24,7 @@ pub(super) struct ExecutionEstimate {
     /// The time from the request's dispatch to its end; `None` if the replay never dispatched it.
     pub(super) micros: Option<u32>,
     /// Whether the level had free seats when the request arrived, so that it did not wait.
-    pub(super) had_room: bool,
+    pub(super) had_free_seats: bool,
 }
 
 /// A request that is queued or executing in a priority level.
@@ -48,13 +48,13 @@ struct DispatchReplay {
     seating: Seating,
     /// The priority levels. The data that they store with each request is its index in the log.
     levels: Vec<Level<usize>>,
-    places: indexmap::IndexMap<usize, InFlightRequest, foldhash::fast::RandomState>,
+    in_flight: indexmap::IndexMap<usize, InFlightRequest, foldhash::fast::RandomState>,
     /// The executing requests that had to wait first, and so may be swapped with a queued request.
     /// Each is (level, seats, dispatch time, index in the log).
-    tradable: BTreeSet<(usize, u64, u64, usize)>,
+    swappable: BTreeSet<(usize, u64, u64, usize)>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     adjustment: u64,
-    credits: Vec<ExecutionEstimate>,
+    estimates: Vec<ExecutionEstimate>,
 }
 
 /// Replays one server's log, and returns the estimated execution time of each request.
@@ -71,11 +71,11 @@ pub(super) fn estimate_execution_times(
     let mut replay = DispatchReplay {
         levels: levels.collect(),
         seating,
-        places: indexmap::IndexMap::default(),
-        tradable: BTreeSet::new(),
+        in_flight: indexmap::IndexMap::default(),
+        swappable: BTreeSet::new(),
         events: BinaryHeap::new(),
         adjustment: FIRST_ADJUSTMENT,
-        credits: vec![ExecutionEstimate::default(); logged.len()],
+        estimates: vec![ExecutionEstimate::default(); logged.len()],
     };
     for (number, (request, (now, job))) in logged.iter().zip(arrivals).enumerate() {
         if let (Outcome::Served, Some(duration)) = (request.outcome, request.duration) {
@@ -87,7 +87,7 @@ pub(super) fn estimate_execution_times(
         }
     }
     replay.advance(None);
-    replay.credits
+    replay.estimates
 }
 
 /// Returns the level's configuration, changed so that it never rejects, because only served
@@ -105,9 +105,9 @@ impl DispatchReplay {
     fn arrive(&mut self, now: u64, level: usize, arrival: queueset::Arrival<usize>) {
         let (number, seats, mut effects) = (arrival.data, arrival.work.max_seats(), Effects::new());
         let arrived = self.levels[level].arrive(moment_from_micros(now), arrival, &mut effects);
-        self.credits[number].had_room = matches!(arrived, Arrived::Executing(_));
+        self.estimates[number].had_free_seats = matches!(arrived, Arrived::Executing(_));
         if let Arrived::Executing(id) | Arrived::Queued(id) = arrived {
-            self.places.insert(number, InFlightRequest { level, id, seats, dispatched: None });
+            self.in_flight.insert(number, InFlightRequest { level, id, seats, dispatched: None });
         }
         self.start_dispatched_requests(now, level, &effects);
     }
@@ -135,12 +135,12 @@ impl DispatchReplay {
     }
 
     fn finish_request(&mut self, now: u64, number: usize) {
-        let Some(place) = self.places.swap_remove(&number) else { return };
+        let Some(place) = self.in_flight.swap_remove(&number) else { return };
         let (place, holder) = self.swap_with_dispatched_request(place).unwrap_or((place, number));
         let (level, mut effects) = (&mut self.levels[place.level], Effects::new());
         if let Some(dispatched) = place.dispatched {
-            self.tradable.remove(&(place.level, place.seats, dispatched, holder));
-            self.credits[number].micros = u32::try_from(now - dispatched).ok();
+            self.swappable.remove(&(place.level, place.seats, dispatched, holder));
+            self.estimates[number].micros = u32::try_from(now - dispatched).ok();
             if let Finished::Lingering { until } =
                 level.finish(moment_from_micros(now), place.id, &mut effects)
             {
@@ -164,9 +164,9 @@ impl DispatchReplay {
     ) -> Option<(InFlightRequest, usize)> {
         let InFlightRequest { level, seats, dispatched: None, .. } = own else { return None };
         let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);
-        let (.., other) = *self.tradable.range(alike).next_back()?;
+        let (.., other) = *self.swappable.range(alike).next_back()?;
         *self.levels[level].data_mut(own.id)? = other;
-        Some((self.places.insert(other, own)?, other))
+        Some((self.in_flight.insert(other, own)?, other))
     }
 
     fn adjust_seat_limits(&mut self) {
@@ -188,11 +188,11 @@ impl DispatchReplay {
         for effect in effects {
             if let Effect::Dispatched { id, .. } = *effect
                 && let Some(&mut number) = self.levels[level].data_mut(id)
-                && let Some(place) = self.places.get_mut(&number)
+                && let Some(place) = self.in_flight.get_mut(&number)
             {
                 place.dispatched = Some(now);
-                if !self.credits[number].had_room {
-                    self.tradable.insert((level, place.seats, now, number));
+                if !self.estimates[number].had_free_seats {
+                    self.swappable.insert((level, place.seats, now, number));
                 }
             }
         }

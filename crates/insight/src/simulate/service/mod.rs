@@ -16,7 +16,7 @@ use crate::trace::{LoggedRequest, Outcome, SECOND, ServiceTimeSource, Trace};
 
 /// A request's estimated service time is capped at its duration. The excess is redistributed to
 /// other requests in this many iterations.
-const RESCALINGS: usize = 8;
+const REDISTRIBUTION_ITERATIONS: usize = 8;
 /// A request class with at least this many served requests has enough data, so its service times
 /// are not pooled with other namespaces.
 const OWN_GROUP_MIN: usize = 20;
@@ -28,10 +28,10 @@ pub(super) type Arrival = (u64, SimulatedRequest);
 /// service times.
 #[derive(Debug, Clone, Default)]
 struct SimilarRequests {
-    /// `credit` sums the estimated execution times of the requests in `unknown`. `credited` counts
+    /// `estimate` sums the estimated execution times of the requests in `unknown`. `estimate_count` counts
     /// the requests that have such an estimate.
-    credit: f64,
-    credited: f64,
+    estimate_sum: f64,
+    estimate_count: f64,
     /// The requests whose service time is unknown because they may have been queued, as (index,
     /// duration).
     unknown: Vec<(usize, u32)>,
@@ -89,17 +89,17 @@ fn service_times_of_served_requests(
     for server in &trace.servers {
         let mut arrivals: Vec<Arrival> =
             server.requests.iter().map(|it| (it.arrival, base.simulated_request(it))).collect();
-        let mut credits = credit::estimate_execution_times(base, &server.requests, &arrivals);
+        let mut estimates = credit::estimate_execution_times(base, &server.requests, &arrivals);
         let mut groups = vec![SimilarRequests::default(); count];
-        for (number, (request, credit)) in server.requests.iter().zip(&mut credits).enumerate() {
+        for (number, (request, estimate)) in server.requests.iter().zip(&mut estimates).enumerate() {
             let group = &mut groups[group_of[request.class as usize]];
-            if let Some(service) = group.add(number, request, *credit, &mut inferred.sources) {
-                (arrivals[number].1.service, credit.micros) = (service, Some(service));
+            if let Some(service) = group.add(number, request, *estimate, &mut inferred.sources) {
+                (arrivals[number].1.service, estimate.micros) = (service, Some(service));
             }
         }
         groups.iter().for_each(|group| group.assign_mean_service_time(&mut arrivals));
         let executed =
-            credits.iter().zip(&arrivals).map(|(it, (_, job))| it.micros.unwrap_or(job.service));
+            estimates.iter().zip(&arrivals).map(|(it, (_, job))| it.micros.unwrap_or(job.service));
         inferred.executed.push(executed.collect());
         inferred.servers.push(arrivals);
     }
@@ -139,7 +139,7 @@ impl SimilarRequests {
         &mut self,
         number: usize,
         request: &LoggedRequest,
-        credit: ExecutionEstimate,
+        estimate: ExecutionEstimate,
         sources: &mut ServiceTimes,
     ) -> Option<u32> {
         if !has_service_time(request) {
@@ -150,14 +150,14 @@ impl SimilarRequests {
             ServiceTimeSource::ServerLog => (Some(request.service), &mut sources.server_log),
             ServiceTimeSource::Annotation => (Some(request.service), &mut sources.annotated),
             ServiceTimeSource::WatchMetrics => (Some(request.service), &mut sources.inferred),
-            ServiceTimeSource::Unknown if credit.had_room => {
+            ServiceTimeSource::Unknown if estimate.had_free_seats => {
                 (Some(duration), &mut sources.without_wait)
             }
             ServiceTimeSource::Unknown => (None, &mut sources.inferred),
         };
         *count += 1;
-        if let (None, Some(micros)) = (known, credit.micros) {
-            (self.credit, self.credited) = (self.credit + f64::from(micros), self.credited + 1.0);
+        if let (None, Some(micros)) = (known, estimate.micros) {
+            (self.estimate_sum, self.estimate_count) = (self.estimate_sum + f64::from(micros), self.estimate_count + 1.0);
         }
         self.unknown.extend(known.is_none().then_some((number, duration)));
         known
@@ -168,9 +168,9 @@ impl SimilarRequests {
     fn assign_mean_service_time(&self, arrivals: &mut [Arrival]) {
         // If the replay dispatched none of these requests, their whole durations count as service.
         let mut each =
-            if self.credited > 0.0 { self.credit / self.credited } else { u32::MAX.into() };
+            if self.estimate_count > 0.0 { self.estimate_sum / self.estimate_count } else { u32::MAX.into() };
         let sum = each * self.unknown.len() as f64;
-        for _ in 0..RESCALINGS {
+        for _ in 0..REDISTRIBUTION_ITERATIONS {
             let capped: f64 = self.unknown.iter().map(|(_, most)| each.min(f64::from(*most))).sum();
             each *= sum / capped.max(1.0);
         }

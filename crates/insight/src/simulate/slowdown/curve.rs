@@ -11,21 +11,21 @@ const BIN_SAMPLES_MIN: usize = 4;
 /// A curve that rises by less than this factor is treated as flat.
 const RISE_MIN: f64 = 1.2;
 /// The margin of error of a mean, in standard errors.
-const ERRORS: f64 = 2.0;
+const MARGIN_IN_STANDARD_ERRORS: f64 = 2.0;
 /// The log is cut into this many periods, to see how much the server's speed varies.
 const PERIODS: usize = 4;
 /// The server's speed is assumed to vary by at least this fraction.
-const DRIFT_MIN: f64 = 0.1;
+const SPEED_VARIATION_MIN: f64 = 0.1;
 /// A curve is trusted somewhat beyond the observed concurrencies. These are the bounds of that
 /// margin, as factors.
-const REACH_MIN: f64 = 1.1;
-const REACH_MAX: f64 = 1.4;
+const EXTRAPOLATION_FACTOR_MIN: f64 = 1.1;
+const EXTRAPOLATION_FACTOR_MAX: f64 = 1.4;
 /// A flat curve is extrapolated as flat only if the observed concurrencies differ by at least this
 /// much, because an idle core can hide the cost of one more request.
 const FLAT_SPAN_MIN: f64 = 1.5;
 /// The fit alternately estimates the curve and each group's base service time. This is the number
 /// of iterations.
-const ROUNDS: usize = 4;
+const FIT_ITERATIONS: usize = 4;
 
 /// One data point for the fit: a served request's execution time and the concurrency that it ran
 /// at.
@@ -47,7 +47,7 @@ pub(in crate::simulate) struct SlowdownCurve {
     /// The points between which the curve interpolates, sorted by concurrency. The first has a
     /// slowdown factor of 1.
     knots: Vec<CurvePoint>,
-    drift: f64,
+    speed_variation: f64,
     /// The mean service time at the lowest observed concurrency.
     pub(in crate::simulate) micros: f64,
 }
@@ -74,14 +74,14 @@ impl SlowdownCurve {
         }
         samples.sort_by(|a, b| a.concurrency.total_cmp(&b.concurrency));
         let bins = bin_by_concurrency(&samples);
-        let mut sizes = curve.base_service_time_by_group(&bins);
-        for _ in 0..if sizes.len() == 1 { 1 } else { ROUNDS } {
-            curve.knots = bins.iter().map(|bin| CurvePoint::new(bin, &sizes)).collect();
+        let mut base_times = curve.base_service_time_by_group(&bins);
+        for _ in 0..if base_times.len() == 1 { 1 } else { FIT_ITERATIONS } {
+            curve.knots = bins.iter().map(|bin| CurvePoint::new(bin, &base_times)).collect();
             make_non_decreasing(&mut curve.knots);
-            sizes = curve.base_service_time_by_group(&bins);
+            base_times = curve.base_service_time_by_group(&bins);
         }
-        curve.micros = mean(samples.iter().map(|sample| sizes[&sample.group]));
-        curve.drift = curve.speed_variation_over_time(&samples, &sizes);
+        curve.micros = mean(samples.iter().map(|sample| base_times[&sample.group]));
+        curve.speed_variation = curve.speed_variation_over_time(&samples, &base_times);
         curve
     }
 
@@ -103,13 +103,13 @@ impl SlowdownCurve {
     fn speed_variation_over_time(
         &self,
         samples: &[ExecutionSample],
-        sizes: &BTreeMap<u32, f64>,
+        base_times: &BTreeMap<u32, f64>,
     ) -> f64 {
         let mut periods = [(0.0, 0.0); PERIODS];
         for ExecutionSample { group, micros, concurrency, time } in samples {
             let period = &mut periods[((time * PERIODS as f32) as usize).min(PERIODS - 1)];
             period.0 += f64::from(*micros);
-            period.1 += sizes[group]
+            period.1 += base_times[group]
                 * self.slowdown_factor((*concurrency).into(), ServiceTimeEstimate::LIKELY);
         }
         let used = || periods.iter().filter(|(_, fitted)| *fitted > 0.0);
@@ -126,8 +126,8 @@ impl SlowdownCurve {
     /// grows with that range.
     fn trusted_concurrency_range(&self) -> Option<(f64, f64)> {
         let (least, most) = self.observed_concurrency_range()?;
-        let reach = (most / least).sqrt().clamp(REACH_MIN, REACH_MAX);
-        Some((least / REACH_MIN, most * reach))
+        let reach = (most / least).sqrt().clamp(EXTRAPOLATION_FACTOR_MIN, EXTRAPOLATION_FACTOR_MAX);
+        Some((least / EXTRAPOLATION_FACTOR_MIN, most * reach))
     }
 
     pub(super) fn covers_concurrency(&self, concurrency: f64) -> bool {
@@ -164,17 +164,17 @@ impl SlowdownCurve {
         let beyond = concurrency / known;
         // Far above the trusted range, assume the geometric mean of constant service time and
         // constant throughput, unless the log shows that concurrency causes no slowdown.
-        let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * REACH_MAX));
+        let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * EXTRAPOLATION_FACTOR_MAX));
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
-        let crowding = if only_waits { 1.0 } else { middle.max(1.0) };
-        let likely = followed(concurrency) * crowding;
-        let margin = 1.0 + (ERRORS * error).hypot(self.drift.max(DRIFT_MIN));
+        let extra_slowdown = if only_waits { 1.0 } else { middle.max(1.0) };
+        let likely = followed(concurrency) * extra_slowdown;
+        let margin = 1.0 + (MARGIN_IN_STANDARD_ERRORS * error).hypot(self.speed_variation.max(SPEED_VARIATION_MIN));
         match estimate {
             ServiceTimeEstimate::Likely(stretch) => likely * stretch,
             // More requests never speed up a server that is short of CPU. The errors of the curve
-            // and of `crowding` are independent, so they add as squares.
+            // and of `extra_slowdown` are independent, so they add as squares.
             ServiceTimeEstimate::Short if beyond > 1.0 => {
-                likely / margin.ln().hypot(crowding.ln()).exp()
+                likely / margin.ln().hypot(extra_slowdown.ln()).exp()
             }
             ServiceTimeEstimate::Short => followed(known) * beyond / margin,
             ServiceTimeEstimate::Long => followed(known) * beyond.max(1.0) * margin,
@@ -214,10 +214,10 @@ fn bin_by_concurrency(samples: &[ExecutionSample]) -> Vec<&[ExecutionSample]> {
 }
 
 impl CurvePoint {
-    fn new(bin: &[ExecutionSample], sizes: &BTreeMap<u32, f64>) -> Self {
+    fn new(bin: &[ExecutionSample], base_times: &BTreeMap<u32, f64>) -> Self {
         let micros = mean(bin.iter().map(|it| it.micros.into()));
-        let factor = micros / mean(bin.iter().map(|it| sizes[&it.group]));
-        let residuals = bin.iter().map(|it| f64::from(it.micros) - factor * sizes[&it.group]);
+        let factor = micros / mean(bin.iter().map(|it| base_times[&it.group]));
+        let residuals = bin.iter().map(|it| f64::from(it.micros) - factor * base_times[&it.group]);
         let samples = bin.len() as f64;
         Self {
             concurrency: mean(bin.iter().map(|it| it.concurrency.into())),
@@ -248,7 +248,7 @@ fn make_non_decreasing(knots: &mut [CurvePoint]) {
         }
         pools.push(knot);
     }
-    let margin = |pool: &CurvePoint| 1.0 + ERRORS * pool.error;
+    let margin = |pool: &CurvePoint| 1.0 + MARGIN_IN_STANDARD_ERRORS * pool.error;
     let low = pools.iter().map(|it| it.factor * margin(it)).fold(f64::INFINITY, f64::min);
     if pools.iter().all(|it| it.factor / margin(it) < low * RISE_MIN) {
         pools = pools.into_iter().reduce(CurvePoint::weighted_average).into_iter().collect();
@@ -257,7 +257,7 @@ fn make_non_decreasing(knots: &mut [CurvePoint]) {
         if let Some(pool) = pools.iter().rfind(|pool| pool.concurrency <= knot.concurrency) {
             // Merging may hide a real difference, so the knot's distance from the merged value adds
             // to its error.
-            knot.error = knot.error.hypot((knot.factor / pool.factor).ln() / ERRORS);
+            knot.error = knot.error.hypot((knot.factor / pool.factor).ln() / MARGIN_IN_STANDARD_ERRORS);
             knot.factor = pool.factor / pools[0].factor;
         }
     }

@@ -15,10 +15,10 @@ use crate::simulate::plan::SimulatedRequest;
 pub(in crate::simulate) struct ExecutionTotals {
     pub(in crate::simulate) all: f64,
     /// The time spent at a concurrency that the log does not cover.
-    pub(in crate::simulate) unseen: f64,
-    /// The sum of time multiplied by concurrency over the time in `unseen`. Dividing it by `unseen`
+    pub(in crate::simulate) extrapolated: f64,
+    /// The sum of time multiplied by concurrency over the time in `extrapolated`. Dividing it by `extrapolated`
     /// gives the mean concurrency.
-    pub(in crate::simulate) unseen_concurrency: f64,
+    pub(in crate::simulate) extrapolated_concurrency: f64,
 }
 
 pub(in crate::simulate) struct ExecutingRequests<'a, T> {
@@ -52,8 +52,8 @@ impl<'a, T: Ord + Copy> ExecutingRequests<'a, T> {
             let time = elapsed * ends.len() as f64;
             usage.all += time;
             if !is_known {
-                usage.unseen += time;
-                usage.unseen_concurrency += time * self.concurrency[curve] as f64;
+                usage.extrapolated += time;
+                usage.extrapolated_concurrency += time * self.concurrency[curve] as f64;
             }
         }
     }

@@ -31,7 +31,7 @@ impl Workload {
                 metrics.resource_stats(&class.shape.api_group, &class.shape.resource).watches;
             let watchers =
                 if class.shape.is_write() { watches.try_into().unwrap_or(u32::MAX) } else { 0 };
-            let patience = if client.retries { u64::MAX } else { 0 };
+            let retry_window = if client.retries { u64::MAX } else { 0 };
             let job =
                 SimulatedRequest { class: number as u32, service: 0, watchers, logged_seats: 0 };
             let tasks: Box<dyn Iterator<Item = WorkerTask<'_>>> = match client.pace {
@@ -50,7 +50,7 @@ impl Workload {
                 tasks,
                 workers: UNLIMITED,
                 extra_pause: ExtraPause::default(),
-                patience,
+                retry_window,
                 timeout: u64::MAX,
                 end: client.end,
             });
