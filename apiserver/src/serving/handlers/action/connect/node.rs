@@ -73,6 +73,7 @@ impl KubeletAddress {
             fallbacks: Vec::new(),
             // Allow any address, as kube-apiserver does, because a kubelet may run on this host.
             // The risk is limited because the client cannot choose the request path.
+            // The `proxy` subresource, where it can, overrides this with `Reach::GlobalUnicast`.
             reach: Reach::Any,
             connect_max: flags.timeout.unwrap_or(CONNECT_MAX),
         })
