@@ -29,7 +29,8 @@ impl Default for Server {
     }
 }
 
-/// The FlowSchemas in matching order, and the seats of the levels on an idle server.
+/// A flow control configuration that is ready to classify requests. It holds the FlowSchemas in
+/// matching order, and the seat limits that each priority level has on an idle server.
 pub struct Configuration {
     pub(crate) objects: Objects,
     pub(crate) server: Server,
@@ -100,7 +101,8 @@ impl<'c> Classification<'c> {
         level_name(self.schema)
     }
 
-    /// The request's flow distinguisher, even if its level has no queues.
+    /// Returns the request's flow distinguisher (its user, its namespace, or empty). It is computed
+    /// even for priority levels without queues, where it has no effect.
     pub(crate) fn distinguisher<'d>(&self, digest: &RequestDigest<'d>) -> &'d str {
         DistinguisherMethod::from_api(self.schema.spec.distinguisher_method.as_ref())
             .distinguisher(digest)

@@ -1,4 +1,5 @@
-//! Reads what logs lack from kube-apiserver's `/metrics`, such as object sizes and seat limits.
+//! Parses kube-apiserver's `/metrics` for data that audit logs do not contain, such as object sizes
+//! and seat limits.
 
 use std::collections::BTreeMap;
 
@@ -59,7 +60,7 @@ pub(crate) struct ResourceStats {
 /// Why a text cannot be read as kube-apiserver's metrics.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MetricsError {
-    /// A sample that is needed cannot be read. Lines count from 1.
+    /// The sample on this line (1-based) belongs to a required metric but cannot be parsed.
     #[error("line {0}: not a sample in Prometheus' text format")]
     Sample(usize),
     /// The text contains none of the required metrics.
@@ -84,7 +85,7 @@ const READ: [&str; 13] = [
 ];
 
 impl Metrics {
-    /// Reads Prometheus' text format. A last line that is cut off is left out.
+    /// Parses the Prometheus text format. A truncated last line is ignored.
     ///
     /// # Errors
     ///

@@ -88,7 +88,7 @@ impl Objects {
         self
     }
 
-    /// The objects after `changes` were applied.
+    /// Returns a copy of this set with `changes` applied. They replace objects of the same name.
     #[must_use]
     pub fn with(&self, changes: &Self) -> Self {
         Self {

@@ -36,8 +36,8 @@ pub enum RequestError {
 }
 
 impl Request {
-    /// A request with the groups that impersonation would give the user. `uri` may be a whole URL,
-    /// as `kubectl -v=6` prints it.
+    /// Builds a request. The user gets the same groups as with impersonation (`kubectl --as`).
+    /// `uri` may be a full URL, such as `kubectl -v=6` prints.
     ///
     /// # Errors
     ///

@@ -1,10 +1,12 @@
-//! Tables and numbers for a terminal. Names come from users, so all text is made printable here.
+//! Formats tables and numbers for a terminal. Names are untrusted input, so all text is made
+//! printable before it is written.
 
 use std::fmt;
 
 use api::text::printable;
 
-/// A longer cell pushes the rest of its row aside instead of widening the column.
+/// The maximum width of a column. A longer cell overflows, and shifts the rest of its row to the
+/// right.
 const COLUMN_WIDTH_MAX: usize = 72;
 
 /// Writes one line.

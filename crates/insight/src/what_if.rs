@@ -54,7 +54,8 @@ impl Configuration {
         Self::new(self.objects.clone(), Server { seats, ..self.server })
     }
 
-    /// The server's seats according to the metrics, if they differ from this configuration's.
+    /// Returns the server's total seats according to `metrics`, or `None` if the total is unknown
+    /// or matches this configuration.
     #[must_use]
     pub fn other_seats_in(&self, metrics: &Metrics) -> Option<u64> {
         // If the metrics lack the exempt level's upper limit, the total is a sum of limits that

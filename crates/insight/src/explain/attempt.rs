@@ -46,7 +46,8 @@ pub enum Verdict {
     OtherSubjects,
 }
 
-/// A field of a rule that does not match, and the value that the field lacks.
+/// The name of a rule's field that does not match the request, and the value that the field would
+/// have to contain in order to match.
 type FieldMismatch = (&'static str, String);
 
 /// Matches one FlowSchema against a request. If it matches, the verdict is `if_matching`.

@@ -11,7 +11,7 @@ use crate::Configuration;
 use crate::text::{count_with_noun, row, write_line, write_table};
 use crate::trace::{Outcome, Reading, Trace};
 
-/// How many rows a table has, unless it is formatted with `{:#}`.
+/// Tables are truncated to this many rows, unless they are formatted with `{:#}`.
 const ROWS: usize = 30;
 
 /// The requests of a log, by FlowSchema and user.
@@ -29,7 +29,7 @@ pub struct LogExplanation {
     pub moves: Option<Vec<Move>>,
 }
 
-/// A user's requests under one FlowSchema.
+/// A row of the report: counts one user's requests that were classified into one FlowSchema.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Landing {

@@ -27,7 +27,7 @@ pub struct Explanation {
     pub placement: Option<Placement>,
 }
 
-/// Where a request goes and what it costs.
+/// The FlowSchema, priority level and queues that a request is assigned to, and its cost in seats.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Placement {
@@ -37,7 +37,7 @@ pub struct Placement {
     pub level: String,
     /// The flow distinguisher: a user, a namespace, or empty.
     pub flow: String,
-    /// `Exempt`, `Reject` or `Queue`.
+    /// How the priority level handles excess requests: `Exempt`, `Reject` or `Queue`.
     pub response: &'static str,
     /// The level's nominal limit.
     pub level_seats: u64,
@@ -51,12 +51,14 @@ pub struct Placement {
     pub final_seats: u64,
     /// How long the request keeps its seats after the response.
     pub additional_latency_seconds: f64,
-    /// The input that the seat estimate lacks: `sizes` or `watchers`.
+    /// Set if the seat estimate had to be made without data that it needs: `sizes` (the sizes of
+    /// the listed objects) or `watchers` (the number of watches that a write notifies).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unknown: Option<&'static str>,
 }
 
-/// Explains a request.
+/// Explains how `configuration` classifies `request`, and estimates how many seats the request
+/// needs.
 #[must_use]
 pub fn request(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Explanation {
     let is_classified = request.info.is_subject_to_flow_control();

@@ -1,4 +1,5 @@
-//! A clause is one resource rule or non-resource rule. Generates sample requests for a clause.
+//! Generates sample requests for clauses. A "clause" is one entry in the `resourceRules` or
+//! `nonResourceRules` of a FlowSchema rule.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -12,8 +13,8 @@ use crate::request::http_method_for_verb;
 
 const RESOURCE_VERBS: [&str; 8] =
     ["list", "get", "watch", "create", "update", "patch", "delete", "deletecollection"];
-/// The verbs to try for a non-resource rule with the verb `*`. Such a request's verb is its HTTP
-/// method. A rule cannot list `post`, so it tests the wildcard itself.
+/// The verbs to try when a non-resource rule has `verbs: ["*"]`. The verb of a non-resource request
+/// is its HTTP method. `post` is included because a rule cannot list it, so only `*` matches it.
 const PATH_VERBS: [&str; 2] = ["get", "post"];
 
 #[derive(Debug, Clone)]
@@ -54,9 +55,10 @@ impl RuleClause<'_> {
         }
     }
 
-    /// Generates a request for each combination of the clause's values. `*` is replaced by a
-    /// familiar value such as `pods`, which makes a readable example, and by `unnamed`, a name that
-    /// only `*` matches. Once parsed, some of these requests may not match the clause.
+    /// Generates a request for each combination of the clause's values. Each `*` expands to two
+    /// kinds of value: a familiar value such as `pods`, which gives a readable example, and
+    /// `unnamed`, a name that no rule mentions. Callers must check that a request still matches the
+    /// clause after its URI is parsed.
     pub(super) fn sample_requests<'s>(
         &'s self,
         unnamed: &'s str,
@@ -89,7 +91,8 @@ impl RuleClause<'_> {
         }
     }
 
-    /// The lengths of the clause's lists, except for the verbs, which are always few.
+    /// Returns how many API groups, resources and scopes (or how many URLs) the clause lists, to
+    /// estimate the cost of probing it. Verbs are ignored because there are only a few.
     pub(super) fn list_lengths(&self) -> [u64; 3] {
         let lengths = match self {
             Self::Resource(it) => {
@@ -100,7 +103,9 @@ impl RuleClause<'_> {
         lengths.map(|length| length as u64)
     }
 
-    /// The intersection of two clauses; `None` if they clearly do not overlap.
+    /// Builds a clause whose sample requests cover the overlap of two clauses. Returns `None` if
+    /// they obviously do not overlap. For non-resource rules the result keeps the URLs of both
+    /// clauses, so it can be wider than the true intersection.
     pub(super) fn intersection(&self, other: &Self) -> Option<RuleClause<'static>> {
         let some = |values: Vec<String>| (!values.is_empty()).then_some(values);
         match (self, other) {
@@ -163,7 +168,8 @@ pub(super) fn resource_request<'v>(
     let (resource, subresource) = resource.split_once('/').unwrap_or((resource, ""));
     let mut uri = if group.is_empty() { "/api/v1".to_owned() } else { format!("/apis/{group}/v1") };
     let has_name = !subresource.is_empty() || matches!(verb, "get" | "update" | "patch" | "delete");
-    // The namespace of a request for a Namespace is that object's name.
+    // For a Namespace object, the request's namespace is the object's own name, as in
+    // `/api/v1/namespaces/default`.
     let segments = match (resource, namespace) {
         ("namespaces", "") => ["", "", resource, if has_name { "a" } else { "" }, subresource],
         ("namespaces", _) => ["", "", resource, namespace, subresource],

@@ -1,5 +1,5 @@
-//! Finds requests that a FlowSchema matches, or fails to match, although its author probably
-//! intended otherwise.
+//! Finds FlowSchemas that probably match more or fewer requests than their author intended, such as
+//! a rule that covers `list` but not `watch`.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ pub(super) fn check_coverage(
             ]);
         }
     }
-    // Each kind of finding is reported only once for a FlowSchema.
+    // Report each kind of finding in `found` only once per FlowSchema.
     let mut seen = BTreeSet::new();
     findings.extend(found.into_iter().flatten().filter(|finding| seen.insert(finding.rule)));
     findings.extend(check_missing_distinguisher(prober, schema));
@@ -68,9 +68,9 @@ impl ResourceRuleCheck<'_> {
         is_all(&self.rule.api_groups) && is_all(&self.rule.resources)
     }
 
-    /// Finds a request that falls through to another level although the FlowSchema matches a
-    /// similar request. Starts from matching requests with one of `verbs`, and lets `vary` change
-    /// their verb or namespace.
+    /// Looks for a gap in the rule. Takes the sample requests with one of `verbs` that this
+    /// FlowSchema handles, and changes their verb or namespace with `vary` (for example `list` to
+    /// `watch`). Returns the first changed request that falls through to another priority level.
     fn find_missed_variant(
         &self,
         verbs: &[&str],
@@ -120,6 +120,8 @@ impl ResourceRuleCheck<'_> {
         Some(self.finding(Rule::WideExempt, what, fix, taken.as_ref().map(Probe::witness)))
     }
 
+    /// Reports a rule that matches all resources but lets discovery (`GET /apis`) go to another
+    /// priority level.
     fn check_missing_discovery(&self) -> Option<Finding> {
         if !self.matches_all_resources() || !list_matches(&self.rule.verbs, "get") {
             return None;
@@ -135,6 +137,8 @@ impl ResourceRuleCheck<'_> {
         Some(self.finding(Rule::DiscoveryGap, what, fix, Some(missed.witness())))
     }
 
+    /// Reports a FlowSchema that handles a service account's Lease renewals together with its other
+    /// requests. Under load, the client could then lose its leader election.
     fn check_leases_not_isolated(&self) -> Option<Finding> {
         if [EXEMPT, LEADER_ELECTION].contains(&self.schema.level()) {
             return None;

@@ -85,8 +85,8 @@ fn check_can_fall_to_zero_seats(about: LintedObject<'_>, level: &Allotment) -> O
     })
 }
 
-/// Reports a rejecting level with 0 seats, which does not block its clients: a level always lets
-/// one request run, even if that request needs more seats than the level has.
+/// Reports a `Reject` level with 0 seats. Such a level looks as if it blocked all requests, but it
+/// does not: an idle level always lets one request run, however many seats that request needs.
 fn check_zero_seat_reject_level(about: LintedObject<'_>, level: &Allotment) -> Option<Finding> {
     let rejects =
         matches!(level.spec.kind, LevelKind::Limited { response: LimitResponse::Reject, .. });
@@ -114,8 +114,8 @@ fn unused_level_finding(about: LintedObject<'_>, level: &Allotment) -> Finding {
     )
 }
 
-/// Reports if added shares cost a built-in level more than 10 % of its seats. The finding points at
-/// the level that adds the most shares.
+/// Reports a built-in level that loses more than 10 % of its seats because shares were added to
+/// other levels. The finding is attached to the level that adds the most shares.
 fn check_built_in_levels_lose_seats(
     configuration: &Configuration,
     before: &Configuration,

@@ -78,8 +78,9 @@ fn check_reverted_by_autoupdate<T, Spec: BootstrapSpec>(
     if entry.is_built_in || original.as_ref().is_some_and(|it| it.spec.is_current(name, spec)) {
         return None;
     }
-    // A manifest without the autoupdate annotation inherits the stored annotation. If the value is
-    // not a boolean, the server keeps an edited spec.
+    // The server reverts the spec only if the autoupdate annotation is true. If the manifest omits
+    // the annotation, applying it keeps the built-in object's annotation. A value that is not a
+    // boolean counts as false.
     let is_inherited = !metadata.annotations.contains_key(AUTOUPDATE_ANNOTATION);
     if !autoupdate_annotation(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
         return None;

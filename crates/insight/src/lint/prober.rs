@@ -14,10 +14,10 @@ use crate::configuration::{Classification, level_name};
 use crate::request::{digest, parse_request, target};
 use crate::{Configuration, Entry};
 
-/// The most requests that are tried for one configuration.
+/// The maximum number of sample requests that are classified for one configuration.
 pub(super) const PROBES_MAX: u64 = 5_000_000;
-/// Long lists are slow to match, so a probe counts once more towards `PROBES_MAX` for each
-/// `VALUES_PER_EXTRA_PROBE` values in its rule.
+/// Rules with long lists are slow to match, so their probes use more of the `PROBES_MAX` budget.
+/// Every `VALUES_PER_EXTRA_PROBE` values in the rule add the cost of one probe.
 const VALUES_PER_EXTRA_PROBE: u64 = 500;
 
 pub(super) struct Prober<'c> {
@@ -32,7 +32,8 @@ pub(super) struct Prober<'c> {
 pub(super) struct ActiveSchema<'c> {
     pub(super) position: usize,
     pub(super) object: &'c FlowSchema,
-    /// `None` for a mandatory FlowSchema that was missing and has been filled in.
+    /// The FlowSchema's entry in the input. `None` if the input lacked a mandatory FlowSchema
+    /// (`exempt` or `catch-all`) and the classifier added it.
     entry: Option<&'c Entry<FlowSchema>>,
 }
 

@@ -10,7 +10,7 @@ use super::prober::{ActiveSchema, Prober};
 use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
 use crate::configuration::level_name;
 
-/// How many of the shadowing FlowSchemas a finding names.
+/// A finding's message lists at most this many shadowing FlowSchemas.
 const LISTED_SCHEMAS_MAX: usize = 3;
 
 /// A rule that gets no requests, because earlier FlowSchemas match them all.
@@ -94,7 +94,8 @@ fn shadowed_finding(
     schema.linted_object().finding(Rule::Shadowed, field, message, &fix)
 }
 
-/// Whether `earlier` has the same level as `schema`, and separates flows at least as finely.
+/// Whether it is harmless that `earlier` shadows `schema`. It is if both use the same priority
+/// level, and `earlier` does not merge flows that `schema` would queue separately.
 fn has_equivalent_level_and_flows(
     prober: &Prober<'_>,
     earlier: &FlowSchema,

@@ -62,7 +62,7 @@ pub struct Witness {
     pub level: Option<String>,
 }
 
-/// The seats of a level.
+/// The seat limits of one priority level, as shown in the lint report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LevelSeats {
@@ -70,13 +70,13 @@ pub struct LevelSeats {
     pub name: String,
     /// The level's `nominalConcurrencyShares`, which determine its part of the server's seats.
     pub shares: u32,
-    /// The seats that remain when the level lends as much as it may.
+    /// The lower limit: the seats that remain after the level has lent all its lendable seats.
     pub least: u64,
     /// The level's seats on an idle server.
     pub idle: u64,
     /// The level's seats according to its shares.
     pub nominal: u64,
-    /// The level's seats when it borrows as much as it may.
+    /// The upper limit: the level's seats after it has borrowed the maximum.
     pub most: u64,
     /// `nominal` before the change; `None` if the level is new.
     pub nominal_before: Option<u64>,
@@ -125,7 +125,7 @@ impl Report {
 }
 
 impl Witness {
-    /// The arguments with which `apf explain` repeats this request.
+    /// Returns the command-line arguments that make `apf explain` classify this request.
     fn explain_command_arguments(&self) -> String {
         let implied = Request::new(&self.user, &[], "GET", "/").map(|request| request.user.groups);
         let needs_groups = implied.is_ok_and(|implied| implied != self.groups);

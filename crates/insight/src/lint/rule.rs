@@ -69,7 +69,7 @@ rules! {
     UnknownSubject "unknown-subject" Note "A subject has a kind that only a vendor's server knows."
 }
 
-/// No rule has this id.
+/// The error for a string that is not the ID of a lint rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown rule {0:?}: the rules are {ids}", ids = joined_rule_ids())]
 pub struct UnknownRule(String);

@@ -20,8 +20,8 @@ const GROUPS: [&str; 5] = [
 const ACCOUNTS: &str = "a service account is the user system:serviceaccount:NAMESPACE:NAME, in the group \
                         system:serviceaccounts:NAMESPACE";
 
-/// Whether the subject has a vendor-specific kind. Among valid subjects, only these become
-/// `SubjectMatcher::Nobody`.
+/// Whether the subject's kind is vendor-specific, and not `User`, `Group` or `ServiceAccount`. That
+/// is the only case in which a valid subject converts to `SubjectMatcher::Nobody`.
 pub(super) fn has_unknown_kind(subject: &Subject) -> bool {
     matches!(SubjectMatcher::new(subject), SubjectMatcher::Nobody)
 }

@@ -27,7 +27,8 @@ pub(super) struct PrecedenceTieFinder<'c> {
 struct ClauseIndex<'c> {
     clauses: Vec<(ActiveSchema<'c>, RuleClause<'c>)>,
     levels: BTreeSet<&'c str>,
-    /// For each list of [`index_keys`], an index from a value to the clauses that have it.
+    /// One map for each of the four lists that [`index_keys`] returns. It maps a value to the
+    /// clauses that contain the value.
     by_key: [BTreeMap<String, Vec<usize>>; 4],
 }
 

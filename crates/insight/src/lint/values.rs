@@ -172,8 +172,8 @@ pub(super) fn check_unmatchable_values(
     }
 }
 
-/// Finds malformed API groups and resources. Each comes with a copy of the rule in which the
-/// corrected value replaces the faulty list.
+/// Finds malformed API groups and resources in a rule. For each mistake, also returns a copy of the
+/// rule in which the affected list contains only the corrected value.
 fn mistakes_with_corrected_rules(
     rule: &ResourcePolicyRule,
 ) -> Vec<(Impossible, RuleClause<'static>)> {

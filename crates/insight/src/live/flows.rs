@@ -1,4 +1,4 @@
-//! Which flows or users hold seats or wait for them, according to samples of `dump_requests`.
+//! Tracks which flows or users hold seats or wait for them, by sampling `dump_requests`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -7,7 +7,7 @@ use apf::dump::RequestRow;
 
 use super::WINDOW;
 
-/// How many flows of each sample are kept. This bounds the memory.
+/// Only this many of the busiest flows are kept from each sample, to limit memory use.
 const FLOWS_PER_SAMPLE_MAX: usize = 64;
 
 /// Identifies a row: [level, FlowSchema, distinguisher] in the table of flows, or [user, request,
@@ -72,7 +72,8 @@ impl FlowSamples {
                 flow.mean_waiting += load.waiting as f64 / samples;
             }
         }
-        // The current load counts too, so that a new flow can outrank flows of the past minutes.
+        // Rank by average load plus current load, so that a flow that has just become busy can
+        // outrank flows that were busy minutes ago.
         let weight = |flow: &FlowUsage<'_>| {
             flow.mean_seats + flow.mean_waiting + (flow.now.seats + flow.now.waiting) as f64
         };

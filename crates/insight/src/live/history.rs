@@ -1,4 +1,4 @@
-//! A level's last five minutes, with a point for each second.
+//! Keeps the last five minutes of a priority level's load, with one data point per second.
 
 use super::WINDOW;
 use super::servers::ScrapeDelta;
@@ -30,8 +30,9 @@ impl LevelHistory {
         self.points_since_scrape += added;
     }
 
-    /// Sets the mean wait of the points since the last scrape, and the limit of the newest point.
-    /// The 429s are spread over the seconds since the last scrape of the same server.
+    /// Adds the data from a scrape of `/metrics` to the history. The newest point gets the seat
+    /// limit, and all points added since the previous scrape get the mean wait. The new 429s are
+    /// spread evenly over the `seconds` since the same server was last scraped.
     pub(super) fn record_scrape(
         &mut self,
         limit: f64,

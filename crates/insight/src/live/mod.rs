@@ -1,5 +1,5 @@
-//! What a running server has reported in the last five minutes. The caller fetches the responses
-//! and supplies the time.
+//! Keeps the last five minutes of a running server's APF metrics and debug dumps. This module does
+//! no I/O: the caller fetches the data and passes in the current time.
 
 mod flows;
 mod history;
@@ -45,7 +45,8 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Reads `dump_priority_levels`, `dump_queues` and `dump_requests`, with or without details.
+    /// Parses the responses of `dump_priority_levels`, `dump_queues` and `dump_requests`. The last
+    /// may have been fetched with or without `includeRequestDetails`.
     ///
     /// # Errors
     ///
@@ -60,7 +61,7 @@ impl Sample {
     }
 }
 
-/// A cluster's objects and what lint finds in them.
+/// A cluster's flow control configuration, together with its lint findings.
 pub struct Linted {
     configuration: Configuration,
     /// The findings, or the reason why lint failed.
@@ -68,7 +69,8 @@ pub struct Linted {
 }
 
 impl Linted {
-    /// Lints the objects of a cluster whose server has `seats`. This can take a second.
+    /// Lints a cluster's FlowSchemas and priority levels. `seats` is the server's total number of
+    /// seats, or `None` for the default. The call can block for about a second.
     #[must_use]
     pub fn new(objects: Objects, seats: Option<u64>) -> Self {
         let server = Server::default();
@@ -132,7 +134,7 @@ pub struct Monitor {
     metrics: Metrics,
     pub(crate) linted: Option<Linted>,
     pub(crate) faults: Vec<FaultCounters>,
-    /// Why a source cannot be read at present.
+    /// The error message of each source whose last fetch failed.
     pub(crate) problems: BTreeMap<Source, String>,
     /// When the last sample was taken. All times here are seconds since 1970.
     pub(crate) sampled: Option<u64>,
@@ -216,8 +218,9 @@ impl Monitor {
         self.levels.values_mut().for_each(|level| level.history.clear_rejection_counts());
     }
 
-    /// Whether `/metrics` should be scraped now. A changed counter in the debug dumps means either
-    /// new 429s or another server, and only the metrics show which.
+    /// Whether the caller should scrape `/metrics` now, because a 429 counter in the debug dumps
+    /// has changed. Either there were new 429s or a different server responded, and only the
+    /// metrics can tell these cases apart.
     #[must_use]
     pub fn wants_scrape(&self) -> bool {
         self.are_metrics_stale && !self.problems.contains_key(&Source::Metrics)
@@ -230,8 +233,8 @@ impl Monitor {
                 level.queues.push(queue);
             }
         }
-        // The dump lists the request that fetched it, so its latest arrival is the server's current
-        // time.
+        // Use the latest arrival time as the server's current time. This works because the dump
+        // includes our own request for the dump.
         let present = requests.iter().map(|request| request.arrived).max().unwrap_or_default();
         for request in requests {
             let Some(level) = self.levels.get_mut(&request.level) else { continue };
@@ -272,7 +275,7 @@ impl Monitor {
         self.linted = linted.or(self.linted.take());
     }
 
-    /// Records the Faults of a FaultList.
+    /// Updates the displayed fault injection counters from `list`, which is a FaultList response.
     pub fn rehearse(&mut self, list: &Value) {
         let fault = |fault: &Value| FaultCounters {
             name: fault.member("metadata").text("name").to_owned(),
@@ -310,7 +313,7 @@ impl Monitor {
         self.users.heaviest(count)
     }
 
-    /// The flows that held or wanted the most seats, heaviest first.
+    /// Returns the `count` flows with the most seats in use plus queued requests, busiest first.
     pub(crate) fn heaviest_flows(&self, count: usize) -> Vec<FlowUsage<'_>> {
         self.flows.heaviest(count)
     }

@@ -1,7 +1,8 @@
 //! The counters of each API server that has responded.
 //!
-//! A load balancer may send each request to a different server, and a dump does not identify its
-//! server. A scrape has the start time of its process, so only scrapes are compared.
+//! A load balancer may send each request to a different server, and the debug dumps do not say
+//! which server responded. `/metrics` identifies the server by its process start time, so counters
+//! are compared only between scrapes of `/metrics`.
 
 use std::collections::{BTreeMap, VecDeque};
 

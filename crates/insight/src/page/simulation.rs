@@ -11,19 +11,19 @@ use crate::text::{count_with_noun, format_seconds};
 use crate::top::Top;
 
 const TITLE: &str = "Priority and Fairness simulation";
-/// How many entries of each kind the page shows, worst first.
+/// The maximum numbers of entries in the page's sections. The worst entries are shown first.
 const LEVELS: usize = 24;
 const FLOWS: usize = 200;
 const CHANGES: usize = 12;
 const TOP_ROWS: usize = 8;
 
-/// A report as a self-contained page.
+/// Renders a report as a self-contained HTML page.
 #[must_use]
 pub fn simulation(report: &Report) -> String {
     forecast(&Forecast::from_report(report.clone()))
 }
 
-/// A forecast as a self-contained page.
+/// Renders a forecast as a self-contained HTML page.
 #[must_use]
 pub fn forecast(forecast: &Forecast) -> String {
     let report = &forecast.report;

@@ -18,8 +18,9 @@ pub(super) struct RetryAfterState {
 }
 
 impl RetryAfterState {
-    /// The state after `overloaded_seconds` of rejections. The simulation starts `phase`
-    /// microseconds after a full second of the server's clock.
+    /// Creates the state of a level that has been rejecting requests for the last
+    /// `overloaded_seconds`. `phase` is the sub-second part of the server's clock when the
+    /// simulation starts, in microseconds.
     pub(super) fn new(phase: u64, overloaded_seconds: u64) -> Self {
         let (mut retry_after, start) = (RetryAfter::default(), 2 * GROWTH_SECONDS);
         for second in start - overloaded_seconds..start {

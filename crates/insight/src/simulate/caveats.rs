@@ -11,7 +11,7 @@ use super::tally::RunResults;
 use crate::text::{count_with_noun, join_first_names};
 use crate::trace::{Outcome, SECOND, Trace};
 
-/// A difference of up to this many 429s is always tolerated.
+/// Two counts of 429s that differ by at most this much are treated as equal, and cause no warning.
 pub(super) const REJECTION_TOLERANCE: u64 = 5;
 
 const LOAD: &str =
@@ -51,9 +51,9 @@ pub(super) fn replay_mismatch_warnings(
     rejections.into_iter().chain(schemas).collect()
 }
 
-/// The server also logs a 429 when a client cancels a queued request. Returns a hint that names
-/// such clients, if they explain most of the `missing` 429s: those that are in the log but not in
-/// the replay.
+/// Tries to explain why the log has `missing` more 429s than the replay. The server also logs a 429
+/// when a client cancels a queued request. If cancellations account for most of the difference,
+/// returns a hint that names those clients.
 fn cancelled_requests_hint(trace: &Trace, base: &RoutingPlan<'_>, missing: u64) -> Option<String> {
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
     let abandoned = requests.filter(|request| {
@@ -98,8 +98,9 @@ pub(super) fn request_limit_warning(runs: &ComparedRuns<'_>) -> Option<String> {
     ))
 }
 
-/// Warns if rejected lists would now be served, but the log lacks the watches that follow them. The
-/// replay adds such watches only for client-go's informers.
+/// Warns if the new configuration serves many lists that the base configuration rejects. Clients
+/// would start a watch after each of these lists, but the log does not contain those watches, and
+/// the replay adds them only for client-go informers.
 pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
     let shape = |class: &usize| &plan.classes[*class].shape;

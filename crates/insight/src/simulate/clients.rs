@@ -22,7 +22,8 @@ pub(super) struct Client<'a> {
     /// The number of idle workers.
     pub(super) workers: usize,
     pub(super) extra_pause: ExtraPause,
-    /// For how long after its first attempt a request is retried; 0 for no retries.
+    /// A rejected request is retried for at most this long after its first attempt. 0 disables
+    /// retries.
     pub(super) retry_window: u64,
     /// The client-side timeout. A request that is still queued after this long is cancelled, and
     /// not retried.
@@ -51,11 +52,11 @@ pub(super) struct WorkerTask<'a> {
     pub(super) job: SimulatedRequest,
     /// The remaining requests, each with the pause before it.
     pub(super) rest: Box<dyn Iterator<Item = (u64, SimulatedRequest)> + 'a>,
-    /// None of the remaining requests starts at or after this time.
+    /// The task stops at this time, even if `rest` has more requests.
     pub(super) end: u64,
     /// When the client exits. The current request then leaves its queue, and is not retried.
     pub(super) deadline: u64,
-    /// Whether the remaining requests are sent only if the current one is served.
+    /// Whether `rest` is dropped if the current request is still rejected after its retries.
     pub(super) stops_on_rejection: bool,
     /// Tasks with the same ID are repeated attempts at the same operation. Such a task is skipped
     /// unless all earlier attempts were rejected.
@@ -77,8 +78,8 @@ impl WorkerTask<'_> {
     }
 }
 
-/// Whether a retry is due before the client exits. The margin is needed because a log shows an exit
-/// slightly late.
+/// Whether a retry at the time `retry` happens before the client process exits at `deadline`. A
+/// margin of 50 ms is applied, because the log records an exit slightly after it happened.
 pub(super) fn is_retry_before_deadline(retry: u64, deadline: u64) -> bool {
     retry + SECOND / 20 < deadline
 }
@@ -97,16 +98,17 @@ struct Worker<'a> {
 
 pub(super) struct ClientScheduler<'a> {
     clients: Vec<Client<'a>>,
-    /// For each client, the worker that is waiting for its task's start time. The client's next
-    /// task is fetched only when that task starts.
+    /// For each client, the worker that has been assigned a task but has not started it yet. There
+    /// is at most one, because tasks are fetched lazily: the next task is fetched when this task
+    /// starts.
     starting: Vec<Option<usize>>,
     workers: Vec<Worker<'a>>,
     /// The indexes in `workers` that are free for reuse.
     vacant: Vec<usize>,
     /// When each worker acts next, as (time, client, worker).
     due: BinaryHeap<Reverse<(u64, usize, usize)>>,
-    /// The (client, `WorkerTask::work_item`) pairs that are in flight or were served. Further
-    /// attempts at them are skipped.
+    /// The operations that are in flight or have succeeded, as (client index,
+    /// `WorkerTask::work_item`). Later tasks for the same operation are skipped.
     claimed_work_items: BTreeSet<(usize, u32)>,
 }
 

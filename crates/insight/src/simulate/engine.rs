@@ -33,6 +33,7 @@ struct InFlightRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Finish(usize, RequestId),
+    /// Frees the seats that writes keep after their response to account for notifying watchers.
     FreeLingeringSeats(usize),
     TimeOut(usize, RequestId),
 }
@@ -119,8 +120,8 @@ impl ServerSimulator<'_, '_> {
         let route = self.plan.route(job.class);
         let (index, now) = (route.placed.level_index, moment_from_micros(self.now));
         let level = self.levels[index].get_or_insert_with(|| {
-            // Create the level as of the last seat adjustment, so that the time since then counts
-            // as zero demand.
+            // Levels are created lazily. Backdate this level to the last adjustment of the seat
+            // limits, so that its idle time since then counts as zero demand.
             let adjusted = self.now.saturating_sub((self.now + PERIOD - FIRST_ADJUSTMENT) % PERIOD);
             let configuration = self.seating.levels()[route.placed.level_name()].configuration();
             Level::new(moment_from_micros(adjusted), configuration)
@@ -195,7 +196,6 @@ impl ServerSimulator<'_, '_> {
         self.run.timeline.reject(index, self.now);
     }
 
-    /// Starts the requests that were dispatched.
     fn start_dispatched_requests(&mut self, index: usize, effects: &Effects<InFlightRequest>) {
         let Some(level) = &mut self.levels[index] else { return };
         for effect in effects {

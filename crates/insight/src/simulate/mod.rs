@@ -45,7 +45,8 @@ pub(crate) use service::execution_times;
 pub use timeline::{LevelTimeline, Point, Timelines};
 pub use workload::{Workload, WorkloadError};
 
-/// The factors on service times with which [`Sensitivity`] is measured.
+/// To measure [`Sensitivity`], the simulation is repeated with all service times multiplied by each
+/// of these factors.
 const SENSITIVITY: [f64; 2] = [0.8, 1.2];
 
 /// The inputs of a simulation other than its traffic.

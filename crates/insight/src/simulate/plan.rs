@@ -1,9 +1,9 @@
 //! Precomputes the FlowSchema, priority level and seats of each request class under one
 //! configuration.
 //!
-//! A watch holds seats until its initial events are sent. While it is open, writes cost more seats.
-//! Watches across all namespaces that are missing from the log are counted from the metrics, except
-//! for watches of pods.
+//! Watches affect seats in two ways. A watch holds seats until its initial events are sent, and
+//! every open watch makes matching writes cost more seats. Cluster-wide watches that the log does
+//! not show are counted from the metrics, except for watches of pods.
 
 use apf::estimate::WorkEstimate;
 
@@ -11,6 +11,7 @@ use crate::configuration::Classification;
 use crate::trace::{LoggedRequest, RequestClass, SECOND};
 use crate::{Configuration, Metrics};
 
+/// The precomputed classification and cost of every request class under one configuration.
 pub(crate) struct RoutingPlan<'a> {
     pub(super) configuration: &'a Configuration,
     pub(super) metrics: &'a Metrics,
@@ -23,7 +24,7 @@ pub(super) struct ClassRoute<'a> {
     pub(super) placed: Classification<'a>,
     /// How long the request may wait in a queue, in microseconds.
     pub(super) wait_limit: u64,
-    /// The cost of the request if nobody watches.
+    /// The request's work estimate, without the cost of notifying watchers.
     work: WorkEstimate,
 }
 
@@ -72,7 +73,8 @@ impl<'a> RoutingPlan<'a> {
         SimulatedRequest { class, service, watchers, logged_seats }
     }
 
-    /// The seat time of a request that executed for `service` microseconds.
+    /// Returns the request's seats multiplied by the seconds for which it holds them, given that it
+    /// executes for `service` microseconds.
     pub(crate) fn seat_seconds(&self, request: &LoggedRequest, service: u32) -> f64 {
         let work = self.work_estimate(&self.simulated_request(request));
         let seconds = f64::from(service) / SECOND as f64 + work.additional_latency.as_secs_f64();

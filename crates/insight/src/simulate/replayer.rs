@@ -12,8 +12,8 @@ use super::tally::RunResults;
 use super::{Error, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector};
 use crate::trace::{REQUESTS_MAX, Trace};
 
-/// Workers that hardly pause can send without bound. A run stops after `GROWTH_MAX` times the
-/// logged calls, plus `SPARE_REQUESTS`.
+/// Limits the size of a run, because workers with very short pauses could send an enormous number
+/// of requests. A run stops after `GROWTH_MAX * logged calls + SPARE_REQUESTS` requests.
 const GROWTH_MAX: usize = 20;
 const SPARE_REQUESTS: usize = 1_000_000;
 

@@ -23,7 +23,7 @@ pub struct Report {
     /// Counts of the log records that were skipped or incomplete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<Reading>,
-    /// Where the service times of a log come from.
+    /// How the requests' service times were determined; `None` for a workload file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_times: Option<ServiceTimes>,
     /// The totals over all flows. The FlowSchema, distinguisher and level names are empty in this
@@ -88,11 +88,11 @@ pub struct Outcomes {
     pub requests: u64,
     /// How many requests got a 429: the sum of `queue_full`, `concurrency_limit` and `time_out`.
     pub rejected: u64,
-    /// The 429s because of a full queue.
+    /// How many requests were rejected because their queue was full.
     pub queue_full: u64,
-    /// The 429s from a full level without queues.
+    /// How many requests were rejected because a level without queues had no free seats.
     pub concurrency_limit: u64,
-    /// The 429s after too long a wait.
+    /// How many requests timed out in a queue.
     pub time_out: u64,
     /// The median wait.
     pub median_wait_seconds: f64,
@@ -111,15 +111,16 @@ pub struct ServiceTimes {
     pub annotated: u64,
     /// Taken to be the request's whole duration, because its level had free seats when it arrived.
     pub without_wait: u64,
-    /// Estimated by dividing a total seat time among requests.
+    /// Estimated as an average, because only the total execution time of a group of requests is
+    /// known.
     pub inferred: u64,
-    /// Copied from a similar request, because the request was rejected.
+    /// Sampled from other requests, because this request was rejected or has no logged duration.
     pub drawn: u64,
     /// Taken from the FlowSchema's mean execution time in the metrics.
     pub from_metrics: u64,
 }
 
-/// The number of 429s if requests executed 20 % shorter or longer.
+/// The number of 429s if all service times were 20 % shorter or longer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Sensitivity {
     /// With service times 20 % shorter.

@@ -11,8 +11,8 @@ pub(super) const LEASE_VERBS: [&str; 3] = ["get", "create", "update"];
 /// The queue length for a throttled user, which is Kubernetes' default. The level has one queue: a
 /// single user is a single flow, so more queues would only act like a longer queue.
 const JAIL_QUEUE_LENGTH: u32 = 50;
-/// The queue length for a protected user. It equals what one flow may queue in the built-in level
-/// `workload-low`.
+/// The queue length for a protected user. It equals the number of requests that one flow can have
+/// queued in the built-in level `workload-low`.
 const PROTECTED_QUEUE_LENGTH: u32 = 300;
 
 pub(super) struct SuggestionDraft<'a> {

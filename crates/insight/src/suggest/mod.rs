@@ -29,7 +29,7 @@ pub enum Goal {
     Protect,
 }
 
-/// Objects to apply, and what they would do. `Display` describes them.
+/// The suggested manifests and their predicted effect. `Display` prints a description for the user.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -63,8 +63,8 @@ pub enum Error {
     /// The user is in `system:masters`.
     #[error("{0:?} is in system:masters, which flow control never limits")]
     Exempt(String),
-    /// The suggested FlowSchemas must precede the named FlowSchema, but too few lower
-    /// `matchingPrecedence` values are unused.
+    /// The suggested FlowSchemas need a lower `matchingPrecedence` than the named FlowSchema, but
+    /// not enough unused values are left below it.
     #[error(
         "no precedence is free before FlowSchema {0:?}, which matches the user: raise its matchingPrecedence"
     )]

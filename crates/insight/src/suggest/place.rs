@@ -20,8 +20,9 @@ use crate::trace::{RequestClass, Trace};
 /// The default `matchingPrecedence`. Suggested values are lower, so that they also win over
 /// FlowSchemas that are added later with the default.
 const PRECEDENCE_LIMIT: i32 = 1000;
-/// The levels for health probes, leader election and node heartbeats. A suggestion does not try to
-/// precede their built-in FlowSchemas.
+/// The priority levels for health probes, leader election and node heartbeats. These requests
+/// should stay where they are, so the built-in FlowSchemas for these levels are ignored when a
+/// precedence is chosen.
 const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, "node-high"];
 const NAME_CHARACTERS: usize = 48;
 /// Above this many Lease requests per second, a user is doing more than leader election, which
@@ -123,8 +124,9 @@ fn has_lease_schema(
     })
 }
 
-/// Chooses a name such as `jail-ci-bot`. The name of an earlier suggestion for the same user is
-/// reused. A number is appended if FlowSchemas for other subjects, or their levels, have the name.
+/// Chooses a name such as `jail-ci-bot`. An earlier suggestion for the same user gets overwritten,
+/// because it has the same name. If the name is taken by a FlowSchema for other subjects, or by
+/// that FlowSchema's level, a number is appended.
 fn choose_object_name(goal: Goal, user: &str, before: &Configuration) -> String {
     let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
     let short = user.trim_start_matches("system:").trim_start_matches("serviceaccount:");

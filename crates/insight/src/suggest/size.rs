@@ -15,13 +15,14 @@ const JAIL_SHARES: [u32; 4] = [1, 2, 3, 5];
 const PROTECTED_SHARES: [u32; 5] = [5, 10, 15, 20, 25];
 /// The index of the candidate that is chosen if there is no log to simulate.
 const DEFAULT_CANDIDATE: usize = 1;
-/// A result counts as equal to the best if it is within this factor. A wait may exceed that by
-/// another `WAIT_TOLERANCE_SECONDS`.
+/// A candidate ties with the best candidate if its result is at most `best * TOLERANCE`. When waits
+/// are compared, `WAIT_TOLERANCE_SECONDS` is added to that limit.
 const TOLERANCE: f64 = 1.1;
 const WAIT_TOLERANCE_SECONDS: f64 = 0.05;
 
-/// Returns the share counts that cost no other level more than 10 % of its seats, each with the
-/// resulting configuration. Falls back to one share if none qualifies.
+/// Returns the values of `nominalConcurrencyShares` to try, each with the resulting configuration.
+/// A value is skipped if another level would lose more than 10 % of its seats. If all are skipped,
+/// the only candidate is 1.
 fn candidate_shares(draft: &SuggestionDraft<'_>) -> Result<Vec<(u32, Configuration)>, Error> {
     let sizes: &[u32] = if draft.goal == Goal::Jail { &JAIL_SHARES } else { &PROTECTED_SHARES };
     let mut candidates = Vec::new();

@@ -47,7 +47,8 @@ pub struct Row {
     pub requests: u64,
     /// How many of the requests flow control rejected.
     pub rejected: u64,
-    /// The sum of each request's seats, multiplied by the time that it held them.
+    /// The total seat time: the sum over all requests of seats times the seconds for which they
+    /// were held.
     pub seat_seconds: Option<f64>,
     /// The median wait of the served requests.
     pub median_wait_seconds: Option<f64>,

@@ -41,7 +41,8 @@ pub enum TraceError {
     /// The logs span more than [`SPAN_DAYS_MAX`] days.
     #[error("the log spans {0} days, more than the limit of {SPAN_DAYS_MAX}")]
     TooLong(u64),
-    /// The given number of servers conflicts with the servers that the log names.
+    /// `--servers` conflicts with the number of servers that the log identifies. Holds the log's
+    /// number.
     #[error("--servers contradicts the log, which names {0} servers; --servers 1 joins them")]
     HasServers(usize),
     /// The server's log has no request in common with the audit log.

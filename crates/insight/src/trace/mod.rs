@@ -54,7 +54,8 @@ pub(crate) struct LoggedRequest {
     pub(crate) basis: ServiceTimeSource,
     /// A hash of the requested object's name; 0 if the request names no object.
     pub(crate) name: u32,
-    /// For a watch, its length in milliseconds. For a write, how many watches it notifies.
+    /// This field has two meanings. For a watch, it is how long the watch was open, in
+    /// milliseconds. For a write, it is the number of watches that the write notifies.
     pub(crate) watch: u32,
     /// A hash of the request's user and source address.
     pub(crate) client: u16,
@@ -92,14 +93,15 @@ pub(crate) enum ServiceTimeSource {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Reading {
-    /// Events of requests that never reached flow control.
+    /// The number of events that were skipped because their request never reached flow control.
     pub bypassed: u64,
-    /// Records that are not audit events.
+    /// The number of records that could not be parsed as audit events.
     pub unreadable: u64,
     /// The location, the error and an excerpt of the first unreadable record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_unreadable: Option<String>,
-    /// Events whose groups were derived from the user's name.
+    /// The number of events that did not record the user's groups, which then had to be derived
+    /// from the user's name.
     pub without_groups: u64,
 }
 

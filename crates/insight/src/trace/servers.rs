@@ -12,8 +12,8 @@ const COMMON_WORDS: [&str; 12] = [
     "audit", "log", "json", "jsonl", "csv", "txt", "gz", "part", "page", "chunk", "results", "data",
 ];
 
-/// The events with the same server name. The name comes from the metadata that a logging service
-/// wraps around each event (the envelope), or from the file name.
+/// The audit events that are attributed to one server name. The name comes from the file name, or
+/// from the "envelope": the metadata that a logging service wraps around each event.
 pub(super) struct LogSource {
     is_named_by_envelope: bool,
     requests: Vec<LoggedRequest>,
@@ -48,7 +48,8 @@ pub(super) fn server_name_from_path(path: &str) -> String {
             kept.push(word);
             ignores_numbers = false;
         } else {
-            // A year begins the timestamp that log rotation adds.
+            // A number such as `2026` starts the timestamp that log rotation adds, so drop it and
+            // the numbers after it.
             ignores_numbers |= word.len() >= 4 && word.starts_with("20");
             kept.extend((!ignores_numbers).then_some(word));
         }
@@ -61,8 +62,9 @@ fn contains_ipv4_address(name: &str) -> bool {
     numbers.any(|it| it.trim_matches('.').parse::<std::net::Ipv4Addr>().is_ok())
 }
 
-/// Whether the file seems to be one server's own log and not part of an export: its name ends in
-/// `audit`, and its folder is not a date.
+/// Whether the file seems to have been written directly by one API server, and not exported from a
+/// logging service. That is assumed if `name` ends in `audit` and its directory is not named after
+/// a date.
 fn is_apiserver_audit_file(name: &str) -> bool {
     let folder = name.rsplit('/').nth(1);
     name.ends_with("audit") && folder.is_none_or(|it| it.contains(char::is_alphabetic))
@@ -91,8 +93,8 @@ pub(super) fn group_by_server(
     }
 }
 
-/// Merges files whose periods follow each other, because they are taken to be parts of one server's
-/// log.
+/// Merges files that cover consecutive time ranges, on the assumption that they are parts of one
+/// server's log.
 fn merge_consecutive_files(mut parts: Vec<(String, LogSource)>) -> Vec<(String, LogSource)> {
     parts.sort_by_key(|(_, part)| part.written);
     let (mut joined, mut ends) = (Vec::<(String, LogSource)>::new(), BinaryHeap::new());

@@ -1,8 +1,9 @@
 //! Estimates how long streaming lists (watches with `sendInitialEvents`) held their seats.
 //!
-//! A watch holds its seats until its initial events are sent. The audit log does not have that
-//! moment, because the stage `ResponseStarted` comes before the first event. The server's own log
-//! has it for each watch that has ended, and the metrics have the sum for each FlowSchema.
+//! A watch holds its seats until its initial events are sent; this duration is its "seat time". The
+//! audit log does not record it, because the `ResponseStarted` stage comes before the first event.
+//! kube-apiserver's own log records it for each watch that has ended, and the metrics give the
+//! total for each FlowSchema.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,17 +21,17 @@ const IS_UNKNOWN: &str = "is unknown, because an audit log does not show when th
 #[derive(Default)]
 struct LoggedWatches<'t> {
     count: usize,
-    /// The total seat time of the watches for which it is already known, as from kube-apiserver's
-    /// own log.
+    /// The sum of the seat times that are already known, for example from kube-apiserver's own log.
     known_micros: f64,
     /// The watches that send initial events and whose seat time is still unknown.
     untimed: Vec<&'t mut LoggedRequest>,
 }
 
 impl Trace {
-    /// Takes the seat time of streaming lists from the metrics, where the server's log lacks it.
-    /// The log must have been written under `configuration`. Without this call, reports say that
-    /// the seat time is unknown.
+    /// Estimates from the metrics how long each streaming list held its seats, unless
+    /// kube-apiserver's own log already gave that time. `configuration` must be the configuration
+    /// that was active when the log was written. If this method is not called, reports warn that
+    /// the time is unknown.
     pub fn time_streaming_lists(&mut self, configuration: &Configuration, metrics: &Metrics) {
         let watch_routes = self.classes.iter().map(|class| {
             let placed = class.shape.is_watch().then(|| configuration.classify(&class.digest()))?;
@@ -100,8 +101,8 @@ impl Trace {
         ))
     }
 
-    /// Formats the names of the users who have served, non-exempt requests that satisfy both
-    /// `shape_filter` and `source_filter`.
+    /// Finds the successful, non-exempt requests that pass both filters, and formats their users'
+    /// names as a list. Returns `None` if there are no such requests.
     fn matching_non_exempt_users(
         &self,
         configuration: &Configuration,
@@ -132,9 +133,10 @@ impl LoggedWatches<'_> {
     /// gets more time than it was open.
     fn distribute_seat_time(mut self, measured: ExecutionTime, servers: usize) {
         let mean = measured.seconds / measured.requests * SECOND as f64;
-        // The mean includes resumed watches, which hold seats for almost no time. That can be
-        // corrected only if the log contains most of the watches that the metrics count. The
-        // metrics cover just one server.
+        // The mean is too low for streaming lists, because it includes resumed watches, which hold
+        // seats for almost no time. If the log contains at least half of the watches that the
+        // metrics count, correct this by giving the resumed watches' share to the `untimed`
+        // watches. The metrics come from one server, so their count is multiplied by `servers`.
         let covers_metrics = 2.0 * self.count as f64 >= measured.requests * servers as f64;
         let mut left = if covers_metrics {
             mean * self.count as f64 - self.known_micros
@@ -151,6 +153,8 @@ impl LoggedWatches<'_> {
 }
 
 impl ServiceTimeSource {
+    /// Whether a watch's service time from this source includes the time spent sending initial
+    /// events.
     fn includes_initial_events(self) -> bool {
         matches!(self, Self::ServerLog | Self::WatchMetrics)
     }
@@ -163,6 +167,8 @@ impl LoggedRequest {
         self.duration.unwrap_or(0).saturating_sub(self.service)
     }
 
+    /// An upper bound for how long this watch held its seats: its lifetime minus its wait in the
+    /// queue.
     fn longest_seat_time(&self) -> u32 {
         self.watch.saturating_mul(1000).saturating_sub(self.watch_queue_wait())
     }

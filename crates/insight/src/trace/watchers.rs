@@ -8,8 +8,8 @@ use apf::watch_tracker::WatchTracker;
 use super::{LoggedRequest, Outcome, RequestClass, RequestShape};
 use crate::Metrics;
 
-/// Stores in [`LoggedRequest::watch`] of each write how many watches it notifies. `requests` must
-/// be sorted by arrival.
+/// Counts the watches that each write notifies, and stores the count in [`LoggedRequest::watch`].
+/// `requests` must be sorted by arrival.
 pub(super) fn count_watchers_per_write(
     requests: &mut [LoggedRequest],
     classes: &[RequestClass],
@@ -56,9 +56,9 @@ fn watches_open_at_log_end<'c>(
     open
 }
 
-/// Counts the watches that appear in the metrics but not in the log, because they outlast the log
-/// or the audit policy drops them. Pods are skipped, because the metric includes the kubelets'
-/// watches, which cost no seats.
+/// Counts the watches that appear in the metrics but not in the log, because they stayed open for
+/// the whole log or the audit policy drops them. Returns 0 for pods, because that metric includes
+/// the kubelets' watches, which do not add to the cost of a write.
 fn watches_missing_from_log(
     shape: &RequestShape,
     logged: &BTreeMap<(&str, &str), u64>,

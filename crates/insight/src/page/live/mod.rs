@@ -1,4 +1,5 @@
-//! The live page. Its script only fetches [`content`] each second and puts it in place.
+//! Renders the live dashboard. The script in the browser only fetches [`content`] once per second
+//! and inserts it into the page.
 
 mod detail;
 mod levels;
@@ -19,8 +20,8 @@ pub const STYLE: &str = concat!(include_str!("../style.css"), include_str!("view
 const FRESH_SECONDS: u64 = 3;
 const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
 
-/// The changing part of the page at `now`. The level named `chosen` is shown in detail, or else the
-/// most overloaded level.
+/// Renders the dynamic part of the page at the time `now`. The detail view shows the priority level
+/// named `chosen`, or the most overloaded level if there is no such level.
 #[must_use]
 pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> String {
     let age = monitor.sampled.map(|sampled| now.saturating_sub(sampled));

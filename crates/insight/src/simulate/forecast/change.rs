@@ -10,7 +10,8 @@ use crate::simulate::Outcomes;
 use crate::simulate::summary::{ComparedRuns, group_classes_by};
 use crate::simulate::tally::RunResults;
 
-/// The p99 wait counts as changed only if it differs by both this many seconds and this factor.
+/// The p99 wait counts as changed only if it differs by more than `WAIT_SECONDS_MIN`, and also by
+/// more than a factor of `WAIT_FACTOR_MIN`.
 const WAIT_SECONDS_MIN: f64 = 0.05;
 const WAIT_FACTOR_MIN: f64 = 1.5;
 /// The rate of 429s counts as changed only if it differs by this factor.
@@ -24,7 +25,7 @@ pub struct Change {
     pub verdict: Verdict,
     /// The user.
     pub user: String,
-    /// `schema/distinguisher` under the new configuration.
+    /// The flow's name under the new configuration, in the form `schema/distinguisher`.
     pub flow: String,
     /// The flow's level under the new configuration.
     pub level: String,
@@ -47,13 +48,14 @@ pub enum Verdict {
     Loses,
     /// The user is better off.
     Gains,
-    /// The user is throttled on purpose. It was moved to a new level, where it either is alone and
-    /// has a borrowing limit, or has fewer seats while other users gain.
+    /// The user is worse off, but this seems to be intended. The user was moved to a new priority
+    /// level, and either that level has a borrowing limit and no other users, or it has fewer seats
+    /// than the old level and other users benefit.
     Jailed,
 }
 
-/// Compares each user's outcomes under the two configurations. `alternatives` are the runs under less
-/// likely assumptions, which give the range of 429s.
+/// Compares each user's outcomes under the two configurations. `alternatives` are the runs under
+/// less likely assumptions, which give the range of 429s.
 pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, alternatives: &[RunResults]) -> Vec<Change> {
     let Some((plan, run)) = &runs.new else { return Vec::new() };
     let flows = group_classes_by(plan, |class| {

@@ -21,8 +21,8 @@ fn format_approximate_rejections(run: &RunResults) -> String {
     }
 }
 
-/// Explains how service times affect the 429s; `None` if they hardly do. `runs` are the run with
-/// the longest times and the run with the shortest.
+/// Returns a sentence about how the number of 429s depends on service times, or `None` if the
+/// effect is small. `runs` must be [run with the longest times, run with the shortest times].
 pub(super) fn explain_service_time_uncertainty(runs: &[RunResults]) -> Option<String> {
     let [long, short] = runs else { return None };
     differ_significantly(short.rejected(), long.rejected()).then(|| {
@@ -34,9 +34,9 @@ pub(super) fn explain_service_time_uncertainty(runs: &[RunResults]) -> Option<St
     })
 }
 
-/// Explains how the assumptions about clients affect the 429s; `None` if they hardly do. `runs`
-/// must start with the likeliest assumptions, and be sorted by how many assumptions differ from
-/// those.
+/// Returns a sentence about how the number of 429s depends on the assumptions about clients, or
+/// `None` if the effect is small. `runs` must start with the run under the default assumptions, and
+/// be sorted by the number of changed assumptions.
 pub(super) fn explain_client_uncertainty(
     habits: &InferredClients,
     plan: &RoutingPlan<'_>,
@@ -48,8 +48,8 @@ pub(super) fn explain_client_uncertainty(
     if !differ_significantly(least, most) {
         return None;
     }
-    // Pick a run with few 429s and a run with many that differ in as few assumptions as possible,
-    // to keep the sentence short.
+    // Pick one run from each end of the range of 429s. Prefer the pair whose assumptions differ
+    // least, because the message has to list the differences.
     let near = |end: u64| {
         runs.iter()
             .filter(move |(_, run)| run.rejected().abs_diff(end) <= end.min(most - least) / 10)

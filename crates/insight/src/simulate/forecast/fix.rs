@@ -15,14 +15,16 @@ use crate::simulate::tally::RunResults;
 use crate::text::count_with_noun;
 use crate::{Configuration, Objects};
 
-/// The name of the trial objects. It is invalid, so it cannot clash with a user's object.
+/// The name of the temporary FlowSchema and priority level used in the search. It is not a valid
+/// object name, so it cannot collide with an existing object.
 const NAME: &str = "%trial-level";
 /// Kubernetes' default `queueLengthLimit`.
 const QUEUE_LENGTH_MIN: usize = 50;
 /// How many level sizes are tried. The shares double with each try.
 const CANDIDATE_COUNT: usize = 6;
 
-/// A level for one user, with one queue, that neither lends nor borrows.
+/// A proposed priority level that is reserved for one user. It has a single queue, and neither
+/// lends nor borrows seats.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct DedicatedLevel {

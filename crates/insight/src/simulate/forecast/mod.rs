@@ -21,10 +21,10 @@ use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
 pub(crate) use pools::PoolRow;
 
-/// The largest relative error that a trusted prediction may have.
+/// A prediction is reported as unreliable if its relative error may exceed this value.
 const RELATIVE_ERROR_MAX: f64 = 0.25;
-/// The report warns of extrapolation if more than this fraction of the simulated execution time is
-/// at a concurrency that the log does not cover.
+/// The log shows service times only for some range of concurrency. The report warns if more than
+/// this fraction of the simulated execution time is spent outside that range.
 const EXTRAPOLATION_WARNING_THRESHOLD: f64 = 0.1;
 
 /// A [`Report`], plus its uncertainty and the users who gain or lose.
@@ -79,7 +79,8 @@ pub struct Range {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Slowed {
-    /// The requests' verb and resource, and the user if all come from the same user.
+    /// A label such as `list pods by alice`. The user is included only if one user sent all the
+    /// requests.
     pub requests: String,
     /// The lowest and the highest number of requests that the server executed at once.
     pub concurrency: [f64; 2],
@@ -126,8 +127,8 @@ impl Forecast {
                 }
             }
         }
-        // Compute this before a wide range is added to `distrust` below: an expectation that holds
-        // across the whole range must pass, however wide the range is.
+        // Decide pass or fail now, before the "range is too wide" warning is added to `distrust`
+        // below. That warning must not fail an expectation that holds across the whole range.
         forecast.passes = forecast.report.passes();
         if forecast.report.distrust.is_empty() {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
@@ -203,8 +204,8 @@ impl Forecast {
         }
     }
 
-    /// Whether all expectations are met and the simulation can be trusted. A wide range of 429s is
-    /// no failure if the expectations hold across the whole range.
+    /// Whether all expectations are met. A warning in `Report::distrust` fails them, except for the
+    /// warning that the range of 429s is too wide. Returns `true` if there are no expectations.
     #[must_use]
     pub fn passes(&self) -> bool {
         self.passes
@@ -226,9 +227,9 @@ impl Range {
     }
 }
 
-/// Whether the predicted 429s (`likely`) would be too far off if the alternative run `alternative` were
-/// correct. That can happen even in a narrow range, because the prediction need not be in its
-/// middle.
+/// Whether the number of 429s in the predicted run (`likely`) is too far from the number in
+/// `alternative`. This can happen even if the range is narrow, because the prediction may lie at
+/// one end of the range.
 fn exceeds_error_tolerance(likely: &RunResults, alternative: &RunResults) -> bool {
     let miss = likely.rejected().abs_diff(alternative.rejected());
     miss > caveats::REJECTION_TOLERANCE.max(alternative.requests as u64 / 100)

@@ -46,8 +46,8 @@ struct PoolPerformance {
     mean_latency_seconds: f64,
 }
 
-/// Builds a row for each user, sorted by workers, descending. `alternatives` are the runs under less likely
-/// assumptions, which give the range of the throughput.
+/// Builds a row for each user, sorted by workers, descending. `alternatives` are the runs under
+/// less likely assumptions, which give the range of the throughput.
 pub(super) fn rows_by_user(
     pools: &[WorkerPool],
     runs: &ComparedRuns<'_>,

@@ -1,5 +1,5 @@
-//! Recognises informers in a log. An informer watches after each served list, and abandons its
-//! pending requests when its process restarts.
+//! Detects client-go informers in an audit log. An informer starts a watch after each successful
+//! list, and drops its pending requests when its process restarts.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,10 +14,12 @@ const PROCESS_STOP_WINDOW: u64 = SECOND / 10;
 /// The longest pause between a list and the watch that belongs to it.
 const LIST_TO_WATCH_DELAY_MAX: u64 = 2 * SECOND;
 
+/// Logged requests, each paired with its simulated counterpart.
 type RequestsWithJobs<'a> = Vec<(&'a LoggedRequest, SimulatedRequest)>;
 
-/// Splits one client program's requests into a part for each resource that it runs informers on,
-/// and a part for the rest. The flag is `true` for the informer parts.
+/// Separates a program's informer traffic from its other requests. Returns (requests, is informer)
+/// pairs: one for each resource and namespace that has an informer, and a last pair for all other
+/// requests.
 pub(super) fn split_off_informers<'a>(
     trace: &Trace,
     mut rest: RequestsWithJobs<'a>,
@@ -102,8 +104,9 @@ pub(super) fn set_deadlines_to_process_stop(
     }
 }
 
-/// Removes the watches that followed a list from `calls`, and attaches such a watch to every list.
-/// The replay then sends a watch only if its list is served.
+/// Makes an informer's watches depend on its lists, so that the replay starts a watch only after a
+/// successful list. Watches that directly followed a list are removed from `calls`. Every list,
+/// even a rejected list, then gets a copy of one of them in `ClientCall::watch`.
 pub(super) fn attach_watches_to_lists(trace: &Trace, calls: &mut Vec<ClientCall>) {
     let served = calls.iter().filter(|call| !call.is_rejected && !is_watch(trace, call.job));
     let mut ends = BTreeMap::<u16, VecDeque<u64>>::new();

@@ -1,9 +1,9 @@
 //! Infers from an audit log how its clients behave: whether they retry, and whether they wait for a
 //! response before they send again.
 //!
-//! A log often fits several sets of assumptions about its clients. Variables and reports call such
-//! a set a "reading" of the log. The likeliest set gives the prediction, and the others give its
-//! range of uncertainty.
+//! A log is often consistent with several sets of assumptions about its clients
+//! (`ClientAssumptions`; reports call each set a "reading" of the log). The most likely set is used
+//! for the prediction, and the other sets determine its range of uncertainty.
 
 mod informers;
 mod pace;
@@ -27,18 +27,20 @@ use super::summary::group_classes_by;
 use super::tally::RunResults;
 use crate::trace::{LoggedRequest, Outcome, REQUESTS_MAX, RequestClass, Trace};
 
-/// A request with its retries.
+/// One API call as the client's code sees it: the first request plus all its automatic retries.
 #[derive(Debug, Clone, Copy)]
 struct ClientCall {
     start: u64,
-    /// When the call ended. Lies after the log's end if a retry was still pending.
+    /// When the call ended. If a retry was still pending at the client's last logged request, this
+    /// time is after that request.
     end: u64,
     /// When the response to the call's last logged attempt was sent.
     last_response: u64,
     job: SimulatedRequest,
     /// A hash of the object's name, copied from [`LoggedRequest::name`].
     name: u32,
-    /// An ID that this call shares with other calls that may be attempts at the same operation.
+    /// Identifies the operation, if the client seems to have repeated it in a new call after a 429.
+    /// All calls for that operation have the same ID.
     work_item: Option<u32>,
     /// Whether the call ended with a 429 that was not retried.
     is_rejected: bool,
@@ -46,8 +48,7 @@ struct ClientCall {
     source: u16,
     /// When the client process stopped; `u64::MAX` if the log does not show that.
     deadline: u64,
-    /// Set if this is an informer's list: the delay until the informer starts its watch, and that
-    /// watch.
+    /// For an informer's list, the watch that follows it, as (delay after the list, watch request).
     watch: Option<(u64, SimulatedRequest)>,
 }
 
@@ -146,9 +147,10 @@ impl InferredClients {
         self.logged_clients().filter_map(LoggedClient::as_worker_pool).collect()
     }
 
-    /// Returns the sets of assumptions that differ from `assumptions` in one more point. Skips changes
-    /// that cannot affect `run`. Applied repeatedly from the likeliest set, this reaches each
-    /// combination once.
+    /// Returns the variants of `assumptions` in which one more field differs from the default.
+    /// `run` is the result under `assumptions`, and is used to skip variants that would give the
+    /// same result. Starting from the default and calling this recursively visits each combination
+    /// once.
     pub(super) fn alternative_assumptions(
         &self,
         assumptions: ClientAssumptions,
@@ -190,8 +192,8 @@ impl InferredClients {
         })
     }
 
-    /// The peak number of concurrent calls on any one server, from the clients that send only these
-    /// request classes.
+    /// Estimates how many calls in `classes` can be in flight at once on a single server. Counts
+    /// only clients whose requests all belong to `classes`.
     pub(super) fn max_concurrent_calls(&self, classes: &BTreeSet<usize>) -> usize {
         let sums = self.servers.iter().map(|server| {
             let own = server.logged_clients.iter().filter(|client| client.classes.is_subset(classes));

@@ -14,21 +14,23 @@ pub(super) const PACE_CANDIDATES: usize = 3;
 /// `Pace`.
 const CALLS_MIN: usize = 20;
 const PAUSES_MIN: usize = 10;
-/// Above this many calls, the busiest half is also analysed alone, because a log may have quiet
-/// times.
+/// If a client has more calls than this and shows no pattern overall, detection is repeated on the
+/// busiest half of its calls, because idle periods can hide the pattern.
 const BUSIEST_HALF_THRESHOLD: usize = 200;
 const WORKERS_MAX: usize = 1000;
-/// When two models of a client's timing are compared, one fits clearly better if its
-/// `IntervalStats::spread` is below this fraction of the other's.
+/// One timing model counts as clearly better than another if its error (`IntervalStats::spread`) is
+/// less than this fraction of the other model's error.
 const BETTER_FIT_RATIO: f64 = 0.6;
 /// Thresholds for `IntervalStats::dispersion`, which is 1 for random arrivals. Start times count as
-/// steady below `STEADY_DISPERSION_MAX`, and pauses count as constant below `CONSTANT_DISPERSION_MAX`.
+/// steady below `STEADY_DISPERSION_MAX`, and pauses count as constant below
+/// `CONSTANT_DISPERSION_MAX`.
 const STEADY_DISPERSION_MAX: f64 = 0.5;
 const CONSTANT_DISPERSION_MAX: f64 = 0.15;
 /// A pool counts as never pausing if fewer than this many workers are idle on average.
 const BUSY_POOL_IDLE_WORKERS_MAX: f64 = 0.25;
-/// The threshold for detecting delays that accumulate, as they do for workers but not for a timer:
-/// the time for a few calls must vary by less than this fraction of the variation for many calls.
+/// Used to tell workers from a timer. Workers drift, because their delays add up, so long sequences
+/// of calls vary more in duration than short sequences. A client counts as drifting if the ratio of
+/// the two spreads (short / long) is below this value.
 const DRIFT_SPREAD_RATIO: f64 = 0.8;
 /// Candidate sleep times in milliseconds, for a worker that sleeps only after a success or only
 /// after a 429.
@@ -36,10 +38,10 @@ const SLEEP_CANDIDATES_MILLIS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500,
 /// A burst has at most `BURST_CALLS_MAX` calls, and ends with a gap of at least `BURST_GAP_MIN`.
 const BURST_CALLS_MAX: usize = 100;
 const BURST_GAP_MIN: u64 = SECOND / 20;
-/// The minimum number of gaps between bursts that is needed to tell whether each burst waits for
-/// the previous burst.
+/// `waits_between_bursts` needs at least this many gaps between bursts to detect a pattern.
 const BURST_GAP_COUNT_MIN: usize = 5;
 
+/// A model of how a client decides when to send its next call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
     /// An open loop: calls start at their logged times, regardless of the responses.
@@ -47,11 +49,12 @@ pub(super) enum Pace {
     /// Calls start at their logged times, but at most this many are in flight. This models workers
     /// that are fed by a timer or a work queue.
     Capped(usize),
-    /// This many workers each wait for a response, pause, and call again.
+    /// A closed loop with this many workers. Each waits for its response, pauses, and sends the
+    /// next call.
     Pool(usize, ExtraPause),
-    /// This many workers send the logged calls and no others. No call starts before its logged
-    /// time, and a logged repeat is skipped unless the earlier attempt is rejected in the
-    /// simulation too.
+    /// Like `Pool`, but the workers send only the calls in the log, and never earlier than logged.
+    /// If the client repeated a call after a 429, the repeat is sent only if the simulation also
+    /// rejects the earlier call.
     LoggedWork(usize, ExtraPause),
 }
 
@@ -85,7 +88,8 @@ pub(super) fn infer_pace_candidates(calls: &[ClientCall]) -> PaceCandidates {
 /// Returns the `Pace` that causes the least load and still fits the log. Used for clients that were
 /// not recognised as worker pools.
 pub(super) fn pace_with_least_load(calls: &[ClientCall]) -> Pace {
-    // A 429 returns at once, so rejected bursts do not show how many calls would be in flight.
+    // Rejected calls return immediately. If there are many, the logged peak underestimates how many
+    // calls the client would have in flight if they were served.
     let hides_peak = is_often_rejected(calls) && calls.iter().all(|call| call.work_item.is_none());
     if calls.len() < CALLS_MIN || hides_peak {
         return Pace::Open;
@@ -111,7 +115,8 @@ fn busiest_half(calls: &[ClientCall]) -> Option<&[ClientCall]> {
     (calls.len() > BUSIEST_HALF_THRESHOLD && 3 * length(half) < length(calls)).then_some(half)
 }
 
-/// The pool sizes to try: every small number, and then steps of 4 %.
+/// Returns the worker counts to try, from `least` to `most`. They grow by about 4 %, and by at
+/// least 1.
 fn candidate_pool_sizes(least: usize, most: usize) -> impl Iterator<Item = usize> {
     let all = successors(Some(least), |size| Some(size + (size / 25).max(1)));
     all.take_while(move |size| *size <= most.min(WORKERS_MAX))
@@ -149,8 +154,9 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
     let is_pool = match is_rejected {
         true => follows_ends && is_constant,
         false if follows_ends => is_constant || is_mostly_busy,
-        // If all calls take equally long, a pool looks like a timer. But here calls start right
-        // after responses, which is unlikely for a timer.
+        // If all calls take the same time, the spreads cannot tell a pool from a timer. Assume a
+        // pool, because each call starts right after a response, which would be a coincidence for a
+        // timer.
         false if 0.0 < idle && idle < BUSY_POOL_IDLE_WORKERS_MAX => true,
         false => {
             is_mostly_busy
@@ -165,8 +171,8 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
     is_pool.then(|| [workers + idle_workers / 2, workers, most].map(|it| Pace::Pool(it, extra)))
 }
 
-/// Recognises start times that repeat in rounds of N calls, as with N timers or N workers with a
-/// fixed pause.
+/// Detects a client whose start times repeat every N calls (one "round"). Such a client has either
+/// N timers, or N workers with a constant pause.
 fn detect_periodic_starts(
     calls: &[ClientCall],
     timing: &CallTimes,
@@ -203,8 +209,9 @@ fn detect_periodic_starts(
     })
 }
 
-/// Recognises workers with varying pauses. Their starts look random over a few calls, but steady
-/// over many. With N pausing workers, the transition is at about N / 2 calls.
+/// Detects a worker pool whose pauses are random. Its request rate looks random over a short
+/// window, but steady over a long window. With N workers pausing, the rate becomes steady at a
+/// window of about N / 2 calls, which gives an estimate of the pool size.
 fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceCandidates> {
     let many = (timing.count() / CALLS_MIN).min(WORKERS_MAX / 2);
     let scales = [many / 4, many / 2, many].into_iter().filter(|it| *it >= PAUSES_MIN);
@@ -212,8 +219,8 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     if least > STEADY_DISPERSION_MAX {
         return None;
     }
-    // A busy server accepts requests in batches, which raises the dispersion over a few calls. So
-    // measure that value instead of assuming 1.
+    // `middle` is halfway between the dispersion of long and of short windows. In theory the latter
+    // is 1, but it is measured because a busy server accepts requests in batches, which raises it.
     let middle = least.midpoint(timing.dispersion(4).clamp(1.0, 1.5));
     let halfway = candidate_pool_sizes(2, many).find(|calls| timing.dispersion(*calls) < middle)?;
     let workers = peak.max(2 * halfway + timing.in_flight_percentile(50));

@@ -8,11 +8,11 @@ use crate::trace::SECOND;
 /// is the likeliest set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::simulate) struct ClientAssumptions {
-    /// Selects one of each client's `Pace` candidates by index. The value [`PACE_CANDIDATES`], one past the
-    /// last index, means that clients send only the logged calls.
+    /// The index of the `Pace` candidate to use for each client; 0 is the most likely. The special
+    /// value [`PACE_CANDIDATES`] means that clients send only the calls in the log.
     pub(super) pace: usize,
-    /// For clients where the log does not show whether they retry, assume the opposite of the
-    /// likeliest guess.
+    /// If the log does not show whether a client retries, the default guess is that only worker
+    /// pools do. This flag inverts that guess.
     pub(super) inverts_retry_guess: bool,
     /// Assume that each client has the shortest timeout that is consistent with the log.
     pub(super) uses_shortest_timeout: bool,
@@ -26,7 +26,8 @@ impl ClientAssumptions {
             + usize::from(self.uses_shortest_timeout != other.uses_shortest_timeout)
     }
 
-    /// Returns the likeliest assumptions once for each alternative value of `pace`.
+    /// Returns one set of assumptions for each non-default value of `pace`. All other fields keep
+    /// their defaults.
     pub(super) fn with_each_alternative_pace() -> impl Iterator<Item = Self> {
         (1..=PACE_CANDIDATES).rev().map(|pace| Self { pace, ..Self::default() })
     }
@@ -36,15 +37,16 @@ impl ClientAssumptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ClientBehaviour {
     pub(super) pace: Pace,
-    /// For how long a request is retried; 0 for no retries.
+    /// A rejected request is retried for at most this many microseconds. 0 disables retries.
     pub(super) retry_window: u64,
     /// The client-side timeout in microseconds, after which a queued request is cancelled.
     pub(super) timeout: Option<u64>,
 }
 
 impl ClientBehaviour {
-    /// Describes how this behaviour differs from `other`, as a phrase that completes "if the client
-    /// ...". Also mentions retries if they differ from `likely`.
+    /// Describes how this behaviour differs from `other`, as a phrase such as "has 4 workers and
+    /// retries". The phrase also mentions retries if they differ from the default behaviour,
+    /// `likely`.
     pub(super) fn describe_difference_from(self, other: Self, likely: Self) -> String {
         let mut phrases = Vec::new();
         if self.pace != other.pace {

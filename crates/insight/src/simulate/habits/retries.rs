@@ -19,24 +19,27 @@ const RETRY_LATENESS_MAX: u64 = 300_000;
 /// Retry detection needs at least `REJECTIONS_MIN` 429s, and examines at most `REJECTIONS_MAX`.
 const REJECTIONS_MIN: usize = 5;
 const REJECTIONS_MAX: usize = 1000;
-/// Roughly how many retries must fit an alternative [`RetryAfterHistory`] before it can replace the
-/// default, which assumes no overload before the log.
+/// The default [`RetryAfterHistory`] assumes that the server was not overloaded before the log
+/// starts. Another history is considered only if it explains more than `EVIDENCE_RATIO` times this
+/// many retries.
 const HISTORY_RETRIES_MIN: usize = 40;
-/// If the [`retry_lateness`] score is this much lower for `Retry-After` than for a fixed one-second
-/// sleep, the client obviously retries, and the [`excess_arrivals_near`] check is skipped.
+/// The [`retry_lateness`] score is computed for two hypotheses: the client obeys `Retry-After`, or
+/// it always sleeps for one second. If the first score is better by this much, the evidence is
+/// conclusive and the [`excess_arrivals_near`] check is skipped.
 const CONCLUSIVE_SCORE_GAP: f64 = 0.5;
 /// Deliberately wrong offsets, in microseconds, that are added to the expected retry times to
 /// measure how many requests match by chance.
 const CONTROL_OFFSETS: [i64; 3] = [1_000_000, -130_000, -370_000];
-/// Requests count as retries only if their [`retry_lateness`] score is below this fraction of the
-/// score of chance matches. Also used as the share of expected retries that must arrive.
+/// A threshold with two uses. A client counts as retrying only if its [`retry_lateness`] score is
+/// below this fraction of the scores at the `CONTROL_OFFSETS`. And it counts as retrying
+/// consistently only if this fraction of the expected retries arrives.
 const EVIDENCE_RATIO: f64 = 0.7;
-/// kube-apiserver counts 429s per second of its wall clock. Other servers' seconds may start at any
-/// offset, so this many offsets are tried.
+/// `Retry-After` depends on the number of 429s in each one-second bucket. kube-apiserver aligns the
+/// buckets with the wall clock, but other servers may not, so this many alignments are tried.
 const CLOCK_OFFSET_COUNT: u64 = 10;
 
-/// What a retry has in common with its original: (request class, hash of the object's name, hash of
-/// the user and address).
+/// The key that matches a retry to its original request: (request class, hash of the object's name,
+/// hash of the user and address).
 type RequestKey = (u32, u32, u16);
 /// An arrival or an expected retry, as (request key, time, index in the client's requests).
 type KeyedArrival = (RequestKey, u64, usize);
@@ -59,7 +62,7 @@ pub(super) struct RetryAfterHistories<'a> {
 
 struct RetryAfterHistory {
     start: RetryAfterState,
-    /// Each change of `Retry-After`, keyed by level and time.
+    /// Maps (level index, time) to the `Retry-After` value in seconds from that time on.
     seconds: BTreeMap<(usize, u64), u64>,
 }
 
@@ -101,16 +104,19 @@ impl<'a> RetryAfterHistories<'a> {
     }
 }
 
+/// A program's calls after retries were merged into them, and the retry behaviour that was
+/// detected.
 pub(super) struct MergedCalls {
     pub(super) calls: Vec<ClientCall>,
     pub(super) retries: RetryPolicy,
-    /// The state of `Retry-After` at the log's start that best explains the retries.
+    /// The server's `Retry-After` state at the start of the log. It is unknown, so this is the
+    /// candidate that best matches the client's retries.
     pub(super) backoff: RetryAfterState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RetryPolicy {
-    /// The log has too few 429s to tell.
+    /// The log has too few 429s to show whether the client retries.
     Unknown,
     Never,
     /// The client retries for up to this many microseconds after the first attempt.
@@ -124,8 +130,8 @@ struct RetryDetector<'a> {
     /// The indexes of the rejected requests.
     rejected: Vec<usize>,
     arrivals: Vec<KeyedArrival>,
-    /// The program's last arrival. No retry is expected later, because the program may have
-    /// stopped.
+    /// When the program's last request arrived. Retries that are due after this time are ignored,
+    /// because the program may have exited.
     last: u64,
 }
 
@@ -181,8 +187,8 @@ impl RetryDetector<'_> {
         best.map(|(history, _)| history)
     }
 
-    /// Estimates how many retries arrived at the expected times `expected`. Returns `None` if chance or
-    /// a fixed sleep explains the arrivals equally well.
+    /// Estimates how many of the `expected` retries really arrived on time. Returns `None` if the
+    /// matches could be coincidence, or if a client with a fixed one-second sleep fits better.
     fn estimate_on_time_retries(&self, expected: &[KeyedArrival]) -> Option<f64> {
         let late = retry_lateness(expected, &self.arrivals);
         let beats = |shift| {
@@ -205,6 +211,8 @@ impl RetryDetector<'_> {
         is_supported.then_some((1.0 - late) * expected.len() as f64)
     }
 
+    /// Returns the `retry_lateness` score that results if each retry is expected at `time(retry)`
+    /// instead.
     fn lateness_with_shifted_times(
         &self,
         expected: &[KeyedArrival],
@@ -220,8 +228,8 @@ impl RetryDetector<'_> {
             .map(|(from, to)| (from.2, to.2))
             .collect();
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
-        // `calls` pairs each call with the due time of its next retry. `ages` has each retry's time
-        // since its first attempt.
+        // `calls` collects (merged call, time at which its next retry would be due). `ages`
+        // collects the time from the first attempt to each retry.
         let (mut calls, mut ages) = (Vec::new(), vec![0]);
         for first in 0..attempts.len() {
             let Some(mut call) = attempts[first].take() else { continue };
@@ -294,9 +302,9 @@ fn retry_lateness(expected: &[KeyedArrival], arrivals: &[KeyedArrival]) -> f64 {
     1.0 - spare as f64 / (RETRY_LATENESS_MAX * expected.len().max(1) as u64) as f64
 }
 
-/// Counts how many more `events` lie near the expected retry times than just before and after. A
-/// busy client always has some request that looks like a retry, but real retries show as extra
-/// traffic.
+/// Measures whether traffic peaks at the `expected` retry times. Returns the number of `events`
+/// close to those times, minus the number in the adjacent time windows. A busy client always has
+/// some request that looks like a retry, but only real retries cause a peak.
 fn excess_arrivals_near<'m>(
     expected: impl Iterator<Item = &'m KeyedArrival>,
     events: &[KeyedArrival],

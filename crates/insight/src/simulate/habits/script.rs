@@ -11,15 +11,19 @@ use crate::simulate::clients::{ExtraPause, WorkerTask};
 use crate::simulate::plan::SimulatedRequest;
 use crate::trace::SECOND;
 
-/// A worker has run out of work if it rests for `IDLE_PAUSES` median pauses plus `IDLE_MIN`.
+/// A worker is assumed to have run out of work if it sends nothing for
+/// `IDLE_PAUSES * median pause + IDLE_MIN`.
 const IDLE_PAUSES: u64 = 3;
 const IDLE_MIN: u64 = SECOND / 2;
-/// A worker's busy period of at least this length is replayed as a loop that runs for the same
-/// time. A shorter period is replayed as the same number of calls.
+/// If a worker was busy for at least this long, the replay keeps it busy for the same duration, so
+/// faster responses lead to more calls. For shorter busy periods, the replay keeps the number of
+/// calls instead.
 const LOOP_MIN: u64 = 5 * SECOND;
-/// Without a pause, a worker that is rejected at once would keep virtual time from advancing.
+/// The minimum pause between a worker's calls, in microseconds. Without it, a worker whose calls
+/// are rejected immediately would loop forever at the same simulated time.
 const PAUSE_MIN: u64 = 100;
 
+/// The calls that a simulated worker pool sends, grouped by the busy periods of its workers.
 pub(super) struct PoolReplayScript {
     /// Sorted by start time.
     busy_periods: Vec<BusyPeriod>,
@@ -40,8 +44,8 @@ struct BusyPeriod {
 
 impl PoolReplayScript {
     pub(super) fn new(calls: &[ClientCall], workers: usize, extra: ExtraPause, span: u64) -> Self {
-        // `links` has, for each call, the same worker's previous call and the pause between the
-        // two.
+        // `links[i]` is (index of the same worker's previous call, pause before call `i`), or
+        // `None` for a worker's first call.
         let (mut links, mut free) = (Vec::new(), BinaryHeap::new());
         let ready = |call: &ClientCall| call.end + extra.after(call.is_rejected);
         for (number, call) in calls.iter().enumerate() {
@@ -66,8 +70,8 @@ impl PoolReplayScript {
                     (script.busy_periods.len() - 1, pause)
                 }
             };
-            // A simulated 429 takes no time, so add the duration of a quick logged 429 to the pause
-            // instead.
+            // An immediate 429 takes a short time on a real server, but none in the simulation. Add
+            // its logged duration to the pause to compensate.
             let rejection_duration =
                 Some(call.end - call.start).filter(|it| call.is_rejected && *it < IDLE_MIN);
             let period = &mut script.busy_periods[index];
@@ -97,8 +101,9 @@ impl PoolReplayScript {
                 true => (usize::MAX, end + self.pause / 2),
                 false => (steps.len(), u64::MAX),
             };
-            // A worker that was delayed has few calls in the log. When they run out, continue with
-            // the calls of the whole pool, from a random position.
+            // A worker that got slow responses has few calls in the log, and the simulation may
+            // need more. After its own calls, reuse the whole pool's calls, starting at a random
+            // position.
             let (earlier, later) = self.all_steps.split_at(random.usize(..self.all_steps.len()));
             let further = later.iter().chain(earlier).cycle();
             let mut steps = steps.iter().chain(further).take(count).copied();

@@ -11,10 +11,10 @@ use crate::simulate::clients::{Client, ExtraPause, UNLIMITED, WorkerTask};
 use crate::simulate::tally::RunResults;
 use crate::trace::{SECOND, Trace};
 
-/// How long a pool's worker pauses after a 429, if the log does not show whether it retries and it
-/// is assumed not to.
+/// How long a pool's worker sleeps after a 429. Applies only if the client's retry behaviour is
+/// unknown and the current run assumes that it does not retry.
 const ASSUMED_BACKOFF: u64 = SECOND / 10;
-/// The shortest deadline that a client is assumed to have.
+/// No client is assumed to have a timeout shorter than this.
 const TIMEOUT_MIN: u64 = SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,8 +33,8 @@ pub(super) struct LoggedClient {
     /// cannot model that, so the report warns of it.
     pub(super) waits_between_bursts: bool,
     retries: RetryPolicy,
-    /// Whether most rejected calls are sent again, although not when `Retry-After` ends. These may
-    /// be retries that the client's own backoff or rate limit has moved.
+    /// Whether the client resends most rejected calls, but not at the time that `Retry-After`
+    /// gives. They may still be retries, timed by the client's own backoff or rate limiter.
     resends_rejected_calls: bool,
     paces: [Pace; PACE_CANDIDATES],
     /// For each entry of `paces` that is a worker pool, the calls that its workers replay.
@@ -68,8 +68,8 @@ impl LoggedClient {
     ) -> Self {
         let paces = match kind {
             LoggedClientKind::Background => [Pace::Open; PACE_CANDIDATES],
-            // What looks like an informer may be workers that list and watch in a loop, so keep
-            // that as the last candidate.
+            // The client looks like an informer, but it could also be a worker pool that lists and
+            // watches in a loop. The last candidate covers that case.
             LoggedClientKind::Informer => {
                 [Pace::Open, Pace::Open, pace::infer_pace_candidates(&calls)[0]]
             }
@@ -139,8 +139,8 @@ impl LoggedClient {
         self.scaled_worker_count(workers.fold(self.peak_in_flight, usize::max))
     }
 
-    /// Whether the opposite assumption about retries could change `run`: the client gets a 429
-    /// there, and the log does not show whether it retries.
+    /// Whether setting `inverts_retry_guess` could change the result of `run`. It can if the
+    /// client's retry behaviour is only a guess and the client got a 429 in that run.
     pub(super) fn depends_on_retry_assumption(
         &self,
         assumptions: ClientAssumptions,
@@ -164,8 +164,8 @@ impl LoggedClient {
         // If the log does not tell, assume that a worker pool retries, because most use client-go.
         let is_pool = self.scripts[0].is_some();
         let pace = self.paces.get(assumptions.pace).copied().unwrap_or(self.logged_work);
-        // Only `LoggedWork` skips logged repeats. With any other pace, simulated retries would
-        // duplicate them.
+        // The log already contains the calls that the client resent. Only `LoggedWork` can skip
+        // them, so with any other pace, simulating retries would send them twice.
         let may_retry = self.resends_rejected_calls && matches!(pace, Pace::LoggedWork(..));
         ClientBehaviour {
             pace,

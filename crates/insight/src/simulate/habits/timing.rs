@@ -1,8 +1,9 @@
 //! Statistics of when one client's calls start and end.
 //!
-//! With N workers, call `i + N` starts one pause after the `i`th response. With a timer, it starts
-//! one period after call `i` started. Whichever of these two gaps varies less reveals the kind of
-//! client, and N.
+//! In a pool of N workers, the gap from response `i` to the start of call `i + N` is nearly
+//! constant. With N timers, the gap from the start of call `i` to the start of call `i + N` is
+//! nearly constant. Finding the gap that varies least therefore gives both the kind of client and
+//! N.
 
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
@@ -12,9 +13,11 @@ use crate::simulate::clients::ExtraPause;
 
 /// At most this many intervals are sampled to compute a median and a spread.
 const SAMPLES: usize = 400;
-/// Stepping by this fraction samples evenly, and avoids aliasing with periodic traffic.
+/// The step between sampled positions, as a fraction of all intervals. The golden ratio spreads the
+/// samples evenly and avoids aliasing with periodic traffic.
 const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
-/// [`IntervalStats::spread`] of a normal distribution, in standard deviations.
+/// For normally distributed values, [`IntervalStats::spread`] is this fraction of the standard
+/// deviation. Used to convert a spread to a standard deviation.
 const NORMAL_SPREAD: f64 = 0.66;
 
 pub(super) struct CallTimes {
@@ -82,7 +85,8 @@ impl CallTimes {
         *counts.collect::<Vec<_>>().select_nth_unstable((self.count() - 1) * percent / 100).1
     }
 
-    /// The pauses between calls, assuming this many workers. There must be more calls than workers.
+    /// Returns statistics of the pause between a response and the same worker's next call, assuming
+    /// that the client has `workers` workers. There must be more calls than workers.
     pub(super) fn pause_stats(&self, workers: usize) -> IntervalStats {
         IntervalStats::between(&self.ends, &self.starts[workers..])
     }
@@ -92,9 +96,10 @@ impl CallTimes {
         IntervalStats::between(&self.starts, &self.starts[calls..])
     }
 
-    /// Whether the next round of calls starts on time even after the slowest responses, which
-    /// indicates a timer. [`IntervalStats::spread`] ignores these outliers, but they are the only
-    /// evidence if most calls are rejected at once.
+    /// Whether slow responses leave the start of the next `round` calls unchanged, which indicates
+    /// a timer and not a worker pool. If most calls are rejected immediately, the few slow
+    /// responses are the only evidence. They need this separate check because
+    /// [`IntervalStats::spread`] discards outliers.
     pub(super) fn keeps_schedule_after_slow_responses(&self, round: usize) -> bool {
         let mut slowest = Vec::from_iter(0..self.count() - round);
         slowest.sort_by_key(|it| Reverse(self.ends[*it] - self.starts[*it]));
@@ -107,8 +112,9 @@ impl CallTimes {
             < deviation(&self.ends, self.pause_stats(round))
     }
 
-    /// The size of the opening burst, if it is distinct and within `sizes`. Workers that start
-    /// together reveal their number this way.
+    /// Returns the number of calls in the client's first burst. If all workers start together, this
+    /// is the number of workers. Returns `None` if there is no clear burst, or its size is outside
+    /// `sizes`.
     pub(super) fn first_burst_size(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
         let silence = |size: usize| self.starts[size] - self.starts[size - 1];
         let size = (1..self.count()).take(*sizes.end()).max_by_key(|size| silence(*size))?;

@@ -1,5 +1,5 @@
-//! Estimates how much of each logged duration was execution and not queueing. The execution time
-//! that is attributed to a request is called its credit.
+//! Estimates how much of each request's logged duration was spent executing, as opposed to waiting
+//! in a queue.
 //!
 //! The served requests are replayed through the base configuration's levels, and end at their
 //! logged times. That shows when each was dispatched. If the replay dispatches in the wrong order,
@@ -40,17 +40,18 @@ struct InFlightRequest {
 enum Event {
     /// The request with this index ends.
     End(usize),
-    /// The level with this index frees the seats that writes hold after their responses.
+    /// Frees the seats that writes keep after their response to account for notifying watchers.
+    /// Holds the level's index.
     FreeLingeringSeats(usize),
 }
 
 struct DispatchReplay {
     seating: Seating,
-    /// The priority levels. The data that they store with each request is its index in the log.
+    /// The priority levels. Each request in them is tagged with its index in the log.
     levels: Vec<Level<usize>>,
     in_flight: indexmap::IndexMap<usize, InFlightRequest, foldhash::fast::RandomState>,
-    /// The executing requests that had to wait first, and so may be swapped with a queued request.
-    /// Each is (level, seats, dispatch time, index in the log).
+    /// The candidates for `swap_with_dispatched_request`: executing requests that were queued
+    /// before they started. Each entry is (level, seats, dispatch time, index in the log).
     swappable: BTreeSet<(usize, u64, u64, usize)>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     adjustment: u64,
@@ -112,7 +113,7 @@ impl DispatchReplay {
         self.start_dispatched_requests(now, level, &effects);
     }
 
-    /// Handles the events up to `until`, or all events.
+    /// Handles all events up to the time `until`, or all remaining events if it is `None`.
     fn advance(&mut self, until: Option<u64>) {
         loop {
             let event = self.events.peek().map(|Reverse(event)| *event);
@@ -155,9 +156,9 @@ impl DispatchReplay {
         self.start_dispatched_requests(now, place.level, &effects);
     }
 
-    /// If `own` reaches its logged end while it is still queued, the replay has dispatched another
-    /// request in its place. Moves that other request back into the queue, and returns its former
-    /// entry and its index.
+    /// Corrects a wrong dispatch order. If the log says that `own` ends now but the replay still
+    /// has it queued, the replay must have dispatched another request instead. Moves that request
+    /// into the queue slot of `own`, and returns its previous state and its index in the log.
     fn swap_with_dispatched_request(
         &mut self,
         own: InFlightRequest,

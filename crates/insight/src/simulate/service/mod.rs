@@ -28,8 +28,8 @@ pub(super) type Arrival = (u64, SimulatedRequest);
 /// service times.
 #[derive(Debug, Clone, Default)]
 struct SimilarRequests {
-    /// `estimate` sums the estimated execution times of the requests in `unknown`. `estimate_count` counts
-    /// the requests that have such an estimate.
+    /// The sum and the number of the execution time estimates for the requests in `unknown`. Their
+    /// ratio is the group's mean.
     estimate_sum: f64,
     estimate_count: f64,
     /// The requests whose service time is unknown because they may have been queued, as (index,
@@ -166,7 +166,8 @@ impl SimilarRequests {
     /// Sets the service time of each request in `unknown` to the group's mean estimate, capped at
     /// the request's duration.
     fn assign_mean_service_time(&self, arrivals: &mut [Arrival]) {
-        // If the replay dispatched none of these requests, their whole durations count as service.
+        // If there is no estimate for any of these requests, use each request's full duration as
+        // its service time.
         let mut each =
             if self.estimate_count > 0.0 { self.estimate_sum / self.estimate_count } else { u32::MAX.into() };
         let sum = each * self.unknown.len() as f64;

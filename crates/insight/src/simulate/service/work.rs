@@ -1,4 +1,5 @@
-//! Converts logged service times to amounts of work, which do not depend on concurrency.
+//! Normalises logged service times by removing the slowdown that concurrent requests caused. The
+//! result is called the request's amount of work.
 
 use std::cmp::Reverse;
 use std::ops::Range;

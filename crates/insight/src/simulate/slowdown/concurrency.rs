@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// Each time at which the number of executing requests changes, with the new number.
+/// The number of executing requests over time, stored as a (time, new count) pair for each change.
 pub(in crate::simulate) struct ConcurrencyTimeline(Vec<(u64, u32)>);
 
 impl ConcurrencyTimeline {

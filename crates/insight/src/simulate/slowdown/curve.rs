@@ -10,18 +10,19 @@ const BINS_PER_DOUBLING: f64 = 2.0;
 const BIN_SAMPLES_MIN: usize = 4;
 /// A curve that rises by less than this factor is treated as flat.
 const RISE_MIN: f64 = 1.2;
-/// The margin of error of a mean, in standard errors.
+/// The margin of error is this many standard errors, which is about a 95 % confidence interval.
 const MARGIN_IN_STANDARD_ERRORS: f64 = 2.0;
 /// The log is cut into this many periods, to see how much the server's speed varies.
 const PERIODS: usize = 4;
 /// The server's speed is assumed to vary by at least this fraction.
 const SPEED_VARIATION_MIN: f64 = 0.1;
-/// A curve is trusted somewhat beyond the observed concurrencies. These are the bounds of that
-/// margin, as factors.
+/// How far a curve may be extrapolated and still be trusted: up to the highest observed concurrency
+/// times a factor between these two values.
 const EXTRAPOLATION_FACTOR_MIN: f64 = 1.1;
 const EXTRAPOLATION_FACTOR_MAX: f64 = 1.4;
-/// A flat curve is extrapolated as flat only if the observed concurrencies differ by at least this
-/// much, because an idle core can hide the cost of one more request.
+/// If the log shows no slowdown, none is assumed at higher concurrency either, but only if the
+/// observed concurrencies span at least this many requests. A narrower span proves nothing, because
+/// one extra request may simply have run on an idle core.
 const FLAT_SPAN_MIN: f64 = 1.5;
 /// The fit alternately estimates the curve and each group's base service time. This is the number
 /// of iterations.
@@ -37,7 +38,7 @@ pub(in crate::simulate) struct ExecutionSample {
     /// The harmonic mean of the concurrency while the request executed, counting the request
     /// itself.
     pub(in crate::simulate) concurrency: f32,
-    /// The arrival time, as a fraction of the log's length.
+    /// When the request started executing, as a fraction of the log's length.
     pub(in crate::simulate) time: f32,
 }
 
@@ -85,7 +86,7 @@ impl SlowdownCurve {
         curve
     }
 
-    /// Returns each group's mean service time, with the curve's slowdown divided out.
+    /// Returns the mean service time that each group would have without any slowdown.
     fn base_service_time_by_group(&self, bins: &[&[ExecutionSample]]) -> BTreeMap<u32, f64> {
         let mut sums = BTreeMap::<u32, (f64, f64)>::new();
         for (number, bin) in bins.iter().enumerate() {
@@ -98,8 +99,9 @@ impl SlowdownCurve {
         sums.into_iter().map(|(group, (micros, factors))| (group, micros / factors)).collect()
     }
 
-    /// Measures how much the server's speed varies over time: the relative standard deviation of
-    /// logged from fitted service times, across `PERIODS` parts of the log.
+    /// Measures how much the server's speed varies over time. Splits the log into `PERIODS` parts,
+    /// compares the logged and the fitted service times in each part, and returns the relative
+    /// standard deviation.
     fn speed_variation_over_time(
         &self,
         samples: &[ExecutionSample],
@@ -156,14 +158,15 @@ impl SlowdownCurve {
                 .clamp(0.0, 1.0),
         };
         let followed = |to: f64| factor * (to / edge).powf(trend);
-        // Outside the trusted range there are two extremes: the service time stays constant, or the
-        // throughput does, so that the service time is proportional to the concurrency.
+        // Outside the trusted range, the truth lies between two extremes. Either the service time
+        // stays constant, or the server is saturated and the service time is proportional to the
+        // concurrency.
         let known = self
             .trusted_concurrency_range()
             .map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
-        // Far above the trusted range, assume the geometric mean of constant service time and
-        // constant throughput, unless the log shows that concurrency causes no slowdown.
+        // Far above the trusted range, use the geometric mean of these two extremes, unless the log
+        // shows that concurrency causes no slowdown.
         let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * EXTRAPOLATION_FACTOR_MAX));
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
         let extra_slowdown = if only_waits { 1.0 } else { middle.max(1.0) };
@@ -171,8 +174,9 @@ impl SlowdownCurve {
         let margin = 1.0 + (MARGIN_IN_STANDARD_ERRORS * error).hypot(self.speed_variation.max(SPEED_VARIATION_MIN));
         match estimate {
             ServiceTimeEstimate::Likely(stretch) => likely * stretch,
-            // More requests never speed up a server that is short of CPU. The errors of the curve
-            // and of `extra_slowdown` are independent, so they add as squares.
+            // Derive the optimistic estimate from `likely`, because more requests never make a
+            // CPU-bound server faster. The errors of the curve and of `extra_slowdown` are
+            // independent, so they are combined as a root sum of squares.
             ServiceTimeEstimate::Short if beyond > 1.0 => {
                 likely / margin.ln().hypot(extra_slowdown.ln()).exp()
             }
@@ -255,8 +259,8 @@ fn make_non_decreasing(knots: &mut [CurvePoint]) {
     }
     for knot in knots {
         if let Some(pool) = pools.iter().rfind(|pool| pool.concurrency <= knot.concurrency) {
-            // Merging may hide a real difference, so the knot's distance from the merged value adds
-            // to its error.
+            // Averaging may have hidden a real difference between points, so increase this point's
+            // error according to how far its value moved.
             knot.error = knot.error.hypot((knot.factor / pool.factor).ln() / MARGIN_IN_STANDARD_ERRORS);
             knot.factor = pool.factor / pools[0].factor;
         }

@@ -1,10 +1,10 @@
 //! How requests slow each other down.
 //!
-//! Requests share the server's CPU and etcd, so a service time depends on the concurrency. A
-//! [`SlowdownCurve`] is fitted for each of the log's heaviest kinds of requests, and one for the
-//! rest. Each request has an amount of work, and its curve gives its speed at the current
-//! concurrency. Much lighter requests do not count towards that concurrency: they pile up behind
-//! the heavy ones, but hardly slow them.
+//! Requests share the server's CPU and etcd, so they take longer when more of them run at once.
+//! Each of the most expensive kinds of request in the log gets its own [`SlowdownCurve`], and all
+//! other requests share one curve. A curve gives the slowdown factor at each concurrency. Requests
+//! that are much cheaper than the curve's own requests do not count towards its concurrency,
+//! because they pile up behind expensive requests but hardly slow them down.
 
 mod concurrency;
 mod curve;
@@ -14,22 +14,23 @@ pub(super) use concurrency::ConcurrencyTimeline;
 pub(super) use curve::{ExecutionSample, SlowdownCurve};
 pub(super) use processor::{ExecutingRequests, ExecutionTotals};
 
-/// The number of curves is small, because every simulated event visits each curve.
+/// The maximum number of slowdown curves. It is small because every simulated event iterates over
+/// all curves.
 pub(super) const CURVES: usize = 8;
 
 /// The slowdown curves that were fitted to a log. The default has no slowdown, and is used for
 /// workload files.
 #[derive(Debug, Default)]
 pub(super) struct SlowdownModel {
-    /// The first curve is shared by all classes that have none of their own.
+    /// Curve 0 is the fallback for all request classes without a dedicated curve.
     pub(super) curves: [SlowdownCurve; CURVES],
     /// For each class, the index of its curve.
     pub(super) curve_of: Vec<u8>,
     /// How heavy each request class is: the 10th percentile of the service times of similar
     /// requests.
     pub(super) weights: Vec<u32>,
-    /// For each curve, the minimum value in `weights` at which a request counts towards the curve's
-    /// concurrency.
+    /// A threshold for each curve. A request counts towards that curve's concurrency only if its
+    /// entry in `weights` reaches the threshold.
     pub(super) least_weights: [u32; CURVES],
 }
 

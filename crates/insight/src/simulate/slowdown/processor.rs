@@ -14,10 +14,11 @@ use crate::simulate::plan::SimulatedRequest;
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::simulate) struct ExecutionTotals {
     pub(in crate::simulate) all: f64,
-    /// The time spent at a concurrency that the log does not cover.
+    /// The part of `all` in which service times were extrapolated, because the log has no data for
+    /// that concurrency.
     pub(in crate::simulate) extrapolated: f64,
-    /// The sum of time multiplied by concurrency over the time in `extrapolated`. Dividing it by `extrapolated`
-    /// gives the mean concurrency.
+    /// The time-weighted sum of the concurrency while service times were extrapolated. Divide it by
+    /// `extrapolated` to get the mean concurrency.
     pub(in crate::simulate) extrapolated_concurrency: f64,
 }
 
@@ -28,8 +29,8 @@ pub(in crate::simulate) struct ExecutingRequests<'a, T> {
     /// covers that concurrency.
     factors: Vec<[(f64, bool); CURVES]>,
     clocks: [f64; CURVES],
-    /// For each curve, the executing requests as (value of the curve's clock at which the request
-    /// ends, request, class).
+    /// For each curve, a min-heap of the executing requests, as (end time on the curve's virtual
+    /// clock, request, class).
     ends: [BinaryHeap<Reverse<(u64, T, u32)>>; CURVES],
     concurrency: [usize; CURVES],
     now: u64,

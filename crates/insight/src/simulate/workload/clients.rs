@@ -12,8 +12,8 @@ use crate::simulate::habits::WorkerPool;
 use crate::simulate::plan::SimulatedRequest;
 use crate::trace::{REQUESTS_MAX, SECOND};
 
-/// The time between a response and the same worker's next request. Without it, a worker that is
-/// rejected at once would keep virtual time from advancing.
+/// The time between a response and the same worker's next request, in microseconds. Without it, a
+/// worker whose requests are rejected immediately would loop forever at the same simulated time.
 const ROUND_TRIP: u64 = 1000;
 
 impl Workload {

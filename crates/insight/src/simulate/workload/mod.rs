@@ -48,7 +48,7 @@ enum Pace {
     Workers(u32),
 }
 
-/// A field of a workload is wrong.
+/// The error for an invalid field in a workload file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}{problem}", if field.is_empty() { String::new() } else { format!("{field}: ") })]
 pub struct WorkloadError {
