@@ -1,4 +1,5 @@
-//! `--log-creates`: a file with a line for each object that a client has created.
+//! Implements `--log-creates`, which appends a line to a file for each object that a client
+//! creates.
 
 use std::fs::File;
 use std::io;
@@ -16,7 +17,7 @@ pub(crate) struct CreateLog {
     failed: Once,
 }
 
-/// A file that cannot be opened.
+/// The error returned when the `--log-creates` file cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("--log-creates {}: {source}", path.display())]
 pub(crate) struct OpenCreateLogError {
@@ -25,7 +26,7 @@ pub(crate) struct OpenCreateLogError {
 }
 
 impl CreateLog {
-    /// Fails if [`Self::open`] would, and creates nothing.
+    /// Checks that [`Self::open`] would succeed, without creating the file.
     pub(crate) fn check(path: &Path) -> Result<(), OpenCreateLogError> {
         let checked =
             path.with_file_name(".").metadata().and_then(|_| system::output_file::check(path));
@@ -46,7 +47,8 @@ impl CreateLog {
         }
     }
 
-    /// Logs a create without buffering, because a test suite may never stop its server.
+    /// Appends a line for a created object. The write is unbuffered, because a test suite may never
+    /// shut the server down cleanly.
     pub(crate) fn note(&self, resource: &Resource) {
         let line = resource.group_resource().to_string();
         if let Err(error) = self.lossy.write_line(&self.file, &line) {

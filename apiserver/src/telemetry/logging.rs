@@ -10,10 +10,11 @@ use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 
-/// The target of the line that describes a started server. It is logged at every verbosity.
+/// The `tracing` target of the server's startup message, which is logged at every verbosity.
 pub(crate) const START: &str = "apiserver::started";
 
-/// The libraries whose debug lines describe every frame and connection, and would hide ours.
+/// Libraries that log every frame and connection at debug level, which would drown out the server's
+/// own logs.
 const LIBRARIES: [&str; 4] = ["h2", "hyper_util", "tonic", "tower"];
 
 static STANDARD_ERROR: Lossy = Lossy::new();

@@ -20,7 +20,8 @@ use registry::objects::{ObjectEntry, ObjectStore};
 const FRESH_FOR: Duration = Duration::from_secs(3 * 60);
 /// The largest random delay that is added between two counts, as a multiple of the period.
 const JITTER: f64 = 1.2;
-/// A list of up to this many bytes takes one seat, so its size in protobuf does not matter.
+/// APF charges one seat for any list up to this size, so the protobuf size of smaller resources
+/// need not be estimated.
 const ONE_SEAT_BYTES: u64 = 100_000;
 /// How many objects of a resource are sampled to estimate its total size in protobuf.
 const SAMPLE_COUNT: usize = 8;
@@ -97,7 +98,8 @@ impl ObjectCounts {
     }
 }
 
-/// kube-apiserver stores built-in objects as protobuf, except CRDs and APIServices.
+/// Whether kube-apiserver would store this resource as protobuf. It does so for all built-in
+/// resources except CRDs and APIServices.
 fn is_protobuf_upstream(store: &ObjectStore) -> bool {
     let group = store.resource.kind.group.as_str();
     store.resource.is_typed() && !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
@@ -124,7 +126,8 @@ fn estimate_protobuf_bytes(store: &ObjectStore) -> u64 {
 }
 
 fn protobuf_ratio(store: &ObjectStore, entry: &ObjectEntry) -> f64 {
-    // A copy is encoded, because the cached object would keep its protobuf in memory.
+    // Encode a clone. Encoding the original would cache the protobuf bytes in it, which wastes
+    // memory.
     let copy = entry.object.clone();
     let Some(message) = copy.message(&store.resource) else { return 1.0 };
     codec::protobuf::seal(&store.resource.kind, &message).len() as f64 / entry.bytes as f64

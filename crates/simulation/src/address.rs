@@ -1,4 +1,5 @@
-//! The addresses of nodes, pods and load balancers, from the range that is reserved for benchmarks.
+//! Allocates IP addresses to nodes, pods and load balancers. The addresses normally come from the
+//! range that is reserved for network benchmarks.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -13,14 +14,15 @@ use crate::{ReconcilePass, bounds};
 /// How many addresses at the start of the first range are reserved for the server's initial nodes.
 const RESERVED_FOR_NODES: u32 = 1 << 13;
 
-/// With more pods than this, addresses come from the second range. This many pods fill half of the
-/// first range, and finding a free address in a fuller range is slow.
+/// Once the cluster has more pods than this, IP addresses come from the second, larger range. At
+/// that point the first range is about half full, and searching it for a free address gets slow.
 const PODS_IN_FIRST_RANGE: usize = 60_000 / bounds::SCALE;
 
 pub(crate) fn nth_address(offset: u32) -> String {
     Ipv4Addr::from_bits(FIRST_RANGE.start + offset).to_string()
 }
 
+/// Returns the IP address of a pod, a node or a load balancer Service.
 pub(crate) fn of(object: &Object) -> Option<&str> {
     object.summary.address.as_deref()
 }
@@ -42,6 +44,7 @@ pub(crate) fn add_ipv6(status: &mut Value) {
     }
 }
 
+/// Reads the IP address from the status of a pod, a node or a load balancer Service.
 pub(crate) fn in_status(resource: Resource, status: &Value) -> Option<&str> {
     match resource {
         Resource::Pod => status.member("podIP").as_str(),

@@ -14,8 +14,8 @@ use crate::{autoscaler, job, node, outage, placement, state, volume};
 pub struct Affected {
     /// The objects whose controllers must run.
     pub ids: Vec<Id>,
-    /// Whether any unscheduled pod may fit now. These pods are not in `ids`, because there can be
-    /// too many to try after each change.
+    /// Whether the change may have made a pending pod schedulable. The pending pods are not listed
+    /// in `ids`, because there can be too many to retry after every change.
     pub may_fit: bool,
     /// The workload that the changed object belongs to.
     pub workload: Option<Id>,
@@ -37,7 +37,8 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
         *resource == Resource::Namespace && has_changed(&|old, new| old.labels() != new.labels());
     // A new pod can bring its PodGroup up to `minCount`, which lets the whole group be scheduled.
     may_fit |= new.is_some_and(|new| new.pod.group.is_some()) && has_changed(&|_, _| false);
-    // A pod that arrives on a node or begins to terminate can satisfy an affinity or a spread.
+    // When a pod is bound to a node or starts terminating, the pod affinity or topology spread
+    // constraints of a pending pod may become satisfied.
     may_fit |= !object.node().is_empty()
         && has_changed(&|old, new| old.node() != new.node() || old.is_deleted != new.is_deleted)
         && cluster
@@ -96,8 +97,9 @@ pub(crate) fn by_change(cluster: &Cluster, old: Option<&Object>, new: Option<&Ob
             found.extend(cluster.get(Resource::Node, "", name));
         }
         Resource::Autoscaler => {
-            // Requeue at most two autoscalers. Each checks only whether it is the target's sole
-            // autoscaler, and adding or removing a third does not change that.
+            // An autoscaler needs to know whether other autoscalers have the same target. The
+            // answer changes only when their number goes between one and two, so requeue at most
+            // two.
             for target in old.into_iter().chain(new).filter_map(autoscaler::target_of) {
                 found.extend(cluster.find(&Index::Scaling(target)).take(2));
             }
@@ -129,8 +131,8 @@ pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
     Affected { ids: claims.map(|claim| claim.id.clone()).collect(), ..Affected::default() }
 }
 
-/// Adds the objects whose controllers read `object`, whatever has changed in it. Returns whether
-/// all unscheduled pods depend on it too.
+/// Adds to `found` the objects that must be reconciled after any change to `object`. Returns true
+/// if all unscheduled pods must be retried as well.
 fn add_dependents<'a>(
     cluster: &'a Cluster,
     object: &'a Object,
@@ -152,7 +154,8 @@ fn add_dependents<'a>(
                     object.claims().filter_map(|it| cluster.get(Resource::Claim, namespace, it)),
                 );
             }
-            // A Deployment waits for old pods to go, which its ReplicaSets do not report.
+            // Also requeue the pod's Deployment. It may be waiting for old pods to terminate, and
+            // the status of its ReplicaSets does not show when they are gone.
             found.extend(
                 owner
                     .filter(|_| !object.is_active())
@@ -167,7 +170,8 @@ fn add_dependents<'a>(
         Resource::Claim => {
             found.extend(cluster.find(&Index::Claimed(object.id.clone())));
             found.extend(cluster.find(&Index::Mounting(Arc::clone(namespace), name.to_string())));
-            // The claims of a StatefulSet have the labels of its selector.
+            // Find the claim's StatefulSet by label: a StatefulSet copies its selector's labels to
+            // its claims.
             found.extend(
                 cluster.selecting(object).filter(|set| set.id.resource == Resource::StatefulSet),
             );

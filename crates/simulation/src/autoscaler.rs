@@ -94,7 +94,8 @@ fn clamp_replicas(
     if desired == current || repeats_at.is_some_and(|time| !pass.has_reached(time)) {
         return None;
     }
-    // A plan whose write is rejected writes no status, so this later plan reports the rejection.
+    // If the previous reconcile failed to scale the target, it also skipped its status update.
+    // Report that failure in the status now.
     if let Some(failure) = pass.failure.filter(|failure| failure.verb == Verb::Update)
         && conditions::find(status, ABLE)["reason"] != REJECTED
     {

@@ -15,10 +15,12 @@ pub(crate) const SCALE: usize = if cfg!(test) { 50 } else { 1 };
 const UNIT_BYTES: usize = 32 << 10;
 /// The estimated memory overhead of each parsed JSON value, not counting its strings.
 const VALUE_BYTES: usize = 100;
-/// Text counts several times, because the store keeps a pod's earlier versions.
+/// The size estimate multiplies string lengths by this factor, because the server's storage also
+/// keeps the earlier versions of a pod.
 const TEXT_COPIES: usize = 3;
 
-/// The most writes in one plan. The next plan follows at once, and sees any change of the spec.
+/// The limit on the writes in one plan. If more are needed, the controller runs again immediately,
+/// so it notices a spec change between two batches.
 pub(crate) const PLAN_MAX: usize = 250 / SCALE;
 /// How many succeeded or failed pods (in size units) an owner keeps when old pods are trimmed.
 pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
@@ -27,12 +29,12 @@ pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
-/// In a cluster with more pods than this, routine steps of a pod get no Normal events, which would
-/// double the writes and the memory.
+/// If the cluster has more pods than this, routine pod events such as `Scheduled` and `Started` are
+/// not recorded. They would double the number of writes and the memory use.
 pub(crate) const PODS_WITH_EVENTS_MAX: usize = 1000;
 
-/// In a cluster with more pods than this, batches grow faster, because each batch costs a write of
-/// the status and of the endpoints.
+/// If the cluster has more pods than this, `create_batch_size` grows faster. Fewer batches are
+/// cheaper, because each batch causes a status update and an endpoints update.
 const PODS_WITH_SMALL_BATCHES_MAX: usize = 250;
 
 /// How many objects one plan may create for an owner that already has `held` objects. Batches grow

@@ -1,7 +1,8 @@
-//! Limits the writes of one controller pass to the constants in `bounds`.
+//! Enforces the limits from `bounds` on the writes of one reconcile.
 //!
-//! A full plan accepts only status writes. A controller treats a dropped write like a rejected one,
-//! so its invariants hold wherever a plan is cut.
+//! Once a plan has reached its size limit, further writes are dropped, except status updates.
+//! Controllers handle a dropped write as if the server had rejected it, so they stay correct no
+//! matter which write is the last to fit.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -14,7 +15,7 @@ use crate::{ReconcilePass, Verb};
 /// `bounds`, in which an ordinary pod is 1.
 #[derive(Default)]
 pub(crate) struct WriteBudget {
-    /// The units that the rate limit still allows this pass to create.
+    /// How many size units the rate limit allows this reconcile to create.
     allowance: usize,
     /// Extra size units charged for each pod if the owner's selector is large, because every pass
     /// matches each pod against that selector.
@@ -112,8 +113,8 @@ impl ReconcilePass<'_> {
             .is_ok_and(|total| total <= bounds::max_units_per_owner(self.cluster) / each)
     }
 
-    /// Deletes the oldest ended pods beyond the limit. A pod that its Job has not counted yet is
-    /// kept by its finalizer.
+    /// Deletes the oldest succeeded and failed pods if their total size exceeds `ENDED_MAX`. Skips
+    /// pods with a finalizer, such as pods that their Job has not counted yet.
     pub(crate) fn delete_excess_ended_pods(&mut self, pods: &[&Object]) {
         let mut ended: Vec<_> = pods
             .iter()

@@ -13,10 +13,11 @@ use crate::object::{Id, Object};
 
 /// The limit on the number of scheduling rules whose pod counts are cached.
 const RULES_MAX: Tunable = Tunable::new(256);
-/// A new rule clears the cache if all counts together hold more pods than this. Many rules can
-/// select the same pods.
+/// The limit on the pods tracked for all rules together. Above it, the cache is cleared before
+/// another rule is added. A pod is tracked once per rule that selects it, so the total can far
+/// exceed the number of pods.
 const PODS_MAX: usize = 250_000;
-/// After this many changes of pods, all counts are dropped.
+/// The cache is cleared once it has recorded this many pod changes.
 const CHANGES_MAX: Tunable = Tunable::new(16_384);
 
 /// How many pods one scheduling rule selects, by topology domain.
@@ -31,6 +32,7 @@ pub(crate) struct PodsPerDomain {
 }
 
 impl PodsPerDomain {
+    /// Moves a pod to the count of `domain`, or stops counting it if `domain` is `None`.
     fn set(&mut self, id: &Id, domain: Option<&str>) {
         if let Some(old) = self.domain_of.remove(id)
             && let Some(pods @ 2..) = self.pods.remove(&old)
@@ -52,7 +54,7 @@ pub(crate) struct DomainCountCache {
 }
 
 impl DomainCountCache {
-    /// Records the change of a pod that has or had a node.
+    /// Records that a scheduled pod has changed, so that the next lookup counts it again.
     pub(crate) fn record_pod_change(&mut self, pod: &Id) {
         if self.changes.len() >= CHANGES_MAX.get() {
             self.clear();
@@ -71,8 +73,10 @@ impl DomainCountCache {
             || self.counts.values().map(|it| it.domain_of.len()).sum::<usize>() > PODS_MAX
     }
 
-    /// Returns a rule's current count. For a rule that is not cached, `survey` gives the number of
-    /// domains and the candidate pods. `domain` gives the domain in which a pod counts, if any.
+    /// Returns the pod counts per topology domain for the rule with the hash `rule`.
+    ///
+    /// `survey` is called only on a cache miss, and returns the number of domains and the pods to
+    /// examine. `domain` maps a pod and its node to a domain, or to `None` to skip the pod.
     pub(crate) fn count<'a>(
         &mut self,
         cluster: &'a Cluster,

@@ -46,10 +46,11 @@ pub(crate) enum Index {
     Ended(String),
     /// Pods that are bound to a node or have one reserved, and have not ended, by namespace.
     Placed(Arc<str>),
-    /// Placed pods with required anti-affinity, by the topology key and the hash of each term.
+    /// Scheduled pods that have required anti-affinity. A pod has one entry per term, keyed by the
+    /// term's topology key and hash.
     Repelling(String, u64),
-    /// Placed pods that are not being deleted, by the hash of their controller's UID and their
-    /// node.
+    /// Scheduled pods that share a controller and a node, except terminating pods. The key is a
+    /// hash of the controller's UID and the node's name.
     Siblings(u64),
     /// Unschedulable pods by the hash of their [`AffinityAndSpreadRules`].
     AwaitingPeers(u64),
@@ -151,8 +152,9 @@ impl Cluster {
         affected
     }
 
-    /// Chooses the label under which a selector is indexed: the one that the fewest other selectors
-    /// use. Workloads often share a label, and each pod would be matched against all of them.
+    /// Chooses which of a selector's required labels to use as its index key, and returns the
+    /// label's position. It picks the label that the fewest other selectors are indexed by. With a
+    /// common label such as `app=web`, each pod would be matched against many selectors.
     fn label_to_index(&self, object: &Object) -> usize {
         let Some(selector) = &object.selector else { return 0 };
         if let Some(known) = self.object(&object.id).filter(|it| it.selector == object.selector) {
@@ -173,8 +175,8 @@ impl Cluster {
         }
     }
 
-    /// Reserves the room on a node or the address that `plan` is about to use, so that no other
-    /// plan takes it.
+    /// Reserves the node capacity or the IP address that `plan` is about to assign, so that a
+    /// concurrent plan cannot assign it too.
     pub fn reserve(&mut self, id: &Id, plan: &Plan) {
         if let Some(key) = &plan.reserved {
             self.reserve_key(id, key);
@@ -187,8 +189,8 @@ impl Cluster {
         });
     }
 
-    /// Frees what [`Self::reserve`] reserved. If the plan's binding has failed, returns the waiting
-    /// pods, which may fit on the freed node.
+    /// Frees the reservation made by [`Self::reserve`]. If the plan failed to bind its pod, the
+    /// node's capacity is available again, so this returns the pending pods to retry.
     pub fn release(&mut self, id: &Id, plan: &Plan) -> Vec<Id> {
         if !self.end_reservation(id, plan) {
             return Vec::new();
@@ -198,7 +200,8 @@ impl Cluster {
         waiting.map(|pod| pod.id.clone()).collect()
     }
 
-    /// Ends the plan's reservation, and returns whether its binding has failed.
+    /// Frees the plan's reservation, unless the plan asks to keep it. Returns true if a node was
+    /// freed without the pod having been bound to it.
     pub(crate) fn end_reservation(&mut self, id: &Id, plan: &Plan) -> bool {
         let Some(key) = plan.reserved.as_ref().filter(|_| !plan.keeps_reservation) else {
             return false;
@@ -307,6 +310,7 @@ impl Cluster {
         })
     }
 
+    /// Returns the objects that are indexed under `key`.
     pub(crate) fn find(&self, key: &Index) -> ObjectIter<'_> {
         match self.index.get(key) {
             None => Box::new(std::iter::empty()),
@@ -315,6 +319,7 @@ impl Cluster {
         }
     }
 
+    /// Returns the objects of `resource` whose controller is `owner`.
     pub(crate) fn owned<'a>(
         &'a self,
         resource: Resource,
@@ -398,6 +403,7 @@ impl Cluster {
         pods.filter(|pod| selector.matches(pod.labels()) && self.is_placed(pod))
     }
 
+    /// Returns the pods that match the selector of `object`.
     pub(crate) fn selected_by<'a>(&'a self, object: &'a Object) -> Vec<&'a Object> {
         let Some(selector) = &object.selector else { return Vec::new() };
         let (namespace, matches) = (&object.id.namespace, |pod: &&Object| object.selects(pod));
@@ -495,7 +501,7 @@ impl Cluster {
         }
     }
 
-    /// The keys under which the index has an object, sorted.
+    /// Returns all index keys of an object, sorted.
     fn keys(&self, object: &Object) -> Vec<Index> {
         let (resource, namespace) = (object.id.resource, || Arc::clone(&object.id.namespace));
         let mut keys = Vec::from_iter(self.reserved.get(&object.id).into_iter().flatten().cloned());
@@ -562,6 +568,7 @@ fn siblings_key(pod: &Object, node: &str) -> Option<Index> {
     Some(Index::Siblings(hash((&pod.controller()?.uid, node))))
 }
 
+/// Builds the index key for an object whose selector requires this label.
 fn selecting(object: &Object, (key, value): (&str, &str)) -> Index {
     Index::Selecting(Arc::clone(&object.id.namespace), key.to_owned(), value.to_owned())
 }

@@ -1,4 +1,5 @@
-//! An object's JSON, which may be dropped and parsed again.
+//! Holds an object's JSON. To save memory, the parsed form can be dropped and parsed again on
+//! demand.
 //!
 //! A parsed pod takes six times the memory of its text, and the watch cache holds that text anyway.
 
@@ -20,7 +21,8 @@ const PARSED_MAX: Tunable = Tunable::new(if cfg!(test) { 2 } else { 1024 });
 /// Parses one version of an object. It must return the same value each time.
 pub type Source = Box<dyn Fn() -> Value + Send + Sync>;
 
-/// Identifies one parse of an object, so that an old queue entry cannot drop a newer value.
+/// A unique number that is assigned each time an object is parsed. Cache eviction compares it, so
+/// that a stale entry in `ParsedQueue` does not evict JSON that was parsed later.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ParseId(u64);
 

@@ -15,7 +15,8 @@ use crate::{ReconcilePass, Verb, conditions, time};
 pub const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 pub(crate) const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
-/// How long a new Secret waits for its ServiceAccount. Tools create the two at once, in any order.
+/// How long a new token Secret is kept although its ServiceAccount does not exist. Tools create
+/// both objects at the same time, so the Secret may arrive first.
 const GRACE_SECONDS: i64 = 3;
 
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
@@ -26,8 +27,9 @@ const VALID_SECONDS_MAX: i64 = 365 * 86_400;
 const BACKDATED_SECONDS: i64 = 300;
 /// For a certificate with at least this lifetime, `notAfter` is backdated as well as `notBefore`.
 const LONG_SECONDS: i64 = 8 * 3600;
-/// Kubernetes deletes a request that is older than this. A store that had no signer may still hold
-/// old requests, and signing them would grant access unexpectedly.
+/// CertificateSigningRequests older than this are not signed, because Kubernetes would have deleted
+/// them. They can exist if the server ran without a signer before, and signing them now would grant
+/// access unexpectedly.
 const REQUEST_SECONDS_MAX: i64 = 86_400;
 
 /// A signed token or PEM certificate, or the error from signing it.

@@ -23,8 +23,8 @@ pub(crate) struct CsiAttachments<'a> {
     handles: BTreeSet<&'a str>,
     /// Whether the pod must avoid nodes without the driver.
     needs_driver: bool,
-    /// Whether the pod must also avoid nodes without a CSINode, because another node's CSINode
-    /// lists the driver.
+    /// Whether nodes without a CSINode are also treated as lacking the driver. This applies only
+    /// once some node's CSINode lists the driver.
     needs_csi_node: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Keeps one pod of a DaemonSet on each node that suits it.
+//! The DaemonSet controller, which runs one pod on each eligible node.
 
 use std::collections::BTreeMap;
 
@@ -183,8 +183,9 @@ fn pin_to_node(mut pod: Value, node: &str) -> Value {
     pod
 }
 
-/// The node that a DaemonSet's pod is meant for. A pod that the simulation created counts for that
-/// node even if admission moves it, because a replacement would be moved too.
+/// Returns the node that a DaemonSet pod was created for. For pods that the simulation created, the
+/// node affinity takes precedence over `spec.nodeName`: if a webhook has assigned the pod to
+/// another node, it would do the same to every replacement.
 pub(crate) fn target_node(pod: &Value) -> &str {
     let (spec, labels) = (pod.member("spec"), pod.member("metadata").member("labels"));
     let term = &spec.member("affinity")["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];

@@ -1,5 +1,5 @@
-//! The ResourceClaims and templates that pods wait for. No device is allocated, so only their names
-//! are kept.
+//! Tracks which ResourceClaims and ResourceClaimTemplates exist, because a pod cannot be scheduled
+//! without them. Device allocation is not simulated, so only their names are kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +46,9 @@ impl DeviceClaims {
     }
 }
 
-/// The claims and templates that a pod waits for. Once the status names the claim that was made
-/// from a template, that claim replaces the template.
+/// Returns the ResourceClaims and templates that must exist before a pod can be scheduled. If the
+/// pod's status names a claim generated from a template, that claim is returned instead of the
+/// template.
 pub(crate) fn wanted_by(spec: &Value, status: &Value) -> Box<[(ClaimKind, String)]> {
     let made = status.items("resourceClaimStatuses").iter();
     let made: BTreeMap<_, _> = made.map(|it| (it.text("name"), it)).collect();

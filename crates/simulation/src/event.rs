@@ -37,8 +37,8 @@ impl Event {
             "source": { "component": source }, "reportingComponent": source,
             "firstTimestamp": time::format(now), "lastTimestamp": time::format(now), "count": 1,
         });
-        // Load generators measure latency with `eventTime`. Validation then requires the other two
-        // fields.
+        // Set `eventTime`, because load generators use it to measure scheduling latency. An Event
+        // with `eventTime` is valid only if it also has `action` and `reportingInstance`.
         if *reason == SCHEDULED {
             object.set("eventTime", time::format_micro(now));
             object.set("action", "Binding");

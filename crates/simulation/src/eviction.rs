@@ -1,5 +1,5 @@
-//! Deletes the pods that do not tolerate a `NoExecute` taint of their node, and keeps the condition
-//! `DisruptionTarget`.
+//! Evicts pods that do not tolerate a `NoExecute` taint of their node, and maintains their
+//! `DisruptionTarget` condition.
 
 use api::json::Fields;
 use features::Gate;
@@ -28,9 +28,11 @@ fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
         .then(|| NodeConstraints::of(pod.spec(), cluster.features).tolerated_time(taints))?
 }
 
-/// Evicts a pod when its `tolerationSeconds` are over. They count from when the controller first
-/// sees the taint, so a restart resets them. Only removing the taint or tolerating it without a
-/// limit changes the deadline. Upstream: `processPodOnNode`.
+/// Evicts a pod when its `tolerationSeconds` expire. The timer starts when the controller first
+/// sees the taint, and a server restart resets it. A running timer is never adjusted. It is
+/// cancelled if the taint is removed or tolerated forever, and skipped if a taint is not tolerated
+/// at all.
+/// Upstream: `processPodOnNode`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     if pod.is_deleted {

@@ -1,8 +1,9 @@
-//! Checks that admission kept the fields by which a controller recognizes an object that it
-//! created. Without them, the controller would create objects without end.
+//! Detects when admission mutates a new object so that its controller no longer recognizes it. The
+//! controller would otherwise create replacements forever.
 //!
-//! The fields are the name, the owner and the selected labels. A pod also needs its revision,
-//! restart policy, node, completion index, failure count and Job finalizer.
+//! The checked fields are the name, the owner and the labels that the selector matches. For a pod,
+//! the revision, restart policy, node, completion index, failure count and Job finalizer are
+//! checked too.
 
 use api::json::Fields;
 use serde_json::Value;

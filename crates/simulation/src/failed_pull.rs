@@ -10,8 +10,8 @@ use crate::{Millis, ReconcilePass, conditions, time};
 
 const FAILED: &str = "ErrImagePull";
 const BACKING_OFF: &str = "ImagePullBackOff";
-/// How long `ErrImagePull` lasts, so that tools which poll see it. It is counted from a timestamp
-/// without a fraction, and can be up to a second shorter.
+/// How long a container stays in `ErrImagePull`. It is long enough for polling clients to see the
+/// state. The actual time can be up to a second shorter, because timestamps are rounded down.
 const FAILED_FOR: Millis = 3000;
 
 /// The error message of a failed image pull, worded as containerd words it.

@@ -55,7 +55,7 @@ pub fn is_optional(resource: Resource) -> bool {
 pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
     cluster.drop_oldest_parsed_json();
     let content = source.map(|source| match id.resource {
-        // One pass can read every object of these resources, so they stay parsed.
+        // Keep these resources parsed, because a single reconcile may read all their objects.
         Resource::Node
         | Resource::Claim
         | Resource::Volume

@@ -195,7 +195,8 @@ fn current_state(pass: &mut ReconcilePass<'_>, outcome: PodOutcome) -> State {
     let Some((lasts, next)) = outcome.then else { return outcome.first };
     let pod = pass.object;
     let mut since = &pod.status()["startTime"];
-    // A container that runs and then exits does so again after each restart.
+    // For an outcome such as `ready for 5s then exit 1`, the timer starts again with each container
+    // restart.
     if let (State::Ready | State::Unready, State::Exit(_)) = (outcome.first, next) {
         if restart_time(pod).is_some_and(|time| !pass.has_reached(time)) {
             return next;

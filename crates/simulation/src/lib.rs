@@ -1,9 +1,10 @@
-//! Simulated nodes and workload controllers. No I/O and no clock.
+//! Simulates nodes and workload controllers. This crate does no I/O and never reads the clock.
 //!
-//! A [`Cluster`] holds the objects and says which of them a change affects. Each [`Controller`]
-//! turns one object into a [`Plan`]: writes, and a time to run again. The caller must put a plan's
-//! writes into the cluster before it runs the same controller on that object again. A plan
-//! is bounded, so the rest of a large change is left to the plans that follow it.
+//! A [`Cluster`] holds the objects, and reports which of them must be reconciled after a change. A
+//! [`Controller`] reconciles one object and returns a [`Plan`], which has the writes to send and
+//! the time to run again. The caller must apply the results of these writes to the cluster before
+//! it runs the same controller on that object again. A plan has a size limit, so a large change
+//! takes several plans.
 
 mod address;
 mod affected;
@@ -169,7 +170,8 @@ pub static CONTROLLERS: &[Controller] = controllers! {
 };
 
 impl Controller {
-    /// Decides what to do about one object. `failure` is the rejected write of its last plan.
+    /// Reconciles one object, and returns the writes to send. If the server rejected a write of the
+    /// previous plan, pass that error as `failure`.
     #[must_use]
     pub fn plan(&self, cluster: &Cluster, id: &Id, now: Millis, failure: Option<&Failure>) -> Plan {
         self.plan_with_create_limit(cluster, id, now, failure, None, usize::MAX)
@@ -207,6 +209,7 @@ impl Controller {
         pass.plan
     }
 
+    /// Whether this controller may have work to do on `object`, according to its `conditions`.
     fn concerns(&self, cluster: &Cluster, object: &Object) -> bool {
         self.conditions.iter().all(|holds| holds(cluster, object))
     }

@@ -1,4 +1,4 @@
-//! Makes nodes ready, and removes the pods of deleted ones.
+//! Marks nodes as ready, and deletes the pods of nodes that have been deleted.
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::object::{Object, Resource};
 use crate::{Cluster, Millis, ReconcilePass, Verb, address, conditions, eviction, kubelet, time};
 
-/// The most nodes that a server starts with.
+/// The maximum number of nodes that the server can create at startup.
 pub const NODES_MAX: u32 = 5000;
 
 /// The default pod capacity of a node, used unless its status sets another.
@@ -86,8 +86,9 @@ pub(crate) fn reconcile(pass: &mut ReconcilePass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
     if node.is_ready() {
-        // Remove the taints that kube-controller-manager left, which would evict pods. A taint from
-        // `kubectl taint` has no `timeAdded`, and stays.
+        // Remove the taints that a real kube-controller-manager added while the node was
+        // unavailable, because they would evict pods. Keep taints from `kubectl taint`, which have
+        // no `timeAdded`.
         taints.retain(|it| !(UNAVAILABLE.contains(&it.text("key")) && it.has("timeAdded")));
     }
     let has = |condition| conditions::is_true(node.status(), condition);
@@ -148,8 +149,8 @@ fn lease_spec(pass: &ReconcilePass<'_>) -> Value {
 }
 
 const ORPHANED: &str = "PodGC: node no longer exists";
-/// How long a deleted Node may take to come back before its pods are collected. Kubernetes waits 40
-/// s, which would time out tests written for earlier versions of this server.
+/// How long to wait for a deleted Node to be recreated before its pods are deleted. Kubernetes
+/// waits 40 seconds, but tests written for earlier versions of this server would time out.
 const QUARANTINE: Millis = 3_000;
 
 fn is_failed_as_orphan(pod: &Object) -> bool {

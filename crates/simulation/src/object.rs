@@ -277,6 +277,7 @@ impl Object {
         })
     }
 
+    /// Returns the object's estimated size in the units of `bounds`. An ordinary pod has size 1.
     pub(crate) fn units(&self) -> usize {
         *self.units.get_or_init(|| bounds::units(self.value()))
     }
@@ -316,7 +317,7 @@ pub(crate) fn number(of: &Value, field: &str) -> i64 {
     of.int(field).unwrap_or(0)
 }
 
-/// How many items pass a test.
+/// Counts the items for which `test` returns true.
 pub(crate) fn count<T>(items: impl IntoIterator<Item = T>, test: impl FnMut(T) -> bool) -> i64 {
     items.into_iter().map(test).map(i64::from).sum()
 }
@@ -336,7 +337,8 @@ pub(crate) fn resolve_int_or_percent(value: &Value, total: i64, round: Round) ->
     })
 }
 
-/// FNV-1a, which is the same in every build: names must not change with an upgrade.
+/// Hashes `text` with FNV-1a. The result is the same in every build, so names that are derived from
+/// it do not change when the server is upgraded.
 pub(crate) fn hash(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }

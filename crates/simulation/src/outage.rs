@@ -7,8 +7,9 @@ use serde_json::Value;
 use crate::object::{Object, Resource};
 use crate::{Cluster, ReconcilePass, conditions};
 
-/// The reason in the Ready condition of a pod whose node is down. Kubernetes uses it only in the
-/// event. Here it distinguishes our condition from a condition written by a test, which must stay.
+/// The `reason` of the `Ready=False` condition on a pod whose node is down. Kubernetes sets no
+/// reason there. The simulation does, so that it can later revert its own condition without
+/// touching a condition that a test has written.
 const REASON: &str = "NodeNotReady";
 
 /// Whether a node reports that it is not ready. A node without a Ready condition does not count:

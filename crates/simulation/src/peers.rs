@@ -23,8 +23,8 @@ struct SpreadConstraint {
     /// kube-scheduler.
     pods: Option<Selector>,
     key: String,
-    /// A domain accepts this pod only if it has at most this many more pods than the emptiest
-    /// domain.
+    /// The pod may be scheduled to a domain only if that domain's pod count exceeds the lowest
+    /// count by at most this number.
     lead_max: usize,
     domains_min: usize,
     honors_affinity: bool,
@@ -105,12 +105,12 @@ impl AffinityAndSpreadRules {
 /// `PodTopologySpread` and `InterPodAffinity`.
 #[derive(Default)]
 pub(crate) struct AffinityAndSpreadFilter<'a> {
-    /// For each constraint: its topology key, its pod counts, and the most pods that a domain may
-    /// have before this pod joins it.
+    /// One entry per spread constraint: the topology key, the pod count of each domain, and the
+    /// highest count at which a domain still accepts this pod.
     spreads: Vec<(&'a str, Arc<PodsPerDomain>, usize)>,
     affinity: Vec<(&'a str, Arc<PodsPerDomain>)>,
-    /// Whether this is the first pod of a group with affinity to itself, which may go to any
-    /// domain.
+    /// Whether the pod matches its own affinity terms and no scheduled pod does. It may then go to
+    /// any domain, since otherwise the first pod of such a workload could never be scheduled.
     is_first: bool,
 }
 

@@ -64,8 +64,9 @@ impl<'a> NodeConstraints<'a> {
         fields.required_values().next().map(|(_, name)| name)
     }
 
-    /// Whether the pod tolerates the node's taints with these effects. `tolerationSeconds: 0` does
-    /// not count, or each evicted pod's replacement would return to the node.
+    /// Whether the pod tolerates all of the node's taints that have one of `effects`. A toleration
+    /// with `tolerationSeconds: 0` is ignored. Otherwise the pod would be evicted immediately, and
+    /// its replacement would be scheduled to the same node.
     pub(crate) fn tolerates_node_taints(&self, node: &Object, effects: &[&str]) -> bool {
         let mut taints = node.spec().items("taints").iter();
         taints.all(|taint| {
@@ -77,7 +78,8 @@ impl<'a> NodeConstraints<'a> {
         self.tolerations.first(key, effect, value).is_some()
     }
 
-    /// How long the pod tolerates all these taints; `None` if without a limit.
+    /// Returns how long the pod tolerates all of these taints, or `None` if it tolerates them
+    /// forever.
     /// Upstream: `getMinTolerationTime`.
     pub(crate) fn tolerated_time<'t>(
         &self,
@@ -132,7 +134,8 @@ fn requirement(expression: &Value) -> Requirement {
     requirement
 }
 
-/// A pod's host addresses by port and protocol. The empty address means all addresses.
+/// The host ports that a pod uses. Maps each port and protocol to its `hostIP` values, where an
+/// empty string means all addresses.
 #[derive(Debug, Default, Hash)]
 pub(crate) struct HostPorts(BTreeMap<(i64, String), BTreeSet<String>>);
 

@@ -36,7 +36,8 @@ pub struct Plan {
     pub(crate) notes: Vec<Event>,
     /// Normal events that describe a lasting state. Like the warnings, every plan repeats them.
     pub(crate) reports: Vec<Event>,
-    /// Whether events are left out because there are many pods.
+    /// Whether routine pod events were skipped because the cluster or the workload has too many
+    /// pods.
     pub(crate) omits_events: bool,
     /// Overrides the default event for a rejected write. The server's error message is appended to
     /// it.
@@ -208,7 +209,8 @@ impl<'a> ReconcilePass<'a> {
         }
     }
 
-    /// Whether routine steps of a pod get events. If not, sets the plan's `omits_events`.
+    /// Whether routine pod events such as `Started` should be recorded. If not, also sets the
+    /// plan's `omits_events`.
     pub(crate) fn allows_pod_events(&mut self, has_many_siblings: bool) -> bool {
         let is_large = has_many_siblings || self.cluster.pod_count() > bounds::PODS_WITH_EVENTS_MAX;
         self.plan.omits_events = is_large && !self.cluster.has_all_pod_events;
@@ -219,7 +221,8 @@ impl<'a> ReconcilePass<'a> {
         self.plan.notes.push(Event { is_warning: false, reason, message });
     }
 
-    /// A Normal event that is recorded once, whether or not anything is written.
+    /// Records a Normal event even if the plan has no writes. Repeating it does not increase its
+    /// `count`.
     pub(crate) fn event_once(&mut self, reason: &'static str, message: impl Into<String>) {
         self.plan.reports.push(Event { is_warning: false, reason, message: message.into() });
     }
@@ -241,7 +244,8 @@ impl<'a> ReconcilePass<'a> {
     }
 }
 
-/// Compares as the server would after storing: an absent field equals 0 and an empty list or map.
+/// Whether two values would be equal once the server has stored them. A missing field is treated as
+/// equal to 0, an empty list or an empty map.
 pub(crate) fn is_same(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Object(own), Value::Object(other)) => {

@@ -1,7 +1,8 @@
-//! What becomes of a volume whose claim is gone.
+//! Applies a PersistentVolume's reclaim policy after its claim has been deleted.
 //!
-//! Under the policy `Delete`, a provisioned volume or a `hostPath` below `/tmp/` is deleted. Any
-//! other CSI volume stays `Released`, and the rest fail with the event `VolumeFailedDelete`.
+//! With the policy `Delete`, provisioned volumes and `hostPath` volumes under `/tmp/` are deleted.
+//! Other CSI volumes stay `Released`. All remaining volumes become `Failed`, and get a
+//! `VolumeFailedDelete` event.
 
 use api::json::Fields;
 

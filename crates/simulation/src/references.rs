@@ -1,4 +1,5 @@
-//! The objects that the scheduler and the provisioner look up, and on which no controller runs.
+//! Caches objects such as CSINodes and PodGroups, which the scheduler and the provisioner read but
+//! no controller reconciles.
 
 use std::collections::BTreeMap;
 

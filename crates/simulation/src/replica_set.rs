@@ -1,4 +1,4 @@
-//! Keeps the number of pods of a ReplicaSet or a ReplicationController.
+//! Creates and deletes pods until a ReplicaSet or ReplicationController has its desired replicas.
 
 use api::json::Fields;
 use serde_json::json;
@@ -56,7 +56,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         pods.len() != wanted && matches!(failure.verb, Verb::Create | Verb::Delete)
     }) {
         None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
-        // Keep the first message. Each attempt names another pod, which would rewrite the status.
+        // Keep the first error message. Each retry's error has a different generated pod name, so
+        // updating the message would cause a status write per retry.
         Some(_) if conditions::is_true(&status, REPLICA_FAILURE) => {}
         Some(failure) => {
             let condition =

@@ -12,8 +12,8 @@ use crate::object::Object;
 use crate::placement::REQUIRED;
 use crate::term::AffinityTerm;
 
-/// For this many candidate nodes, anti-affinity is checked against the pods on the node. After
-/// that, it is cheaper to find all conflicting pods in the cluster at once.
+/// How many candidate nodes are checked for anti-affinity one by one, by looking at each node's
+/// pods. For more nodes, it is cheaper to find all conflicting pods in the cluster once.
 const NODES_CHECKED_MAX: Tunable = Tunable::new(16).at_least(0);
 
 /// The terms of a pod's required anti-affinity.
@@ -50,7 +50,8 @@ impl<'a> AntiAffinityFilter<'a> {
         Self { cluster, pod, domains: domains.collect(), nodes_checked: Cell::new(0) }
     }
 
-    /// Whether any pod has anti-affinity, so that this pod's namespace and labels matter.
+    /// Whether this pod or any scheduled pod has required anti-affinity. Only then does the
+    /// filter's result depend on this pod's namespace and labels.
     pub(crate) fn has_any_terms(&self) -> bool {
         !self.domains.is_empty()
     }
@@ -79,6 +80,7 @@ impl<'a> AntiAffinityFilter<'a> {
         })
     }
 
+    /// Whether `pod` has an anti-affinity term with the topology key `key` that matches `other`.
     fn repels(&self, pod: &Object, other: &Object, key: &str) -> bool {
         terms(pod, key).any(|term| term.matches(self.cluster, other))
     }

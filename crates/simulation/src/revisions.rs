@@ -17,9 +17,10 @@ pub(crate) struct RevisionHistory<'a> {
 }
 
 impl<'a> RevisionHistory<'a> {
-    /// The owner's revisions, or `None` if the latest must be written first. A new revision gets
-    /// its hash in the label `hash_label`. Upstream: `getStatefulSetRevisions` and
-    /// `constructHistory`.
+    /// Returns the ControllerRevisions of the reconciled object. Returns `None` if a revision must
+    /// be created or updated first. `hash_label` is the label in which a new revision stores its
+    /// hash.
+    /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
     pub(crate) fn of(pass: &mut ReconcilePass<'a>, hash_label: &str) -> Option<Self> {
         let (owner, mut old) = (pass.object, pass.claim_children(Resource::Revision, |_| true)?);
         old.sort_by_key(|revision| number(revision.value(), "revision"));
@@ -77,8 +78,8 @@ pub(crate) fn of_pod(pod: &Object) -> &str {
     pod.labels().text(POD_LABEL)
 }
 
-/// The outdated pods that a rolling update replaces now: all that are unavailable, and the first
-/// `spare` of the others.
+/// Selects the outdated pods that a rolling update may replace now. It returns all unavailable
+/// pods, plus at most `spare` available pods.
 pub(crate) fn next_to_replace<'a>(
     pass: &mut ReconcilePass<'_>,
     mut outdated: Vec<&'a Object>,

@@ -44,7 +44,7 @@ const SHELL_RULES: &[(&str, &[&str])] = &[
     ("ready", &["sleep #", "sleep #d"]),
     ("exit #", &["* exit #"]),
     ("exit 1", &["*sh -c false", "*sh -c /bin/false", "*&& false"]),
-    // Any other loop may end before its first sleep.
+    // Do not guess for other loops that contain `sleep`, because they may exit before they sleep.
     (DEFAULT, &["* do *sleep # *done*"]),
     (
         "ready for #s then default",
@@ -110,7 +110,8 @@ impl FromStr for Rule {
         let words = outcome.split(' ').map(|word| if word == DEFAULT { "ready" } else { word });
         Vec::from_iter(words).join(" ").replace('#', "1").parse::<PodOutcome>()?;
         let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
-        // Without a glob, the whole text is one label selector, in which `and` may be a value.
+        // Split at `and` only if there is a glob condition (`~`). Otherwise the text is a single
+        // label selector, in which `and` could be a label value.
         let most = if conditions.contains('~') { usize::MAX } else { 1 };
         for condition in conditions.splitn(most, " and ") {
             let Some((subject, glob)) = condition.split_once('~') else {

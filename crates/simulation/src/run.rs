@@ -20,9 +20,9 @@ use crate::{
 };
 
 const RETRY_MAX: Millis = 10_000;
-/// After this many *strays*, an owner creates no more objects. A stray is an object that admission
-/// mutated so that its owner does not recognize it, which can happen even after a successful dry
-/// run.
+/// A controller stops creating objects for an owner after this many *strays*. A stray is a created
+/// object that admission has mutated so that its owner does not recognize it. A dry run cannot rule
+/// this out, because admission may treat the real request differently.
 pub(crate) const STRAYS_MAX: usize = 5;
 /// How many times in a row an update is repeated if something keeps undoing it.
 const REPEATS_MAX: usize = 10;
@@ -39,8 +39,8 @@ pub struct Memory {
     /// How many runs in a row have failed, and the last rejection.
     failures: i64,
     failure: Option<Failure>,
-    /// How many created objects their owner did not recognize. After the first, a dry run precedes
-    /// each create.
+    /// How many created objects admission has made unrecognizable to their owner. Once this is
+    /// above zero, each create is tried as a dry run first.
     strays: usize,
     /// The state of the create rate limiter: the time at which the full burst is available again.
     paid_at: Millis,
@@ -108,8 +108,8 @@ pub enum Refusal {
 pub struct Recorded {
     /// The Event.
     pub object: Value,
-    /// Whether a repetition raises the Event's count. Only events about writes are counted, because
-    /// every plan repeats the others.
+    /// Whether recording this Event again increments its `count`. This is true only for events
+    /// about writes, because the other events are emitted again by every reconcile.
     pub is_counted: bool,
 }
 
@@ -118,7 +118,7 @@ pub struct Recorded {
 pub struct Run {
     /// The plan being executed. Its `writes` and `warnings` have been moved out, and are empty.
     pub plan: Plan,
-    /// The events to record after the writes, besides the plan's reports.
+    /// The events to record after the writes, in addition to the plan's `state_events`.
     pub(crate) events: Vec<Event>,
     source: &'static str,
     /// The node's name, if the controller is a kubelet.
@@ -131,11 +131,12 @@ pub struct Run {
     creator: Option<CreatingOwner>,
     has_written: bool,
     has_failed: bool,
-    /// Whether the pod's last binding was rejected and now no node fits, perhaps only because of
-    /// other pods' reservations. This counts as a failure, so that the back-off continues.
-    /// Otherwise such pods would keep retrying one after another without a pause.
+    /// Whether the server rejected the pod's last binding, and this time no node fits. The cause
+    /// may be other pods' temporary reservations, so the run is treated as failed and the back-off
+    /// continues. Otherwise such pods would trigger each other's retries in a busy loop.
     is_blocked: bool,
-    /// Whether an update is left out, because it was undone again and again.
+    /// Whether an update was skipped because something else has reverted it too many times in a
+    /// row.
     pub is_undone: bool,
 }
 
@@ -152,7 +153,8 @@ impl Run {
         let object = cluster.object(id);
         let subject = object.map(|it| (it.uid().to_owned(), it.generation())).unwrap_or_default();
         if memory.subject != subject {
-            // Keep the rejection, so that the condition which reports it stays too.
+            // Reset the counters, but keep the last error if this is still the same object.
+            // Otherwise the condition that reports the error would be removed.
             let Memory { failure, deadline, .. } =
                 if memory.subject.0 == subject.0 { memory } else { Memory::default() };
             memory = Memory { subject, failure, deadline, ..Memory::default() };
@@ -260,7 +262,8 @@ impl Run {
         self.host.as_deref()
     }
 
-    /// The most events that the run can record, including one for a rejection.
+    /// Returns an upper bound on the number of events that this run records, including a possible
+    /// warning about a rejected write.
     #[must_use]
     pub fn events_max(&self) -> usize {
         let of_writes = self.steps.iter().filter(|step| step.write.event.is_some()).count();
@@ -321,7 +324,8 @@ impl Run {
         }
     }
 
-    /// Records the response to a request. The returned object is read only for a create.
+    /// Records the server's response to a request. The object in `response` is used only if the
+    /// request was a create.
     pub fn record(&mut self, step: Step, response: Result<Value, Refusal>, now: Millis) {
         let Step { write: Write { verb, resource, event, .. }, is_dry_run, mut name, .. } = step;
         let written = match response {
@@ -400,8 +404,8 @@ impl Run {
             Some(now + backoff(memory.failures).min(RETRY_MAX))
         } else {
             (memory.failures, memory.failure) = (0, None);
-            // Run again after a create: an object that is deleted before the cluster has seen it
-            // triggers no run.
+            // Always reconcile again after a create. If the new object is deleted before it reaches
+            // the cache, no change notification would requeue its owner.
             (has_written && (plan.is_full || creator.is_some())).then_some(now)
         };
         (memory.matters(now).then_some(memory), again.into_iter().chain(plan.wake).min())

@@ -28,8 +28,8 @@ const SHORTAGES_MAX: usize = 10;
 /// If a pod requires a label that at most this many nodes have, only those nodes are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
 
-/// Once a node fits, the search for a better one ends after this many nodes. kube-scheduler also
-/// takes a sample.
+/// The scheduler stops looking for a better node once it has found a feasible node and tried this
+/// many. kube-scheduler also scores only a sample of the nodes.
 const COMPARED_MAX: usize = 100;
 
 /// Whether the scheduler should try this pod now. A pod that waits for a ResourceClaim or its
@@ -185,12 +185,13 @@ fn choose_node<'a>(
     let mut evicting = None;
     let mut best: Option<(&Object, usize)> = None;
     let others = others.map(|node| (node, cluster.siblings_on(node.name(), pod)));
-    // Prefer the node that a claim has selected, however many sibling pods it has.
+    // Try the node in a claim's `selected-node` annotation first, and prefer it even if it already
+    // runs pods of the same controller.
     let candidates = selected.map(|node| (node, 0)).into_iter().chain(others);
     for (tried, (node, siblings)) in candidates.enumerate() {
         let is_better = best.is_none_or(|(_, fewest)| siblings < fewest);
-        // Test affinity and spread first. That is cheapest, and the nodes that fail it stay the
-        // emptiest, so every pod tries them.
+        // Check pod affinity and topology spread first. This is the cheapest check, and it fails
+        // often: the nodes that it rejects stay empty, so every pod tries them first.
         if is_better
             && peers.unschedulable_reason(node).is_none()
             && unschedulable_reasons(node).is_empty()
@@ -230,8 +231,8 @@ fn shortlist_nodes<'a>(
     Some(nodes)
 }
 
-/// The nodes whose labels, taints and size suit a pod, emptiest first. The others are added to
-/// `unsuitable`.
+/// Returns the nodes whose labels, taints and allocatable resources permit this pod, ordered by pod
+/// count, lowest first. Caches the rejected nodes in `unsuitable`.
 fn suitable_nodes<'a>(
     cluster: &'a Cluster,
     pod: &Object,

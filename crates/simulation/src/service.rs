@@ -89,7 +89,7 @@ fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a 
 /// The desired content of one EndpointSlice.
 #[derive(Default)]
 struct DesiredSlice<'a> {
-    /// The slice that has some of these pods already.
+    /// The existing EndpointSlice to update, if any.
     slice: Option<&'a Object>,
     numbers: Option<&'a NamedPortNumbers<'a>>,
     pods: Vec<&'a Object>,
@@ -251,6 +251,7 @@ fn families(service: &Object) -> Vec<&str> {
     if given.is_empty() { vec!["IPv4"] } else { given }
 }
 
+/// Returns the Service's selected pods that have an address in `family` and have not terminated.
 fn backends<'a>(pass: &ReconcilePass<'a>, family: &str) -> Vec<&'a Object> {
     let selected = pass.cluster.selected_by(pass.object).into_iter();
     selected.filter(|pod| !pod.has_ended && address::in_family(pod, family).is_some()).collect()

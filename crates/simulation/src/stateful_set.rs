@@ -256,6 +256,7 @@ impl StatefulSetPods<'_> {
         })
     }
 
+    /// Whether the claim retention policy is `Delete` for `when` (`whenDeleted` or `whenScaled`).
     fn deletes_claims(&self, when: &str) -> bool {
         self.set.spec()["persistentVolumeClaimRetentionPolicy"][when] == "Delete"
     }

@@ -1,6 +1,6 @@
-//! The fields that controllers read from many objects in one pass. They stay in memory when an
-//! object's JSON is dropped, so a pass over the pods of an owner, a Service or a node parses none
-//! of them.
+//! Caches the fields that controllers read from many objects in one reconcile. These fields stay in
+//! memory when an object's parsed JSON is dropped, so looping over the pods of a workload, a
+//! Service or a node needs no JSON parsing.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;

@@ -6,7 +6,8 @@ use serde_json::Value;
 /// A duration, or a time since the Unix epoch, in milliseconds.
 pub type Millis = i64;
 
-/// The wait after this many failures: 10 ms, doubled each time, up to five minutes.
+/// Returns the retry delay after this many failures. It starts at 10 ms and doubles with each
+/// failure, up to five minutes.
 #[must_use]
 pub fn backoff(failures: i64) -> Millis {
     (5 << failures.clamp(1, 20)).min(300_000)

@@ -76,7 +76,7 @@ fn croner_pattern([minutes, hours, days, months, weekdays]: [CronField; 5]) -> O
         return None;
     }
     let [days, weekdays] = [by_date, by_weekday].map(|it| it.unwrap_or_else(|| "*".to_owned()));
-    // A step in the seconds makes `croner` treat daylight saving time as Kubernetes does: a skipped
-    // time has no run, and a repeated time has two.
+    // Write the seconds as `*/60` instead of `0`. `croner` then handles daylight saving time as
+    // Kubernetes does: a job does not run in a skipped hour, and runs twice in a repeated hour.
     Some(format!("*/60 {} {} {days} {} {weekdays}", list(minutes)?, list(hours)?, list(months)?))
 }

@@ -1,4 +1,4 @@
-//! Finds a pod's first toleration of a taint, without comparing each toleration with each taint.
+//! Indexes a pod's tolerations, so that the first match for a taint is found without a linear scan.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Caches the scheduler's results for pods with the same requirements.
 //!
-//! Unsuitable nodes stay the emptiest and are tried first, so without the cache every pod would be
-//! compared with all of them.
+//! The scheduler tries the nodes with the fewest pods first, and nodes that reject a workload stay
+//! empty. Without this cache, each of its pods would be checked against all of those nodes again.
 
 use std::collections::BTreeMap;
 
@@ -53,8 +53,8 @@ impl RequirementHashes {
         })
     }
 
-    /// Combines the hashes into one key. Pods without claims that have the same key fit the same
-    /// nodes.
+    /// Combines the hashes into one cache key. Two pods with the same key fit the same nodes,
+    /// unless they use PersistentVolumeClaims.
     pub(crate) fn all(self, repelled: &AntiAffinityFilter<'_>) -> u64 {
         hash((
             self.of_node,
@@ -75,7 +75,8 @@ pub(crate) struct SchedulerCache {
 }
 
 impl SchedulerCache {
-    /// The nodes whose labels, taints or size are known to rule out a pod with these demands.
+    /// Returns the cached set of nodes that cannot run a pod because of their labels, taints or
+    /// allocatable resources. `demands` is the hash of the pod's node requirements.
     pub(crate) fn unsuitable(&mut self, demands: u64) -> &mut SlotSet {
         if self.unsuitable.len() > DEMANDS_MAX.get() {
             self.unsuitable.clear();

@@ -54,8 +54,8 @@ pub(crate) fn is_bound(claim: &Object) -> bool {
     claim.status().text("phase") == "Bound"
 }
 
-/// Whether a claim will be bound once its pod has a node. A claim that names a missing volume will
-/// not.
+/// Whether this is a `WaitForFirstConsumer` claim that can be bound once its pod is scheduled.
+/// Returns false if `spec.volumeName` refers to a missing or unusable volume.
 pub(crate) fn binds_after_scheduling(cluster: &Cluster, claim: &Object) -> bool {
     waits_for_consumer(cluster, claim)
         && (!claim.spec().has("volumeName") || own_volume(cluster, claim).is_some())
@@ -66,7 +66,8 @@ fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
         .is_some_and(|class| class.value()["volumeBindingMode"] == "WaitForFirstConsumer")
 }
 
-/// Whether a claim has a volume that this node can reach, or will get one.
+/// Whether a pod on `node` can mount this claim, with either its current volume or a volume that it
+/// can still get.
 pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> bool {
     match own_volume(cluster, claim) {
         Some(volume) => is_reachable(volume, node),
@@ -79,8 +80,8 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
             };
             let selected = claim.annotation(SELECTED_NODE);
             let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
-            // Keep the selected node while it can serve the claim, or pods for different nodes
-            // would keep changing it.
+            // Do not change the claim's selected node while that node is usable. Otherwise pods
+            // that need different nodes would keep overwriting the annotation.
             match selected.filter(|selected| can_serve(selected)) {
                 Some(selected) => selected.id == node.id,
                 None => can_serve(node),
@@ -115,8 +116,8 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
         return;
     }
     if let Some(volume) = own_volume(cluster, claim) {
-        // A volume of another attributes class is not chosen, even if it was provisioned for this
-        // claim.
+        // Unless the claim sets `volumeName`, bind only if the VolumeAttributesClass matches. This
+        // applies even to a volume that was provisioned for this claim.
         if claim.spec().has("volumeName") || attributes_class(volume) == attributes_class(claim) {
             bind_to(pass, volume);
         }
@@ -277,7 +278,8 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     {
         return;
     }
-    // In its event source, a real provisioner has its pod's name where this has `simulated`.
+    // A real provisioner appends its pod's name to the event source. There is no pod here, so
+    // append `simulated`.
     pass.plan.source = Some(format!("{named}_simulated"));
     let selected = claim.annotation(SELECTED_NODE).filter(|_| named == local_path::PROVISIONER);
     if selected.is_some() && spec["volumeMode"] == "Block" {
@@ -353,7 +355,8 @@ fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option
     })
 }
 
-/// The volume that the claim names or that names the claim, if the two can be bound.
+/// Returns the volume that is bound or pre-bound to this claim, through the claim's `volumeName` or
+/// the volume's `claimRef`. Returns `None` if there is none, or the two are incompatible.
 pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
         "" => match claim_of(volume) {

@@ -1,8 +1,9 @@
-//! The scheduler's queue: the order in which pending pods are retried, and how often their
-//! `Unschedulable` message is updated.
+//! The scheduler's queue. It decides the order in which pending pods are retried, and how often
+//! their `Unschedulable` message is updated.
 //!
-//! If a node lacks resources and also fails a volume, spread or pod affinity rule, the message
-//! names that rule. kube-scheduler names the resources.
+//! The message differs from kube-scheduler's in one case. If a node has insufficient resources and
+//! also fails a volume, topology spread or pod affinity check, the simulation reports that check,
+//! while kube-scheduler reports the resources.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,10 +20,10 @@ use crate::{Id, Millis, ReconcilePass, conditions, scheduler, time};
 /// kube-scheduler's shortest and longest back-off.
 const BACKOFF_MIN: Millis = 1000;
 const BACKOFF_MAX: Millis = 10_000;
-/// The minimum back-off per unscheduled pod in the cluster. It bounds the total rate of status
-/// writes.
+/// A pod's back-off is at least this value times the number of unscheduled pods, up to `WAIT_MAX`.
+/// This limits the total rate of status writes.
 const BACKOFF_PER_POD: Millis = 50;
-/// After this long, kube-scheduler tries any pod again.
+/// The upper limit on the back-off. kube-scheduler also retries every pending pod after this time.
 const WAIT_MAX: Millis = 300_000;
 
 /// One scheduling attempt for each unscheduled pod, in order of priority and then of age.
@@ -68,7 +69,7 @@ impl Round {
         self.pods.pop()
     }
 
-    /// Reserves a node for the pod, if one suits it.
+    /// Tries to find a feasible node for the pod, and reserves it.
     pub fn offer(&mut self, cluster: &mut Cluster, id: &Id) -> Offer {
         cluster.drop_oldest_parsed_json();
         // Do not check the PodGroup again. It had enough pods when the round began, but its first
@@ -121,8 +122,8 @@ pub(crate) fn report_unschedulable(pass: &mut ReconcilePass<'_>, message: String
     pass.plan.deadline = Some(pass.now);
 }
 
-/// The next back-off. It is as long as the pod has already `waited`, within limits, so it doubles
-/// each time.
+/// Returns the next back-off. It equals the time that the pod has already `waited`, so it doubles
+/// with each retry. It is clamped to the limits above, and grows with the number of pending pods.
 fn backoff(cluster: &Cluster, waited: Millis) -> Millis {
     let shared =
         Millis::try_from(cluster.pod_count_on("")).map_or(WAIT_MAX, |it| it * BACKOFF_PER_POD);

@@ -1,4 +1,4 @@
-//! Keeps a pod in the zones and regions that the labels of its volumes name.
+//! Restricts a pod to nodes that match the zone and region labels of its volumes.
 
 use api::json::Fields;
 
@@ -7,7 +7,7 @@ use crate::labels::TextMap;
 use crate::object::{Object, Resource};
 use crate::volume;
 
-/// Each label, and its deprecated form.
+/// The zone and region label keys, each paired with its deprecated equivalent.
 const LABELS: [[&str; 2]; 2] = [
     ["topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"],
     ["topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region"],

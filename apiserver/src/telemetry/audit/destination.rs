@@ -22,7 +22,7 @@ pub(super) trait AuditOutput: Send {
     fn write(&mut self, line: &str) -> io::Result<()>;
 }
 
-/// A log that cannot be opened.
+/// The error returned when the audit log cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("--audit-log-path {}: {source}", path.display())]
 pub(super) struct OpenAuditLogError {
@@ -46,8 +46,9 @@ impl AuditOutput for File {
     }
 }
 
-/// A named pipe that had no reader when the server started. The first event waits for a reader. If
-/// the start waited instead, no signal could end it.
+/// A named pipe that had no reader at startup. Opening a pipe blocks until there is a reader, so it
+/// is opened when the first event is written. If startup blocked instead, the server would not
+/// react to a shutdown signal.
 struct PipeWithoutReader {
     path: PathBuf,
     file: Option<File>,
@@ -77,8 +78,8 @@ pub(super) fn open(
         LogPath::File(path) => path,
     };
     let failed = |source| OpenAuditLogError { path: path.clone(), source };
-    // This handle stays open until the pipe is opened again, so that the reader sees no end of
-    // file.
+    // Check whether the pipe has a reader. Keep this handle open until `file` below has opened the
+    // pipe again, because the reader would otherwise see EOF in between.
     let pipe = if os::is_pipe(path) { Some(os::open_pipe(path).map_err(failed)?) } else { None };
     if let Some(None) = pipe {
         tracing::warn!("--audit-log-path {} has no reader; events wait for one", path.display());

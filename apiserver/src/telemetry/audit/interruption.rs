@@ -1,8 +1,9 @@
-//! What the audit log records of a request whose deadline passed or whose client left.
+//! Decides which status the audit log records for a request that timed out or whose client
+//! disconnected.
 //!
-//! In kube-apiserver the step that was waiting fails, and its error is logged although the client
-//! never gets it. Here the request's future is simply dropped, so each step is recorded in the
-//! audit context before it begins to wait.
+//! In kube-apiserver, the step in progress (such as authentication) returns an error, which is
+//! logged although the client never receives it. Here the request's future is just dropped. To log
+//! the same error, each step registers itself in the audit context before it awaits anything.
 
 use api::status::Status;
 

@@ -13,7 +13,8 @@ use crate::telemetry::metrics::AuditMetrics;
 
 pub(super) struct LogBackend {
     encoding: AuditEncoding,
-    /// `None` while a blocking thread has the file, and after a panic there.
+    /// The writer. It is `None` while it is moved to a blocking task, and stays `None` if that task
+    /// panics.
     lines: Option<AuditLineWriter>,
 }
 

@@ -4,10 +4,11 @@
 //! [`Trail`] emits its events however the request ends, and `AuditSink` is the bounded queue of one
 //! backend.
 //!
-//! As in kube-apiserver, a request that times out or loses its client is logged with the error of
-//! the step that it waited for: 401 for a token, 403 for impersonation, 429 for a seat, 500 for an
-//! authorization webhook or the body of a client that left, 503 for an aggregated server, and 200
-//! for the start of a watch. Anything else is a 504, and such a write may still have been stored.
+//! If a request times out or its client disconnects, the logged status code depends on the step in
+//! progress, as in kube-apiserver. It is 401 during token authentication, 403 during impersonation,
+//! and 429 in an APF queue. It is 500 during an authorization webhook call, or if the client
+//! disconnects while sending the body. It is 503 while waiting for an aggregated server, and 200
+//! while a watch is starting. Any other step logs 504, and a write may still have succeeded then.
 
 mod destination;
 mod encoding;
@@ -93,6 +94,7 @@ impl Audit {
         Self::open_with(flags, None, Features::default(), metrics, clock)
     }
 
+    /// Like `open`, but also starts the webhook backend if `webhook` is given.
     pub(crate) fn open_with(
         flags: &AuditFlags,
         webhook: Option<&AuditWebhookFlags>,
@@ -101,8 +103,8 @@ impl Audit {
         clock: Arc<dyn Clock>,
     ) -> Result<Option<Arc<Self>>, String> {
         let policy = flags.policy_file.as_deref().map(policy_file::read).transpose()?;
-        // The webhook comes first, so that a request holds no slot in the log's queue while it
-        // waits for one in the webhook's.
+        // Requests reserve queue slots in the order of `sinks`. Put the webhook first, so that a
+        // request that waits for a slow webhook does not hold a slot in the log's queue.
         let mut sinks = Vec::new();
         if let Some(flags) = webhook {
             let closing = CancellationToken::new();
@@ -153,8 +155,8 @@ impl Audit {
         self.apply_policy(request, None, AuditStages::Refused);
     }
 
-    /// Returns a guard to hold while authentication waits, so that the request has an event even if
-    /// it ends there.
+    /// Returns a guard to hold during authentication. If the request is cancelled before its user
+    /// is known, the guard ensures that it is still audited.
     pub(crate) fn unidentified<'a>(
         &'a self,
         request: AuditedRequest<'a>,
@@ -210,7 +212,7 @@ pub(crate) struct UnidentifiedRequestGuard<'a> {
 }
 
 impl UnidentifiedRequestGuard<'_> {
-    /// Disarms the guard: authentication has come to a result.
+    /// Disarms the guard. Call this when authentication has finished.
     pub(crate) fn end(mut self) {
         self.request = None;
     }
@@ -237,7 +239,7 @@ fn header_text_lossy(headers: &HeaderMap, name: &HeaderName) -> String {
     String::from_utf8_lossy(value).into_owned()
 }
 
-/// The audit context of an ordinary request that is logged at `level`.
+/// Creates an audit context for tests, for a non-streaming request that is logged at `level`.
 #[cfg(test)]
 pub(crate) fn begun_at(level: Level) -> Notes {
     notes::tests::begun(level, AuditStages::Usual { streams: false })

@@ -18,8 +18,9 @@ use super::interruption::{AwaitedStep, InterruptionResult};
 use super::parts::{Part, Parts};
 use codec::json;
 
-/// The audit annotation for the authorizer's reason, and its value if the authorizer failed.
+/// The key of the audit annotation that holds the reason for the authorization decision.
 pub(crate) const REASON: &str = "authorization.k8s.io/reason";
+/// The value of the `REASON` annotation if the authorizer returned an error.
 pub(crate) const REASON_OF_FAILURE: &str = "internal error";
 
 /// The audit context of one request.
@@ -77,8 +78,8 @@ impl Notes {
         }
     }
 
-    /// Starts auditing under the policy's decision. Without this call, or at level `None`, there
-    /// are no events.
+    /// Starts auditing the request as the audit policy has decided. No events are emitted if this
+    /// is never called, or if the level is `None`.
     pub(super) fn begin(
         &self,
         plan: Plan,
@@ -94,6 +95,7 @@ impl Notes {
         let _first = self.begun.set(FixedAuditData { plan, course, facts: Arc::new(facts) });
     }
 
+    /// Returns the data that `begin` has set, or `None` if the request is not being audited.
     pub(super) fn begun(&self) -> Option<&FixedAuditData> {
         self.begun.get()
     }
@@ -117,7 +119,8 @@ impl Notes {
         }
     }
 
-    /// Records the impersonated user, and the verb of constrained impersonation that allowed it.
+    /// Records the impersonated user. With constrained impersonation, `constraint` is the
+    /// authorization verb that allowed it.
     pub fn impersonate(&self, user: &Arc<User>, constraint: Option<&'static str>) {
         self.noted.lock().impersonated = Some((Arc::clone(user), constraint));
     }
@@ -133,7 +136,7 @@ impl Notes {
         self.note_request(body);
     }
 
-    /// Records a request body that is not a named object.
+    /// Records the request body. Unlike `note_object`, it does not update `objectRef`.
     pub fn note_request(&self, body: impl FnOnce() -> Value) {
         self.note_request_text(|| json::to_vec(&body()).into());
     }
@@ -146,8 +149,8 @@ impl Notes {
         }
     }
 
-    /// Records the response body in JSON, for a response that is not a JSON
-    /// [`crate::serving::response::HandlerReply`].
+    /// Records the response body as JSON text. This is needed only if the response is not a
+    /// [`crate::serving::response::HandlerReply`] in JSON.
     pub fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::RequestResponse) {
             let text = text();
@@ -211,8 +214,8 @@ impl Notes {
         true
     }
 
-    /// The handle through which the registry reports a write's waits and annotations to this
-    /// request.
+    /// Returns a handle that the registry uses during a write to add webhook and storage latencies
+    /// and annotations to this audit context.
     pub(crate) fn context(self: &Arc<Self>) -> Arc<dyn RequestContext> {
         Arc::new(AuditWriteContext(Arc::clone(self)))
     }
@@ -235,12 +238,13 @@ impl Notes {
         }
     }
 
-    /// Adds to the latency of a phase.
+    /// Adds `duration` to the time spent in the request phase `part`.
     pub fn took(&self, part: Part, duration: Duration) {
         self.parts.took(part, duration);
     }
 
-    /// The event for a stage, unless the policy omits it. `at` defaults to the time of receipt.
+    /// Builds the audit event for `stage`, or returns `None` if the policy omits that stage. `at`
+    /// is the stage's timestamp, and defaults to the time when the request was received.
     pub(super) fn event(&self, stage: Stage, at: Option<MicroTime>) -> Option<Event> {
         let FixedAuditData { plan, facts, .. } = self.begun.get()?;
         if plan.omitted.contains(stage) {

@@ -1,4 +1,5 @@
-//! Where a request's time went, for the `apiserver.latency.k8s.io` annotations and the SLI.
+//! Measures the latency of each phase of a request, for the `apiserver.latency.k8s.io` audit
+//! annotations and the SLI latency metric.
 
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ impl Part {
 /// The names of dependencies in annotation keys, indexed by [`WriteDependency`].
 const DEPENDENCIES: [&str; 3] = ["mutating-webhook", "validating-webhook", "etcd"];
 
-/// The measured latencies.
+/// The time that one request has spent in each phase, in webhooks and in storage.
 #[derive(Debug, Default)]
 pub struct Parts(Mutex<PhaseDurations>);
 
@@ -58,11 +59,12 @@ struct PhaseDurations {
 }
 
 impl Parts {
-    /// Adds to the latency of a phase.
+    /// Adds `duration` to the time spent in the request phase `part`.
     pub fn took(&self, part: Part, duration: Duration) {
         self.0.lock().parts[part as usize] += duration;
     }
 
+    /// Records time spent waiting for an admission webhook or for storage.
     pub(super) fn waited(&self, on: WriteDependency, duration: Duration) {
         let total = &mut self.0.lock().dependencies[on as usize];
         *total = match on {

@@ -202,7 +202,7 @@ fn compressed_path(path: &Path) -> PathBuf {
     with_suffix(path, COMPRESSED)
 }
 
-/// Replaces a file with its compressed form. One of the two exists at any time.
+/// Compresses a file and deletes the original. A complete copy exists at all times.
 fn compress_file(path: &Path) -> io::Result<()> {
     let name = compressed_path(path);
     let unfinished = with_suffix(&name, ".part");

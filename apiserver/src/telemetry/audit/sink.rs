@@ -18,7 +18,7 @@ use crate::telemetry::metrics::AuditMetrics;
 
 /// The queue length in the blocking modes.
 const WAITING_MAX: usize = 1024;
-/// The maximum total size of the queued events. Large and small events each have this much.
+/// The limit on the total size of queued events. It applies to large and small events separately.
 const WAITING_KILOBYTES_MAX: u32 = 64 * 1024;
 /// The `plugin` label in the error metric for events that the queue drops.
 const BUFFERED: &str = "buffered";
@@ -27,8 +27,9 @@ const BUFFERED: &str = "buffered";
 pub(super) struct AuditSinks(pub(super) Vec<AuditSink>);
 
 impl AuditSinks {
-    /// Encodes the event, reserves a slot in every queue, then enqueues it in all at once. The
-    /// returned future waits for the blocking backends, and yields whether the request may proceed.
+    /// Encodes the event and enqueues it for all backends, once it has reserved a slot in each
+    /// queue. The returned future completes when the blocking backends have written the event. It
+    /// resolves to false if the request must be rejected.
     pub(super) async fn put(&self, event: Event) -> impl Future<Output = bool> + Send + use<> {
         let is_long = is_large(event.size_bytes());
         if is_long {
@@ -66,7 +67,8 @@ impl AuditSinks {
 
     /// Enqueues the events of one request in order, without waiting. A full queue drops them.
     pub(super) fn emit_without_waiting(&self, events: impl IntoIterator<Item = Event>) {
-        // The slots are reserved first, so that they also bound the events that are being encoded.
+        // Reserve the queue slots before encoding, so that the queue's limit also covers events
+        // that are still being encoded.
         let mut placed = Vec::new();
         let mut is_long = false;
         for event in events {
@@ -102,8 +104,8 @@ impl AuditSinks {
 /// The queue of one backend.
 pub(super) struct AuditSink {
     queue: mpsc::Sender<QueuedEvent>,
-    /// The queue's space for small events. Large events have separate space, so that they never
-    /// delay a small one or get it dropped.
+    /// The free capacity for small events. Large events have a separate capacity, so that they
+    /// cannot use up this space and cause small events to be delayed or dropped.
     small_room: Arc<Semaphore>,
     large_room: Arc<Semaphore>,
     encoding: AuditEncoding,

@@ -24,7 +24,7 @@ pub enum Next {
 }
 
 impl Trail {
-    /// The trail of a new request; `None` if auditing is off.
+    /// Creates the audit trail for a new request. Returns `None` if auditing is disabled.
     #[must_use]
     pub fn begin(audit: Option<&Arc<Audit>>, notes: &Arc<Notes>) -> Option<Self> {
         audit.map(|audit| Self { audit: Arc::clone(audit), notes: Arc::clone(notes) })
@@ -63,12 +63,13 @@ impl Trail {
         }
     }
 
-    /// Emits the final event. Once it is queued, cancelling the wait does not withdraw it.
+    /// Emits the final event. Once the event is queued, it is written even if this future is
+    /// dropped.
     async fn emit_last(&self, stage: Stage) {
         let written = match self.notes.event(stage, Some(self.audit.now())) {
             Some(event) => {
-                // The event is counted only once it is queued, because until then `drop`
-                // must emit it.
+                // Update the metric only after the event is queued. If this future is cancelled
+                // earlier, `drop` emits the event instead.
                 let written = self.audit.sink.put(event).await;
                 self.audit.metrics.event();
                 Some(written)

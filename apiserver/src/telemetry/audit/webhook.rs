@@ -130,7 +130,7 @@ impl AuditBatchSender {
             if sent.is_ok() || self.closing.is_cancelled() {
                 break;
             }
-            // A shutdown cuts the backoff short, for one last attempt.
+            // On shutdown, skip the rest of the backoff and make one last attempt.
             self.closing.run_until_cancelled(tokio::time::sleep(pause)).await;
             (sent, pause) = (self.receiver.send(list.clone()).await, pause.mul_f64(PAUSE_FACTOR));
         }

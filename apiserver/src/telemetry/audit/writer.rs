@@ -14,7 +14,8 @@ use crate::telemetry::metrics::AuditMetrics;
 
 /// The batch size if no flag sets one.
 pub(super) const DEFAULT_BATCH_SIZE: Tunable = Tunable::new(256);
-/// A batch of this size is written at once, because more events might not fit into the queue.
+/// Once a batch has this many bytes, it is written without waiting for more events, because the
+/// queue may have no space for them.
 const FULL_BATCH_BYTES: usize = 8 << 20;
 
 /// An audit backend: the log or the webhook.
@@ -89,6 +90,7 @@ async fn collect_batch(
     let _full = tokio::time::timeout(wait, rest).await;
 }
 
+/// Counts and logs an audit event that could not be written.
 pub(super) fn failed(metrics: &AuditMetrics, plugin: &'static str, audit_id: &str, why: &str) {
     metrics.failed(plugin, 1);
     tracing::error!(audit_id, why, "an audit event was not written");

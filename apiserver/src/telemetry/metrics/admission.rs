@@ -139,6 +139,7 @@ pub(super) const METRICS: &[Metric] = &[
 ];
 
 impl Metrics {
+    /// Returns an observer that records admission metrics.
     pub(crate) fn admission(&self) -> Arc<dyn Observer> {
         let families = Arc::clone(&self.families);
         Arc::new(AdmissionMetrics {
@@ -170,6 +171,8 @@ impl<M> Default for SeriesCache<M> {
 }
 
 impl<M: Clone> SeriesCache<M> {
+    /// Calls `record` on the series of the metric `name` that has these labels, and creates the
+    /// series if needed. Does nothing if the metric is not in `families`.
     pub(super) fn with_series(
         &self,
         families: &FamiliesByName<M>,

@@ -63,7 +63,8 @@ pub(crate) struct LabelInputs<'a> {
 /// Whether and how kube-apiserver counts a route's responses in its request metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum CountedAs {
-    /// Only terminated requests are counted.
+    /// Responses are not counted. A request is counted only if the server terminates it, as on a
+    /// timeout.
     #[default]
     No,
     BuiltIn,
@@ -255,8 +256,8 @@ impl Endpoint {
         self.labels(self.by_info, COMPONENT, subresource)
     }
 
-    /// The labels of a request that the aggregator could not pass on. `names` are its resource and
-    /// subresource.
+    /// Returns the labels for a request that could not be proxied to an aggregated API server.
+    /// `names` holds the resource and the subresource.
     pub(super) fn aggregator_labels(&self, info: &RequestInfo, names: [&str; 2]) -> MetricLabels {
         let named = Self {
             group: info.api_group.clone(),
@@ -267,7 +268,8 @@ impl Endpoint {
         named.labels(self.by_info, "aggregator", names[1])
     }
 
-    /// `None` unless the resource is deprecated.
+    /// Returns the labels for the deprecated API metric, or `None` if the resource is not
+    /// deprecated.
     pub(super) fn deprecation_labels(&self) -> Option<MetricLabels> {
         Some(labels([
             ("group", &self.group),
@@ -337,8 +339,8 @@ impl LabelInputs<'_> {
         }
     }
 
-    /// Of the non-resource paths, kube-apiserver counts health, aggregated discovery and OpenAPI
-    /// v3.
+    /// Decides how a request to a non-resource path is counted. kube-apiserver counts only the
+    /// health endpoints, aggregated discovery and OpenAPI v3.
     fn counted_path(&self) -> CountedAs {
         let is_aggregated = || negotiate_aggregated(self.accept).is_some();
         let (component, subresource) = match self.info.path.as_str() {

@@ -1,4 +1,4 @@
-//! The metrics of calls to etcd. With another store they have no series.
+//! Metrics for requests to etcd. They are empty if another storage backend is used.
 
 use std::sync::Arc;
 
@@ -31,7 +31,8 @@ pub(super) const METRICS: &[Metric] = &[
 ];
 
 impl Counting {
-    /// Counts calls to etcd. `resource_of` gives the group and plural of a key, if it has them.
+    /// Returns an observer that records etcd requests. `resource_of` maps an etcd key to its API
+    /// group and resource name, if it belongs to a resource.
     pub(crate) fn etcd_calls(
         &self,
         resource_of: fn(&str) -> Option<(&str, &str)>,

@@ -33,7 +33,8 @@ impl AllFlowSeries {
 
     /// Reads all series. A series exists only after its first update.
     pub(super) fn read(&self) -> Vec<SeriesReading> {
-        // Hold the lock briefly: a flow's first request takes it under its priority level's lock.
+        // Clone the map to release the lock quickly. A flow's first request takes this lock while
+        // it holds its priority level's lock, so a slow scrape would block the whole level.
         let flows = self.0.lock().clone();
         let mut readings = Vec::new();
         for ((flow_schema, priority_level), flow) in &flows {

@@ -1,8 +1,8 @@
 //! The metrics that the server exposes.
 //!
 //! They are declared in [`apf::metrics::METRICS`] and in `table`. Callers look up a series once and
-//! keep the handle. What is kept elsewhere, such as flow control's ratios and the state of the
-//! store, is read on scrape.
+//! keep the handle. Values that other components maintain, such as APF utilization and storage
+//! statistics, are read during each scrape.
 
 mod admission;
 mod audit;
@@ -110,7 +110,8 @@ impl Counting {
         AuditMetrics::new(Arc::clone(&self.families))
     }
 
-    /// Builds [`Metrics`], adding the ratios that flow control keeps.
+    /// Builds the final [`Metrics`], which also exposes the APF utilization histograms of
+    /// `in_flight` and `controller`.
     #[must_use]
     pub fn into_metrics(
         self,
@@ -141,8 +142,8 @@ impl Counting {
 }
 
 impl Metrics {
-    /// Sets the start time with millisecond precision, because behind a load balancer only the
-    /// start time tells replicas apart.
+    /// Sets the start time with millisecond precision. A client that scrapes through a load
+    /// balancer can distinguish the replicas only by their start times.
     pub(crate) fn started_at(self, time: std::time::SystemTime) -> Self {
         let since = time.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
         Self { start_seconds: (since.as_secs_f64() * 1e3).floor() / 1e3, ..self }
@@ -210,7 +211,7 @@ impl Metrics {
         }
     }
 
-    /// Counts a handshake that failed.
+    /// Counts a failed TLS handshake.
     pub fn handshake_failed(&self) {
         self.families.counter("apiserver_tls_handshake_errors_total", Vec::new()).get().inc();
     }
@@ -228,7 +229,7 @@ impl Metrics {
         WatchMetrics::new(&self.families, &kind.group, &kind.version, plural, &kind.kind)
     }
 
-    /// Records how long a watch took to send the initial events that it was asked for.
+    /// Records how long a watch with `sendInitialEvents` took to send its initial events.
     pub(crate) fn watch_listed(&self, watched: &Resource, scope: &str, took: Duration) {
         let labels = labels([
             ("group", &watched.kind.group),

@@ -73,6 +73,7 @@ impl PodSecurityMetrics {
         metrics
     }
 
+    /// Calls `act` on the counter for this event and request, and creates the counter if needed.
     fn with_series(
         &self,
         event: PodSecurityEvent,

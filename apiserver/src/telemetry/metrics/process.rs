@@ -1,5 +1,5 @@
-//! Metrics of the whole process: from the operating system, of webhook calls and of CEL rules.
-//! Servers that share a process report the same values.
+//! Process-wide metrics: resource usage reported by the OS, webhook calls and CEL rule timings.
+//! Servers that run in the same process report the same values.
 
 use std::any::Any;
 use std::sync::LazyLock;

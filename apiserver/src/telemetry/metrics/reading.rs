@@ -1,4 +1,5 @@
-//! Series that are stored outside the families and read on scrape.
+//! Snapshots of metric values that are not stored in `MetricFamilies`, but collected during a
+//! scrape.
 
 use std::fmt;
 
@@ -15,7 +16,7 @@ pub(super) const PREFIX: &str = "apiserver_flowcontrol_";
 
 /// A snapshot of one series.
 pub(super) struct SeriesReading {
-    /// The name of its metric; for flow control without the [`PREFIX`].
+    /// The metric's name. Flow control metrics omit the [`PREFIX`].
     pub(super) metric: &'static str,
     pub(super) labels: MetricLabels,
     pub(super) value: SeriesValue,
@@ -33,9 +34,10 @@ pub(super) enum SeriesValue {
 }
 
 impl SeriesValue {
-    /// Converts a histogram to the buckets of the emulated Kubernetes version. Each bucket takes
-    /// the count of the nearest recorded bound at or above its own. That is exact for estimated
-    /// seats, which were at most 10 in the versions that had the bound 10.
+    /// Converts a histogram to the buckets of the emulated Kubernetes version. If a bucket's bound
+    /// was not recorded, it gets the count of the next higher bound. For the estimated seats
+    /// histogram this is exact: the versions that have a bucket for 10 never estimate more than 10
+    /// seats.
     pub(super) fn convert_buckets(&mut self, kind: Kind) {
         let (Self::Histogram(HistogramSnapshot { buckets, .. }), Kind::Histogram(bounds)) =
             (self, kind)

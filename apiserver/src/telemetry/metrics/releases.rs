@@ -19,7 +19,8 @@ enum FormerMetricForm {
 
 use FormerMetricForm::{Absent, Alpha, Bounds, Help, Labels};
 
-/// Without `group`, the label `resource` has the form `deployments.apps`.
+/// The labels of a metric before it got a separate `group` label. `resource` then included the
+/// group, as in `deployments.apps`.
 const RESOURCE: FormerMetricForm = Labels(&["resource"]);
 const KIND: FormerMetricForm = Labels(&["group", "kind", "version"]);
 const TYPE: FormerMetricForm = Labels(&["operation", "type"]);

@@ -1,7 +1,8 @@
 //! Request and response metrics.
 //!
-//! As in kube-apiserver, a large list that is cut off counts as a 200, as a termination with 504,
-//! and as an abort. A request that times out before it is authorized counts only as a termination.
+//! Two special cases match kube-apiserver. A list that times out while its body is being sent is
+//! counted three times: as a request with code 200, as a termination with code 504, and as an
+//! abort. A request that times out before it is authorized is counted only as a termination.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +42,7 @@ const KNOWN_USERS: [&str; 5] =
 pub struct Answer {
     /// The HTTP status code.
     pub code: u16,
-    /// Whether the server terminated it for lack of seats or on a timeout.
+    /// Whether the server terminated the request, because of overload or a timeout.
     pub is_terminated: bool,
     /// The request's total duration.
     pub took: Duration,
@@ -182,9 +183,9 @@ impl RequestMetrics {
         let authorization = |result| {
             attempts("authorization_attempts_total", "authorization_duration_seconds", result)
         };
-        // Create a zero-valued series of failed reads, without which Prometheus rules for the error
-        // ratio have no result. kube-apiserver gets this series by polling its own readiness while
-        // it starts.
+        // Create the series for failed reads with the value 0. Without it, Prometheus rules that
+        // compute the error ratio return no data. kube-apiserver always has this series, because
+        // its own `/readyz` polls fail during startup.
         families.counter(TOTAL, with_code(500, Endpoint::readiness_labels())).get().inc_by(0);
         let [admin, client, proxy, kubelet, account] = KNOWN_USERS;
         let user =
@@ -315,7 +316,8 @@ impl RequestMetrics {
         self.families.counter(TERMINATIONS, labels).get().inc();
     }
 
-    /// Returns a guard to hold while a request waits for seats.
+    /// Returns a guard to hold while a request is in an APF queue. If the client disconnects, the
+    /// guard counts the request as rejected.
     pub(crate) fn waiting<'a>(&'a self, endpoint: &'a Endpoint) -> QueuedRequestGuard<'a> {
         QueuedRequestGuard { metrics: self, endpoint: Some(endpoint) }
     }
@@ -368,7 +370,7 @@ impl RequestMetrics {
         self.authorization[usize::from(allowed)].record(took);
     }
 
-    /// Like [`Self::authorized`], but tells a denial from an error and from no opinion.
+    /// Like [`Self::authorized`], but records denials, errors and "no opinion" as separate results.
     pub(crate) fn decided(&self, verdict: &Verdict, took: Duration) {
         let index = match verdict.authorization.decision {
             Decision::Allow => 1,

@@ -1,4 +1,4 @@
-//! Metrics of what is stored: the events of each resource, APIServices and the size of the store.
+//! Storage metrics: watch cache events per resource, APIService availability and the database size.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -110,7 +110,7 @@ fn disk_usage(directory: &Path) -> io::Result<u64> {
 }
 
 impl Metrics {
-    /// Counts how often each APIService stops being available, from this call on.
+    /// Returns a future that counts each time an APIService becomes unavailable after this call.
     pub(crate) fn count_outages(&self, catalog: &Catalog) -> impl Future<Output = ()> + use<> {
         let families = Arc::clone(&self.families);
         let store = catalog.now().stores.find(API_SERVICES.0, API_SERVICES.1).cloned();
@@ -141,8 +141,8 @@ impl Metrics {
         }
     }
 
-    /// Measures the store's files from time to time, so that no scrape waits for a disk or for
-    /// etcd. While they cannot be measured, the series is absent.
+    /// Periodically updates the storage size metric, so that a scrape never has to wait for the
+    /// disk or for etcd. If a measurement fails, the series is removed until the next success.
     pub(crate) async fn keep_measuring(&self, files: StoreFiles) {
         let labels = labels([("storage_cluster_id", "etcd-0")]);
         loop {

@@ -52,8 +52,8 @@ impl Metrics {
 }
 
 impl StreamMetrics {
-    /// Counts a finished command that was translated from WebSocket to SPDY. `has_exited` is
-    /// whether it ran to its end, with any exit code.
+    /// Counts a finished `exec` or `attach` stream that was translated from WebSocket to SPDY.
+    /// `has_exited` is true if the command ran to completion, whatever its exit code.
     pub(crate) fn translated(&self, has_exited: bool) {
         self.count(TRANSLATED, [("code", if has_exited { "200" } else { "500" })]);
     }

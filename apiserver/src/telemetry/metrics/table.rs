@@ -28,6 +28,7 @@ pub(super) const DEFAULT_BOUNDS: &[f64] =
 /// The buckets for request body sizes: from 50 kB to 3.05 MB in steps of 100 kB.
 const BODY_BOUNDS: &[f64] = &steps::<31>(50_000.0, 100_000.0);
 
+/// Returns `COUNT` evenly spaced histogram bounds, starting at `first`.
 const fn steps<const COUNT: usize>(first: f64, step: f64) -> [f64; COUNT] {
     let mut bounds = [first; COUNT];
     let mut index = 1;
@@ -50,7 +51,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Metric> {
         .chain(super::tokens::METRICS)
 }
 
-/// The metrics other than those of flow control.
+/// All metrics except the flow control metrics.
 const SERVER: &[Metric] = &[
     Metric::new(
         "aggregator_unavailable_apiservice",

@@ -6,7 +6,8 @@ use super::Metrics;
 use super::families::MetricLabels;
 use super::instruments::Counter;
 
-/// A kind of token that is counted. One token can be of two kinds.
+/// A category of service account token that has its own usage counter. A token can belong to more
+/// than one category.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum TokenKind {
     Legacy,

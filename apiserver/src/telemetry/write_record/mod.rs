@@ -22,8 +22,9 @@ const FILE_BYTES_MAX: usize = 64 << 20;
 const QUEUED_FACTS_MAX: usize = 16_384;
 const CLOSE_WAIT: Duration = Duration::from_secs(1);
 
-/// The file in which one server records its writes for `stale-check`. A thread writes each entry at
-/// once, since a test suite may kill its server, and locks the file until the record is complete.
+/// The file in which a server logs writes for `stale-check`. A background thread writes each entry
+/// without buffering, because a test suite may kill the server. The file stays locked until it is
+/// complete.
 pub(crate) struct WriteRecord {
     began: Instant,
     /// The entries for the writer thread. Sending `None` makes it close the file.
@@ -43,7 +44,7 @@ pub(crate) struct OpenWriteRecordError {
 }
 
 impl WriteRecord {
-    /// Fails if [`Self::open`] would, and leaves nothing.
+    /// Checks that [`Self::open`] would succeed, without leaving a file behind.
     pub(crate) fn check(directory: &Path) -> Result<(), OpenWriteRecordError> {
         let unnamed = tempfile::tempfile_in(directory);
         unnamed
@@ -71,10 +72,12 @@ impl WriteRecord {
         Ok(Arc::new(Self { began: Instant::now(), queue, has_overflowed, held: Mutex::default() }))
     }
 
+    /// Converts `time` to milliseconds since recording started.
     pub(crate) fn millis(&self, time: Instant) -> Millis {
         time.duration_since(self.began).as_millis().try_into().unwrap_or(Millis::MAX)
     }
 
+    /// Queues an entry for the writer thread.
     pub(crate) fn note(&self, fact: Fact) {
         if self.queue.try_send(Some(fact)).is_err() {
             self.has_overflowed.store(true, Ordering::Relaxed);
@@ -108,7 +111,7 @@ impl WriteRecord {
         self.note(Fact::Held(Held { at, until, event, object }));
     }
 
-    /// Ends the record, and waits briefly until all of it is written.
+    /// Stops recording, and waits briefly for the queued entries to be written.
     pub(crate) async fn close(&self) {
         let closed = async {
             drop(self.queue.send(None).await);
@@ -118,8 +121,9 @@ impl WriteRecord {
     }
 }
 
-/// Writes the queued entries. Stops at the first lost entry, because a record with a gap could
-/// cause a false finding.
+/// Writes the queued entries to `file`. If the queue overflows or the file reaches `bytes_max`,
+/// writes a truncation marker and stops, because a gap could make `stale-check` report a false
+/// positive.
 fn write(
     mut file: File,
     mut facts: mpsc::Receiver<Option<Fact>>,

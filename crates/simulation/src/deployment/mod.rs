@@ -1,4 +1,5 @@
-//! Gives a Deployment a ReplicaSet for each template, and moves its replicas to the newest.
+//! The Deployment controller. It creates a ReplicaSet for each version of the pod template, and
+//! moves the replicas to the newest ReplicaSet.
 
 mod proportion;
 mod rollout;
@@ -32,6 +33,8 @@ struct ReplicaSets<'a> {
 }
 
 impl<'a> ReplicaSets<'a> {
+    /// Finds the Deployment's ReplicaSets. Returns `None` if some must first be adopted or
+    /// orphaned.
     fn of(pass: &mut ReconcilePass<'a>) -> Option<Self> {
         let mut old = pass.claim_children(Resource::ReplicaSet, |_| true)?;
         old.sort_by_key(|set| (set.created(), revision(set)));
@@ -204,7 +207,8 @@ fn set_replicas(set: &mut Value, deployment: &Object, replicas: i64) {
     annotations.set(MAX, RolloutLimits::of(deployment).most.to_string());
 }
 
-/// Gives a ReplicaSet the Deployment's annotations and its latest revision.
+/// Marks a ReplicaSet as the Deployment's latest revision, and copies the Deployment's annotations
+/// and `minReadySeconds` to it.
 /// Upstream: `SetNewReplicaSetAnnotations`.
 fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
     set["spec"].set("minReadySeconds", number(deployment.spec(), "minReadySeconds"));

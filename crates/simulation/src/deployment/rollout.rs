@@ -75,7 +75,8 @@ impl RolloutLimits {
     }
 }
 
-/// Removes up to `total` replicas, from the oldest ReplicaSet on.
+/// Scales down the old ReplicaSets by up to `total` replicas, oldest first. `most` returns how many
+/// replicas one ReplicaSet may lose.
 fn shrink(old: &mut [ReplicaCounts], mut total: i64, most: impl Fn(&ReplicaCounts) -> i64) {
     for size in old {
         let removed = total.min(most(size)).max(0);

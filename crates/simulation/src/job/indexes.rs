@@ -15,6 +15,7 @@ pub(super) fn is_indexed_job(job: &Object) -> bool {
     job.spec().text("completionMode") == "Indexed"
 }
 
+/// Returns a pod's completion index, or `None` if it is missing or out of range.
 pub(super) fn of(job: &Object, pod: &Object) -> Option<i64> {
     pod.annotation(KEY)?
         .parse()
@@ -27,6 +28,7 @@ pub(super) fn is_invalid(job: &Object, pod: &Object) -> bool {
     is_indexed_job(job) && of(job, pod).is_none()
 }
 
+/// Writes a completion index into a new pod's name, labels, annotations, hostname and environment.
 pub(super) fn assign(pod: &mut Value, job: &Object, index: i64) {
     let (metadata, suffix) = (pod.ensure("metadata"), format!("-{index}-"));
     metadata.set("generateName", format!("{}{suffix}", shortened(job.name(), 58 - suffix.len())));

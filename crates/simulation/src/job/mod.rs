@@ -54,7 +54,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         let is_settled = is_all_counted && active.is_empty() && terminating == 0;
         event = finish(pass, &mut status, verdict, is_settled);
     }
-    // The status comes first: a pod may lose its finalizer only once it is counted.
+    // Write the status before removing finalizers, so that no pod can disappear before it is
+    // counted.
     if pass.set_status(status)
         && let Some((reason, message)) = event
     {
@@ -79,6 +80,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     }
 }
 
+/// Returns the Job's `SuccessCriteriaMet` or `FailureTarget` condition, if either is true.
 fn recorded_verdict(status: &Value) -> Option<&Value> {
     let kind = [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::is_true(status, kind))?;
     Some(conditions::find(status, kind))
@@ -132,8 +134,8 @@ fn success_or_failure_condition(
 /// The reason and message of a Normal event.
 type OptionalEvent = Option<(&'static str, &'static str)>;
 
-/// Sets the `verdict` condition. Once all pods have ended and are counted (`is_settled`), also
-/// marks the Job `Complete` or `Failed`.
+/// Adds `verdict`, a `SuccessCriteriaMet` or `FailureTarget` condition, to the status. If all pods
+/// have terminated and been counted (`is_settled`), also marks the Job `Complete` or `Failed`.
 fn finish(
     pass: &mut ReconcilePass<'_>,
     status: &mut Value,
@@ -237,7 +239,8 @@ fn run_pods(
     }
 }
 
-/// Creates a pod for each of the `free` indexes whose back-off is over.
+/// Creates a pod for each completion index in `free`, unless it is still backing off after a
+/// failure.
 fn create_pods(
     pass: &mut ReconcilePass<'_>,
     tally: &JobPodCounts<'_>,
@@ -279,7 +282,8 @@ fn create_pods(
     }
 }
 
-/// The fields that admission must leave in a new pod for the Job to count it.
+/// Returns the pod fields that the Job controller needs to track a pod. Admission must not change
+/// them.
 pub(crate) fn identifying_fields(pod: &Value) -> IdentifyingFields {
     let metadata = pod.member("metadata");
     vec![
@@ -316,8 +320,8 @@ pub(crate) fn remove_orphan_finalizer(pass: &mut ReconcilePass<'_>) {
     remove_job_finalizer(pass, pass.object);
 }
 
-/// A Job's TTL never deletes it sooner than this after its creation. A real pod takes seconds, and
-/// Helm relies on that: it hangs if a hook Job is gone before its watch begins.
+/// The TTL controller deletes a Job only once it is at least this old. Simulated pods can finish
+/// instantly, and Helm hangs if a hook Job is deleted before Helm has started to watch it.
 const LIFETIME_SECONDS_MIN: i64 = 5;
 
 /// Deletes a Job `ttlSecondsAfterFinished` after its end.
@@ -334,6 +338,7 @@ pub(crate) fn expire(pass: &mut ReconcilePass<'_>) {
     }
 }
 
+/// Whether `spec.managedBy` leaves this Job to the built-in Job controller.
 fn is_managed(job: &Object) -> bool {
     matches!(job.spec().text("managedBy"), "" | "kubernetes.io/job-controller")
 }

@@ -1,7 +1,7 @@
-//! The failures of each index, for `backoffLimitPerIndex`.
+//! Counts the failures of each completion index, for `backoffLimitPerIndex`.
 //!
-//! Only the annotations of an index's latest pod hold these counts. So a failed pod keeps its
-//! finalizer until its successor exists.
+//! The counts are stored only in the annotations of the index's latest pod. A failed pod therefore
+//! keeps its finalizer until its replacement has been created.
 
 use api::json::Fields;
 use serde_json::Value;

@@ -1,7 +1,9 @@
-//! Counts each ended pod exactly once, whenever it is deleted or the server stops.
+//! Counts each succeeded or failed pod of a Job exactly once, even if the pod is deleted or the
+//! server restarts midway.
 //!
-//! A pod is listed in `uncountedTerminatedPods`, then loses its finalizer, and then moves to the
-//! counter. kube-controller-manager does the same, so either can take over from the other.
+//! This takes three steps: add the pod to `uncountedTerminatedPods`, remove its finalizer, and move
+//! it from that list to `status.succeeded` or `status.failed`. kube-controller-manager uses the
+//! same steps, so either can take over from the other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,6 +81,7 @@ impl<'a> JobPodCounts<'a> {
         self.counted.extend(pods);
     }
 
+    /// Adds the completion indexes that will not be retried to `status.failedIndexes`.
     fn fail_indexes(&mut self, job: &Object, failures: &[&Object], status: &mut Value) {
         let last = failures.iter().filter(|pod| retries::is_last_attempt(job, pod));
         let new = last.filter_map(|pod| indexes::of(job, pod));

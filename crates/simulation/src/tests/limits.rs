@@ -96,6 +96,7 @@ fn set_metadata(request: &mut AdmissionRequest<'_>, field: &str, value: Value) -
     true
 }
 
+/// Looks up a mock admission plugin by name.
 fn admission(name: &str) -> Admission {
     ADMISSIONS.iter().find(|row| row.0 == name).unwrap().1
 }
@@ -417,7 +418,8 @@ fn pods_that_compete_for_nodes_back_off_when_bindings_are_rejected() {
     let spec = json!({ "replicas": 30, "template": { "spec": { "containers": containers } } });
     model.add_workload(Resource::ReplicaSet, spec);
     model.pass_time(30_000, &|_| {});
-    // Each pod is tried every ten seconds, in a few steps.
+    // With back-off, each pod is retried only every ten seconds, which takes a few steps. So 200
+    // steps must advance the clock by several seconds.
     let start = model.now;
     model.run(200, &|_| {});
     assert!(model.now - start > 5000);

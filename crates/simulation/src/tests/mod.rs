@@ -30,6 +30,7 @@ use crate::node::LEASES;
 use crate::object::{Object, count};
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
 
+/// A work queue key: an object, and the index of a controller in `CONTROLLERS`.
 type Key = (Id, usize);
 
 /// The most events that the model keeps, because some tests run with a memory limit.
@@ -270,7 +271,8 @@ impl ClusterModel {
         Ok(Value::Null)
     }
 
-    /// Makes one plan or one write. Returns false if nothing is left.
+    /// Advances the simulation by one step, such as one reconcile or one write. Returns false if no
+    /// work is left.
     fn step(&mut self) -> bool {
         if std::mem::take(&mut self.may_fit) {
             self.retry_waiting_pods();
@@ -340,6 +342,8 @@ impl ClusterModel {
         self.timers.extend(again.map(|time| (key, time)));
     }
 
+    /// Runs up to `steps` steps, and calls `check` before each. Returns false if it ran out of
+    /// work.
     fn run(&mut self, steps: usize, check: &impl Fn(&Self)) -> bool {
         (0..steps).all(|_| {
             check(self);
@@ -361,7 +365,7 @@ impl ClusterModel {
         count(self.cluster.list(Resource::Pod, ""), test)
     }
 
-    /// `SOURCE: MESSAGE` of each event with this reason, sorted.
+    /// Returns the events with this reason, formatted as `SOURCE: MESSAGE` and sorted.
     fn event_messages(&self, reason: &str) -> Vec<String> {
         let events = self.events.values().filter(|event| event["reason"] == reason);
         let lines =

@@ -9,7 +9,8 @@ fn containers(cpu: &str) -> Value {
     json!([{ "name": "c", "resources": { "requests": { "cpu": cpu } } }])
 }
 
-/// Requests `cpu`. Returns why the resize is pending, and the CPUs that the pod has.
+/// Changes the pod's CPU request to `cpu`. Returns the reason if the resize is pending, and the
+/// pod's allocated CPU.
 fn resize_to(model: &mut ClusterModel, pod: &Id, cpu: &str) -> Value {
     model.edit(pod, |it| it["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu.into());
     // Run a fixed number of steps: `settle` would fail, because a pending resize is retried

@@ -37,6 +37,7 @@ impl ClusterModel {
         }
     }
 
+    /// Returns the numbers of all, ready, terminating and disrupted pods, and of Job successes.
     fn outcome(&self) -> [i64; 5] {
         let jobs = self.cluster.list(Resource::Job, "");
         [
