@@ -1,4 +1,4 @@
-//! The write of a Binding, which assigns a pod to a node.
+//! Handles a Binding, which assigns a pod to a node.
 
 use api::status::{GroupResource, Status};
 use features::{Features, Gate};
@@ -34,8 +34,8 @@ impl WriteContext<'_> {
         let mut request = Attributes { kind: &kind, ..self.attributes(&sent_name, None) };
         if self.name.is_empty() {
             request.resource = unstored::resource_of(self.registry, &kind)?;
-            // This also clears the uid, which is a precondition only in a request to
-            // `pods/binding`.
+            // This also clears the uid. That is intended: the uid is a precondition for
+            // `pods/binding`, but not for `bindings`.
             unstored::clear_system_fields(&mut binding);
         } else {
             request.subresource = Subresource::BINDING.name;
@@ -72,7 +72,8 @@ impl WriteContext<'_> {
             }
             let mut object = live.clone();
             apply_binding_to_pod(&mut object, binding, &now, self.registry.features());
-            // The fields that a binding sets get no field manager.
+            // `applied: true` leaves managedFields unchanged, so no field manager owns the fields
+            // that the binding sets.
             Ok(UpdatedObject { object, applied: true, uid: None })
         };
         self.update(propose).await

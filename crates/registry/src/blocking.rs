@@ -1,4 +1,4 @@
-//! CPU-bound work that blocks a thread, such as compiling expressions.
+//! Runs CPU-bound work, such as compiling expressions, without stalling other async tasks.
 
 use tokio::sync::Semaphore;
 
@@ -13,9 +13,9 @@ pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     tasks::run_blocking(is_long, work)
 }
 
-/// Evaluates admission expressions, which may take seconds and much memory however small the object
-/// is. A request first waits for a CPU time slice. Callers outside a request are limited to two at
-/// a time.
+/// Evaluates admission expressions, which can take seconds and a lot of memory even for a small
+/// object. To limit concurrency, a request first waits for a CPU time slice (see `work.rs`).
+/// Callers outside a request share a semaphore with two permits instead.
 pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
     work::wait_for_cpu_slice().await;
     if work::has_cpu_slice() {

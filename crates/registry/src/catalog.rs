@@ -18,10 +18,10 @@ use crate::serving::AggregatedKindLookup;
 use crate::write::creates::RunningCreates;
 use serde_json::Value;
 
-/// The groups whose objects, such as TokenReview, get a response and are never stored.
+/// The API groups of review resources such as TokenReview, whose objects are never stored.
 pub const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
 
-/// A snapshot of the served resources, with their objects and documents.
+/// A snapshot of the served resources, their stores, and their discovery and OpenAPI documents.
 #[derive(Debug)]
 pub struct Served {
     /// The resources.
@@ -33,7 +33,8 @@ pub struct Served {
 }
 
 impl Served {
-    /// A cached object. The namespace is empty for cluster-scoped resources.
+    /// Returns an object from the watch cache. Pass an empty namespace for cluster-scoped
+    /// resources.
     #[must_use]
     pub fn object(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         let store = self.stores.find(group, plural)?;
@@ -52,8 +53,9 @@ impl Served {
 /// A custom resource in all its versions.
 #[derive(Debug, Clone)]
 pub struct CustomResource {
-    /// The resource in its storage version, which need not be served. The watch cache and its
-    /// watches are kept for as long as the catalog is given this same `Arc`.
+    /// The resource in its storage version, which may be a version that is not served. The catalog
+    /// keeps the existing watch cache and its watches for as long as each call to `Catalog::serve`
+    /// passes this same `Arc`.
     pub stored: Arc<Resource>,
     /// The versions that are served.
     pub served: Vec<Arc<Resource>>,
@@ -67,7 +69,7 @@ pub struct Catalog {
     /// The built-in resources without storage, such as TokenReview. They are built when admission
     /// first needs one.
     pub(crate) unstored: OnceLock<Vec<Arc<Resource>>>,
-    /// The stores of the built-in kinds, which never change.
+    /// The stores of the built-in kinds. Every snapshot of the catalog reuses them.
     kept: Stores,
     pub(crate) opener: StoreOpener,
     about: Arc<AboutServer>,
@@ -135,7 +137,7 @@ impl Catalog {
         self.built_in.features()
     }
 
-    /// The current snapshot, for a short borrow.
+    /// Borrows the current snapshot. Hold the guard only briefly, or use `now` instead.
     pub fn peek(&self) -> Guard<Arc<Served>> {
         self.current.load()
     }
@@ -157,7 +159,8 @@ impl Catalog {
             || REVIEW_GROUPS.contains(&group.as_str())
     }
 
-    /// Serves the built-in kinds and `custom`. Only one task may call this.
+    /// Replaces the served custom resources with `custom`. The built-in kinds stay served. Only one
+    /// task may call this.
     ///
     /// # Errors
     ///
@@ -200,8 +203,8 @@ impl Catalog {
         self.opener.open(stored).await
     }
 
-    /// Marks the stores of `before` that were replaced or removed as outdated. Their watches end
-    /// after their pending events.
+    /// Marks a store as outdated if it is in the previous snapshot, `before`, but not in the
+    /// current snapshot. Its watches deliver their pending events and then close.
     fn retire_replaced_stores(&self, before: &Served) {
         let now = self.peek();
         let kept = |store: &Arc<ObjectStore>| {

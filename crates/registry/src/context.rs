@@ -1,7 +1,8 @@
-//! The request on whose behalf a future runs.
+//! Gives code access to the API request that the current future is handling.
 //!
-//! Like a tracing span, it is a task-local value: a request also waits for the server's own writes
-//! that it causes, such as a quota's status, and those have no [`crate::admission::Recorder`].
+//! The context is a task-local value, like a tracing span. That way it also reaches the server's
+//! own writes that a request triggers and waits for, such as the update of a quota's status. These
+//! writes have no [`crate::admission::Recorder`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,14 +29,15 @@ pub enum WriteDependency {
 pub trait RequestContext: Send + Sync {
     /// Records how long the write waited for a webhook or for storage.
     fn waited(&self, on: WriteDependency, took: Duration);
-    /// Adds an annotation that reveals part of the object, if the audit level is `Request` or
-    /// higher.
+    /// Adds an audit annotation that contains data from the object. It is added only if the audit
+    /// level is `Request` or higher.
     fn annotate_content(&self, key: String, value: &dyn Fn() -> String);
-    /// Whether the deadline has passed. If not, a dropped future means that the client left.
+    /// Whether the request's deadline has passed. When a future is dropped, this distinguishes a
+    /// timeout from a client that disconnected.
     fn has_timed_out(&self) -> bool;
 }
 
-/// Runs a future on behalf of a request.
+/// Runs a future with the given request context, which `current_context` then returns.
 pub fn in_context<F: Future>(
     context: Arc<dyn RequestContext>,
     future: F,

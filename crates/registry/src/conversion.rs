@@ -1,5 +1,6 @@
-//! Conversion to and from the request's version through a CRD's conversion webhook, and from a
-//! former storage version. Other conversions happen when the object is read.
+//! Converts custom resources between API versions in two cases: the CRD has a conversion webhook,
+//! or an object was stored under an earlier storage version. All other conversions happen when the
+//! object is read.
 //!
 //! With a webhook, the cache holds objects as stored and each read converts them, so no cache waits
 //! for a webhook.
@@ -23,7 +24,8 @@ const BATCH_BYTES: Tunable = Tunable::new(256 * 1024);
 /// The batch size for a conversion webhook. It is larger, because each batch waits for a call.
 const WEBHOOK_BATCH_BYTES: usize = 4 << 20;
 
-/// Whether [`as_served`] has anything to do.
+/// Whether any of `entries` must be converted with [`as_served`], because the CRD has a conversion
+/// webhook or the object is stored in an earlier storage version.
 #[must_use]
 pub fn is_needed(resource: &Resource, entries: &[ObjectEntry]) -> bool {
     let needs =
@@ -117,8 +119,9 @@ pub async fn as_read(
         let converted = Box::pin(convert(registry, resource, stored, &mut call_size)).await?;
         for (index, converted) in batch.into_iter().zip(converted) {
             let entry = &mut entries[index];
-            // Remember that conversion changes nothing only if no webhook was involved, because a
-            // webhook may respond differently the next time.
+            // If conversion changed nothing, cache that fact so that later reads can skip it. Do
+            // not cache it if a webhook was involved, because the webhook may respond differently
+            // next time.
             let may_use_webhook = resource.reviewed.is_some() && entry.object.is_of_former_version;
             if !may_use_webhook && converted.object.has_same_json_as(&entry.object) {
                 entry.object.unchanged_in.get_or_init(|| Arc::downgrade(schema));
@@ -149,8 +152,8 @@ pub async fn event_as_served(
     resource: &Resource,
     event: Arc<Event<Object>>,
 ) -> Result<Arc<Event<Object>>, Status> {
-    // An update rewrites an object in the storage version, so only its previous state may be in
-    // another version.
+    // Check the previous state too. An update rewrites the object in the storage version, so the
+    // previous state may need conversion even if the current state does not.
     if !is_needed(resource, std::slice::from_ref(&event.current))
         && !is_needed(resource, event.previous.as_slice())
     {
@@ -201,7 +204,8 @@ mod tests {
             let key = store.resource.key("n", &number.to_string());
             store.create(&key, &widget, RawTexts::default()).await.unwrap();
         }
-        // The second round uses what the first has cached in each object.
+        // Go through the versions twice, so that the second pass uses the results cached by the
+        // first.
         for resource in widgets.served.iter().chain(&widgets.served) {
             let values = |entries: Result<Vec<ObjectEntry>, Status>| -> Vec<Value> {
                 entries.unwrap().iter().map(|entry| entry.object.value(resource)).collect()

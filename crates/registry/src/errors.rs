@@ -9,8 +9,8 @@ use validation::field::ErrorList;
 
 use crate::resources::Resource;
 
-/// Builds a 503 with `Retry-After`, which clients retry by themselves. Go clients retry ten times,
-/// so three seconds each cover the half minute that a restart of etcd can take.
+/// Builds a 503 with a `Retry-After` of three seconds, which clients retry automatically. Go
+/// clients retry ten times, which covers the 30 seconds that an etcd restart can take.
 #[doc(hidden)]
 pub fn outage(message: String) -> Status {
     let again = Details { retry_after_seconds: 3, ..Details::default() };
@@ -37,8 +37,8 @@ pub fn storage(error: &storage::Error) -> Status {
         storage::Error::TooLarge { limit_bytes } => {
             Status::request_entity_too_large(&format!("limit is {limit_bytes}"))
         }
-        // kube-apiserver's response when etcd is out of space, so that tools can match the text. It
-        // has no `Retry-After`: clients back off as from any failed write.
+        // Use kube-apiserver's exact message for a full etcd, because tools may match on the text.
+        // There is no `Retry-After`, so clients use their normal backoff.
         storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
         _ if storage::internal::may_be_sent_again(error) => outage(error.to_string()),
         // No `Retry-After` here: the change may have been stored, so an automatic retry is not
@@ -50,7 +50,7 @@ pub fn storage(error: &storage::Error) -> Status {
     }
 }
 
-/// The 422 for an object's validation errors, if there are any.
+/// Fails with a 422 Invalid if `errors` is not empty.
 pub fn invalid(resource: &Resource, name: &str, errors: &ErrorList) -> Result<(), Status> {
     let mut kind = resource.group_kind();
     // kube-apiserver reports Events under the core group, whichever group was requested.
@@ -60,7 +60,8 @@ pub fn invalid(resource: &Resource, name: &str, errors: &ErrorList) -> Result<()
     invalid_as(kind, name, errors)
 }
 
-/// Like [`invalid`], but reports a custom resource under the group and kind that it claims.
+/// Like [`invalid`], but for a custom resource the Status names the group and kind given in the
+/// object itself.
 pub(crate) fn invalid_object(
     resource: &Resource,
     object: &Value,

@@ -33,8 +33,9 @@ pub fn try_again_later(cause: &str) -> Status {
     Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
 }
 
-/// Sends the key and revision of each create and update by this replica to `to`, once the cache has
-/// it. A report is dropped if the channel is full. Later calls for the same store are ignored.
+/// Registers the channel `to`, which then receives the key and revision of every create and update
+/// that this replica makes in `store`. A message is sent once the watch cache has the write, and is
+/// dropped if the channel is full. Only the first call for a store has an effect.
 pub fn report_writes(
     store: &ObjectStore,
     to: tokio::sync::mpsc::Sender<(storage::Key, storage::Revision)>,
@@ -42,7 +43,8 @@ pub fn report_writes(
     drop(store.written.set(to));
 }
 
-/// The length of [`Object::message`] in the storage version, if it is already encoded.
+/// Returns the length of the object's cached protobuf encoding (see [`Object::message`]), or `None`
+/// if no encoding is cached yet.
 #[must_use]
 pub fn kept_message_len(object: &Object) -> Option<usize> {
     Some(object.message.get()?.as_ref()?.len())
@@ -73,7 +75,8 @@ pub mod own_writes {
     };
 }
 
-/// Whether a ready simulated pod stands in for the conversion webhook of a resource.
+/// Whether the resource has a conversion webhook whose Service is backed only by simulated pods, so
+/// that there is no real server to call.
 #[must_use]
 pub fn has_simulated_converter(catalog: &Catalog, resource: &Resource) -> bool {
     resource.reviewed.as_ref().is_some_and(|webhook| webhook.is_simulated(catalog))
@@ -110,7 +113,7 @@ pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback
     catalog.loopback.get_or_init(|| server);
 }
 
-/// Keeps requests from being served with an older CRD.
+/// Prevents requests from being handled with an outdated version of a CRD.
 pub mod crd_changes {
     pub use crate::crd_changes::{
         CrdRequirement, CrdState, end_watches_if_retired, retire, set_in_force, wait_for_crd,
@@ -118,14 +121,14 @@ pub mod crd_changes {
     };
 }
 
-/// Keeps long work off the threads of connections.
+/// Keeps CPU-heavy work from blocking the threads that serve connections.
 pub mod work {
     pub use crate::work::{
         CpuCost, RunsOn, StepState, announce, end_step, run_controller, run_step, without_turns,
     };
 }
 
-/// Documents and response bodies that are built once.
+/// Cached discovery and OpenAPI documents and response bodies.
 pub mod kept {
     pub use crate::documents::kept::{all_groups, body, core_groups, find_v3, v3_index};
 }
@@ -138,7 +141,8 @@ pub mod serving {
     };
 }
 
-/// The maximum number of attempts of an unconditional write that conflicts with others.
+/// How many times an unconditional write is attempted if it keeps conflicting with concurrent
+/// writes.
 pub const CONFLICT_TRIES: u32 = 100;
 
 /// Returns a store's backend, for access to keys that do not hold Kubernetes objects.

@@ -1,8 +1,9 @@
-//! The resources that are served, their stored objects, and create, update and delete. No HTTP.
+//! Defines the served resources, stores their objects, and implements create, update and delete.
+//! This crate does not handle HTTP requests.
 //!
-//! Start at [`write`](mod@write): every write of a client or a controller goes through it. It names
-//! no kind and no plugin. Kind-specific code is in a [`resources::Strategy`] and in [`hooks`];
-//! plugins implement [`admission::Plugin`].
+//! Start at [`write`](mod@write): every write by a client or a controller goes through it. That
+//! module is independent of specific kinds and plugins. Kind-specific code is in a
+//! [`resources::Strategy`] and in [`hooks`]; plugins implement [`admission::Plugin`].
 
 pub mod admission;
 mod binding;
@@ -44,7 +45,7 @@ use self::catalog::{Catalog, Served};
 pub use self::runtime_config::RuntimeConfig;
 pub use self::subresource::Subresource;
 
-/// Everything that a write needs.
+/// The shared state that writes use: the catalog of resources, admission, authorization and hooks.
 pub struct Registry {
     /// The resources that are served, and their objects.
     pub catalog: Arc<Catalog>,
@@ -89,7 +90,7 @@ impl Registry {
         Deferred::new(&*self.authorizer)
     }
 
-    /// The gates and the observer with which the registry validates.
+    /// Returns the validation context, which holds the feature gates and the mismatch observer.
     #[doc(hidden)]
     pub fn validation(&self) -> Context<'_> {
         Context { gates: self.gates, observer: &*self.validation_observer }

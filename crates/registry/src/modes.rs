@@ -13,17 +13,18 @@ use crate::catalog::Catalog;
 pub struct ServerModes {
     /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
     pub collects_garbage: bool,
-    /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every
-    /// request.
+    /// Whether an admission webhook that is backed by simulated pods is treated as allowing every
+    /// request (`--simulate-webhooks`).
     pub simulates_webhooks: bool,
-    /// Under envtest, the local store replaces etcd. This is the `--max-request-bytes` that etcd
-    /// would have had, if known.
+    /// The etcd request size limit (`--max-request-bytes`) to enforce when the local store replaces
+    /// etcd under envtest, if that limit is known.
     pub imitated_etcd_limit: Option<usize>,
     /// Whether this server simulates nodes and their pods (`--simulate-nodes`).
     pub(crate) simulates: bool,
     was_simulated: bool,
     pub(crate) has_other_releases: bool,
-    /// When this version of the server first opened a store that another version created.
+    /// The time of the upgrade: when this version of the server first opened a store that was
+    /// created by another version.
     upgraded_at: OnceLock<String>,
 }
 
@@ -81,7 +82,7 @@ pub fn set_upgrade_time(catalog: &Catalog, timestamp: String) {
 /// Whether another version of the server created the object.
 #[must_use]
 pub fn predates_upgrade(catalog: &Catalog, object: &Value) -> bool {
-    // Timestamps in UTC sort like their text.
+    // UTC timestamps can be compared as strings.
     let created = crate::objects::metadata::text(object, "creationTimestamp");
     catalog.modes.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
 }

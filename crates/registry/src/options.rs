@@ -32,7 +32,8 @@ pub struct DeleteOptions {
     pub propagation: Option<Propagation>,
     /// The grace period, if given.
     pub grace_period_seconds: Option<i64>,
-    /// `ignoreStoreReadErrorWithClusterBreakingPotential`: delete only an undecodable object.
+    /// Whether to delete the object only if it cannot be decoded from storage. This is the API's
+    /// `ignoreStoreReadErrorWithClusterBreakingPotential`.
     pub only_unreadable: bool,
     /// The deprecated `orphanDependents`, if given.
     pub orphans_asked: Option<bool>,
@@ -43,7 +44,7 @@ impl DeleteOptions {
     ///
     /// # Errors
     ///
-    /// 400 if the body is not DeleteOptions, and those of [`Self::check`].
+    /// Returns a 400 if the body is not DeleteOptions, or any error from [`Self::check`].
     pub fn read(value: Value) -> Result<Self, Status> {
         let options = Option::<meta::DeleteOptions>::deserialize(value)
             .map_err(|error| Status::bad_request(error.to_string()))?;
@@ -131,7 +132,7 @@ fn unsafe_delete_conflicts(options: &meta::DeleteOptions) -> Vec<Error> {
         .collect()
 }
 
-/// The error for `dryRun` values other than `All`.
+/// Returns a field error if any `dryRun` value is not `All`.
 pub fn wrong_dry_run(values: &[&str]) -> Option<Error> {
     let wrong = values.iter().any(|value| *value != DRY_RUN_ALL);
     wrong.then(|| {
@@ -140,7 +141,8 @@ pub fn wrong_dry_run(values: &[&str]) -> Option<Error> {
     })
 }
 
-/// The 422 for errors in options of this kind, if there are any.
+/// Fails with a 422 Invalid if `errors` is not empty. `kind` names the options type, such as
+/// `DeleteOptions`.
 pub fn invalid(kind: &'static str, errors: &ErrorList) -> Result<(), Status> {
     match errors.aggregate() {
         None => Ok(()),

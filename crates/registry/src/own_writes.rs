@@ -23,7 +23,7 @@ tokio::task_local! {
     static CURRENT: Option<&'static ControllerUser>;
 }
 
-/// The user `system:apiserver`, as which kube-apiserver's loopback client writes.
+/// The user `system:apiserver`, which kube-apiserver's loopback client authenticates as.
 pub static SERVER: ControllerUser = ControllerUser::new(None, false);
 
 /// The user that admission sees for a write by this server itself. It is the user who would make
@@ -32,8 +32,8 @@ pub static SERVER: ControllerUser = ControllerUser::new(None, false);
 pub struct ControllerUser {
     /// The name of a service account in `kube-system`; `None` for the API server's own user.
     account: Option<&'static str>,
-    /// Whether it deletes with `deletecollection`, so that admission gets no name and no
-    /// preconditions.
+    /// Whether the Kubernetes controller uses `deletecollection`. If so, admission sees its deletes
+    /// without an object name or preconditions.
     pub deletes_collections: bool,
     user: OnceLock<User>,
 }
@@ -55,7 +55,7 @@ impl ControllerUser {
         Self::new(Some(account), true)
     }
 
-    /// The user of the running future's writes.
+    /// Returns the user that the current task's writes are attributed to, if one is set.
     #[must_use]
     pub fn current() -> Option<&'static Self> {
         CURRENT.try_with(|user| *user).ok().flatten()
@@ -79,7 +79,7 @@ impl ControllerUser {
     }
 }
 
-/// Runs a future whose writes no webhook or policy sees.
+/// Runs a future so that its writes bypass admission webhooks and policies.
 pub fn without_admission<F: Future>(future: F) -> impl Future<Output = F::Output> {
     CURRENT.scope(None, future)
 }
@@ -90,13 +90,14 @@ pub fn set_may_review(registry: &Registry, may_review: bool) {
     registry.catalog.may_review.store(may_review, Ordering::Release);
 }
 
-/// Whether the rules of a webhook or policy match, whatever its selectors say.
+/// Whether the rules of any webhook or policy match the request. Selectors are not evaluated.
 fn needs_admission(request: &Attributes<'_>) -> bool {
     request.registry.catalog.may_review.load(Ordering::Acquire)
         && CURRENT.sync_scope(Some(&SERVER), || unstored::is_shown(request))
 }
 
-/// Whether a webhook or policy may delay or deny a create or an update with this target.
+/// Whether any webhook or policy may be called when the object that `write` addresses is created or
+/// updated.
 #[must_use]
 pub fn write_needs_admission(write: &WriteContext<'_>) -> bool {
     let create = write.attributes(write.name, None);
@@ -104,7 +105,7 @@ pub fn write_needs_admission(write: &WriteContext<'_>) -> bool {
         || needs_admission(&Attributes { operation: Operation::Update, ..create })
 }
 
-/// Whether a webhook or policy may delay or deny a deletion.
+/// Whether any webhook or policy may be called when this object is deleted.
 #[must_use]
 pub fn deletion_needs_admission(
     registry: &Registry,

@@ -27,18 +27,18 @@ const ALL: &str = "api/all";
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RuntimeConfig {
     enabled: BTreeMap<String, bool>,
-    /// `--emulation-forward-compatible`: for resources served in beta, also enable the API versions
-    /// that are newer than the emulated Kubernetes version.
+    /// Whether `--emulation-forward-compatible` is set. A resource that is served in beta then also
+    /// gets its API versions that are newer than the emulated Kubernetes version.
     later_of_beta: bool,
-    /// `--runtime-config-emulation-forward-compatible`: keys may enable API versions that are newer
-    /// than the emulated Kubernetes version.
+    /// Whether `--runtime-config-emulation-forward-compatible` is set. `--runtime-config` may then
+    /// explicitly enable API versions that are newer than the emulated Kubernetes version.
     later_by_name: bool,
 }
 
 impl RuntimeConfig {
-    /// Reads `key=bool` items; a key alone means true. Keys are `group/version` (`api/v1` for the
-    /// core group), `group/version/resource`, `api/all`,
-    /// and `api/ga`, `api/beta`, `api/alpha` for versions of a stage.
+    /// Parses `key=bool` items. A key without a value means true. A key is `group/version`
+    /// (`api/v1` for the core group), `group/version/resource`, `api/all`, or one of `api/ga`,
+    /// `api/beta` and `api/alpha`, which select all versions of that stability level.
     ///
     /// # Errors
     ///
@@ -91,7 +91,8 @@ impl RuntimeConfig {
     ) -> bool {
         let GroupVersion { group, version } = key;
         let default = match features.availability(group, version, plural) {
-            // The server depends on the core resources, so `resources::disabled` only hides them.
+            // Always keep the core resources, because the server depends on them. If they are
+            // disabled, `resources::disabled` hides them from clients.
             Availability::ByDefault if group.is_empty() => return true,
             Availability::ByDefault => true,
             Availability::OnRequest => false,
@@ -100,7 +101,8 @@ impl RuntimeConfig {
         self.enables(key, plural, default)
     }
 
-    /// Like [`Self::serves`], for a resource. Its own key overrides its version's.
+    /// Like [`Self::serves`], for a single resource. The key `group/version/resource` overrides
+    /// `group/version`.
     pub(crate) fn enables(&self, key: &GroupVersion, plural: &str, default: bool) -> bool {
         let group = if key.group.is_empty() { "api" } else { key.group.as_str() };
         let own = self.enabled.get(&format!("{group}/{}/{plural}", key.version)).copied();
@@ -155,7 +157,9 @@ impl RuntimeConfig {
     }
 }
 
-/// Adds `--emulation-forward-compatible` and `--runtime-config-emulation-forward-compatible`.
+/// Sets the flags that allow API versions newer than the emulated Kubernetes version. `of_beta` is
+/// `--emulation-forward-compatible`, and `by_name` is
+/// `--runtime-config-emulation-forward-compatible`.
 #[must_use]
 pub fn with_later_versions(config: RuntimeConfig, of_beta: bool, by_name: bool) -> RuntimeConfig {
     RuntimeConfig { later_of_beta: of_beta, later_by_name: by_name, ..config }

@@ -46,8 +46,8 @@ impl Services for Catalog {
                     Ok(backend) => matches!(backend, ServiceBackend::Simulated),
                     Err(_) => !service["spec"]["selector"].is_null(),
                 };
-            // A simulated Service has no real endpoint. `Replica` then resolves to no address, so
-            // the proxy is never contacted.
+            // For a simulated Service, return `Replica`, which means a direct call to an endpoint.
+            // It has no real endpoints, so no address is found and the proxy is never contacted.
             return if is_simulated { ProxyTarget::Replica } else { ProxyTarget::Name };
         }
         // Never give the proxy a simulated Service's ClusterIP: a real cluster behind the proxy
@@ -66,7 +66,8 @@ impl Services for Catalog {
     }
 
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
-        // A webhook may be skipped only while `--simulate-nodes` is set.
+        // Callers may skip a webhook if this returns true, which is allowed only while
+        // `--simulate-nodes` is set.
         self.modes.simulates
             && matches!(self.resolve_service(namespace, name, port), Ok(ServiceBackend::Simulated))
     }
@@ -144,7 +145,7 @@ fn port_name(service: &Value, port: u16) -> Option<&str> {
     }
 }
 
-/// The ready addresses in `EndpointSlice`s or `Endpoints`, each once.
+/// Returns the ready addresses in `EndpointSlice`s or `Endpoints`, without duplicates.
 fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
     fn items(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten()
@@ -166,7 +167,7 @@ fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
             found.extend(ready.filter_map(|address| socket(&address["ip"], &subset["ports"])));
         }
     }
-    // An endpoint that moves between slices is in both for a moment.
+    // Remove duplicates: an endpoint that moves between slices is briefly listed in both.
     let mut seen = BTreeSet::new();
     found.retain(|address| seen.insert(*address));
     found

@@ -44,7 +44,7 @@ pub struct KindMapping {
     pub namespaced: bool,
 }
 
-/// What aggregated API servers have listed in their discovery documents.
+/// Looks up kinds in the discovery documents of aggregated API servers.
 pub trait AggregatedKindLookup: std::fmt::Debug + Send + Sync {
     /// Finds the resource of a kind on the server behind an APIService; `None` while that server is
     /// unavailable.
@@ -139,8 +139,8 @@ pub fn is_taken_over(served: &Served, resource: &Resource) -> bool {
         && api_service_of(served, &resource.kind.group, &resource.kind.version).is_some()
 }
 
-/// The first version under which discovery lists a store's objects. For Events, the core group
-/// comes first.
+/// Returns the preferred version of a store's resource among the versions that discovery lists.
+/// Events are served in two groups, and the core group is preferred.
 #[must_use]
 pub fn preferred<'a>(served: &'a Served, store: &ObjectStore) -> Option<&'a Arc<Resource>> {
     let listed = served.resources.versions_of(&store.resource).filter(|resource| {
@@ -160,7 +160,8 @@ pub fn is_hidden(served: &Served, store: &ObjectStore) -> bool {
     preferred(served, store).is_none()
 }
 
-/// Whether a change in this store can change who serves a group version.
+/// Whether this is the store of APIServices. A change in it can move a group version to another
+/// server.
 #[must_use]
 pub fn holds_api_services(store: &ObjectStore) -> bool {
     store.resource.kind.group == GROUP && store.resource.described.plural == PLURAL

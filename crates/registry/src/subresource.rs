@@ -23,7 +23,8 @@ pub struct Subresource {
     reset: ResetFields,
 }
 
-/// What a write takes from the request. The rest comes from the stored object.
+/// The part of the object that a write copies from the request. All other fields keep their stored
+/// values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WrittenPart {
     Object,
@@ -33,7 +34,8 @@ enum WrittenPart {
     Resources,
 }
 
-/// The metadata that a write also takes from the request, apart from the uid and managedFields.
+/// The metadata fields that a subresource write copies from the request, in addition to the uid and
+/// managedFields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WrittenMetadata {
     None,
@@ -188,10 +190,11 @@ impl Subresource {
         }
     }
 
-    /// Whether validation sees the `deletionTimestamp` of a request to this subresource.
+    /// Whether a write to this subresource passes the request's `deletionTimestamp` on to
+    /// validation, instead of resetting it to the stored value.
     pub(crate) fn checks_deletion_time(self, resource: &Resource) -> bool {
-        // An update of an APIService's status resets the ownerReferences, but not the
-        // deletionTimestamp.
+        // APIService is a special case: its status update resets ownerReferences, but keeps the
+        // deletionTimestamp from the request.
         self.metadata(&resource.strategy.traits()).contains(&"ownerReferences")
             || (self.is_status() && resource.is_typed() && resource.kind.kind == "APIService")
     }
@@ -251,8 +254,8 @@ impl Subresource {
     }
 }
 
-/// Returns a copy of `live` with three things moved in from `from`: the field at `path`,
-/// managedFields, and the metadata fields named in `with`.
+/// Returns a copy of `live` in which these fields are replaced by their values in `from`: the field
+/// at `path`, managedFields, and the metadata fields listed in `with`.
 fn copy_live_with_sent_field(
     path: &[&str],
     from: &mut Value,

@@ -1,4 +1,4 @@
-//! A registry in memory, for tests that need no socket.
+//! An in-memory registry for tests that do not need a running server.
 
 #![allow(clippy::unwrap_used, reason = "only tests enable this module")]
 
@@ -50,12 +50,12 @@ impl Recorder for Warnings {
     fn annotate(&self, _key: String, _value: String) {}
 }
 
-/// An empty registry of the built-in resources, and a client of it. Objects name their resource by
-/// `apiVersion` and `kind`.
+/// An empty registry of the built-in resources, with helper methods that act as a client. The
+/// helpers find an object's resource from its `apiVersion` and `kind`.
 pub struct TestCluster {
-    /// The registry. Its authorizer grants no permission that a plugin or hook asks for.
+    /// The registry. Its authorizer denies every permission check by a plugin or hook.
     pub registry: Registry,
-    /// Who writes; `None` for the server itself.
+    /// The user who makes the writes; `None` for the server itself.
     pub user: Option<Arc<User>>,
     /// Whether writes are dry runs.
     pub dry_run: bool,

@@ -14,10 +14,10 @@ use tasks::run_blocking;
 use tokio::time::Instant;
 use tuning::Tunable;
 
-/// The most work that one poll of a request may do on a connection's thread: about 2 ms.
+/// The maximum `CpuCost` of one poll on a thread that serves connections. It takes about 2 ms.
 const SHORT_MAX: Tunable = Tunable::new(24 * 1024);
-/// The most work in one CPU time slice. After that the request yields before its next object, so
-/// that other requests get the CPU.
+/// The maximum `CpuCost` of one CPU time slice. Beyond it, the request yields before it processes
+/// the next object, so that other requests can run.
 const TURN_MAX: Tunable = Tunable::new(256 * 1024);
 /// After evaluating admission expressions for this long, a request yields before the next policy.
 const EVALUATING_MAX: Duration = Duration::from_millis(50);
@@ -25,7 +25,8 @@ const EVALUATING_MAX: Duration = Duration::from_millis(50);
 /// thread, even if the poll has no CPU time slice.
 const PARSED_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
-/// An amount of CPU work. The unit is one byte of an object that is decoded, changed and validated.
+/// An estimate of CPU work. One unit is the cost of decoding, updating and validating one byte of
+/// an object.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CpuCost(usize);
 
@@ -54,7 +55,7 @@ impl CpuCost {
         Self(bytes / 8)
     }
 
-    /// Whether it is too much for a connection's thread.
+    /// Whether this work would block a thread that serves connections for too long.
     #[must_use]
     pub fn is_long(self) -> bool {
         self.0 > SHORT_MAX.get()
@@ -141,8 +142,8 @@ pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -
     (output, STEP.get().unwrap_or(begun))
 }
 
-/// Runs a controller. While it parses much JSON, the other tasks of its thread move to another
-/// thread.
+/// Runs a controller's future. When a poll parses a lot of JSON, the thread's other tasks are moved
+/// to another thread so that they are not blocked.
 pub async fn run_controller<F: Future>(controller: F) -> F::Output {
     let mut controller = Box::pin(controller);
     poll_fn(|context| run_step(RunsOn::Controller, false, || controller.as_mut().poll(context)).0)
@@ -168,9 +169,9 @@ pub async fn announce(cost: CpuCost) {
     }
 }
 
-/// Waits for a CPU time slice in which to evaluate expressions. A request that already has one
-/// keeps it for up to `EVALUATING_MAX`. Yielding sooner would cost memory, because the write holds
-/// its parsed object while other writes parse theirs.
+/// Waits for a CPU time slice in which to evaluate expressions. A request that already has a slice
+/// keeps it for up to `EVALUATING_MAX`. Yielding sooner would use more memory, because more writes
+/// would hold a parsed object at the same time.
 pub(crate) async fn wait_for_cpu_slice() {
     if !has_cpu_slice() {
         announce(CpuCost::LONG).await;
@@ -198,9 +199,9 @@ pub async fn end_step() {
     tokio::task::yield_now().await;
 }
 
-/// Awaits a future that mostly waits, such as the read of a request's body, without queuing for a
-/// CPU time slice each time it wakes. Work that was declared with `announce` before is declared
-/// again afterwards.
+/// Awaits an I/O-bound future, such as reading a request body, without queuing for a CPU time slice
+/// on every wakeup. Any cost that was declared with `announce` is cleared during the wait, and
+/// declared again afterwards.
 pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
     let planned = update_step_state(|step| {
         let planned = std::mem::take(&mut step.planned);

@@ -79,7 +79,7 @@ pub struct Attributes<'a> {
     pub user: Option<&'a User>,
     /// Collects warnings and audit annotations; `None` when the server itself writes.
     pub recorder: Option<&'a dyn Recorder>,
-    /// Nothing will be stored.
+    /// Whether the request is a dry run, which stores nothing.
     pub dry_run: bool,
     /// The `fieldManager` option, if the client sent one.
     pub field_manager: Option<&'a str>,
@@ -126,28 +126,31 @@ impl<'a> Attributes<'a> {
         (&self.resource.kind.group, &self.resource.kind.kind)
     }
 
-    /// Resets the request's name to the name that the client sent, because a webhook that renames a
-    /// new object does not rename the request. If the client sent no name, the generated name is
-    /// kept, except for a Namespace, whose generated name must not become the request's namespace.
+    /// Sets `self.name` back to the name that the client sent, because a webhook that renames a new
+    /// object must not change the request's name. If the client used `generateName`, the generated
+    /// name is kept. The exception is a Namespace: there the name is cleared, so that the generated
+    /// name does not become the request's namespace.
     pub(crate) fn keep_sent_name(&mut self, sent_name: &'a str) {
         if !sent_name.is_empty() || self.group_kind() == ("", "Namespace") {
             self.name = sent_name;
         }
     }
 
-    /// Whether the object has a field that NodeRestriction must see before the strategy drops it.
+    /// Whether the object is a Node with `spec.configSource`. The strategy drops that field, so
+    /// NodeRestriction has to run earlier than usual to see it.
     pub(crate) fn has_dropped_restricted_field(&self, object: &Value) -> bool {
         self.group_kind() == ("", "Node") && !object["spec"]["configSource"].is_null()
     }
 
-    /// Whether an object of the resource's own kind is created or updated.
+    /// Whether the request is a create or an update whose object has the resource's own kind. This
+    /// is false for a Scale or a Binding, for example.
     #[must_use]
     pub fn writes_object(&self) -> bool {
         matches!(self.operation, Operation::Create | Operation::Update)
             && *self.kind == self.resource.kind
     }
 
-    /// The 403 with which a plugin rejects the request.
+    /// Builds the 403 Forbidden that a plugin returns to reject the request.
     #[must_use]
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
         let names =

@@ -12,7 +12,8 @@ use super::timing::{AdmissionStep, AdmissionTimer, TimedRun};
 use super::{Attributes, Mutated, Operation, Pass, Phase, Plugin, Reservation};
 use crate::errors;
 
-/// Plugins in order. In every method the first rejection wins and is returned as the error.
+/// The ordered list of admission plugins. Each method stops at the first plugin that rejects the
+/// request, and returns that plugin's error.
 #[derive(Default)]
 pub struct Chain {
     plugins: Vec<TimedPlugin>,
@@ -74,7 +75,8 @@ impl Chain {
         self.plugins.iter().any(|each| each.plugin.shows_object(phase, request))
     }
 
-    /// Runs the mutating plugins, and once more if a webhook or policy changed the object.
+    /// Runs the mutating plugins. If a webhook or policy changed the object, runs them a second
+    /// time.
     pub(crate) async fn mutate(
         &self,
         request: &Attributes<'_>,
@@ -112,8 +114,8 @@ impl Chain {
             run.end(checked.await)?;
         }
         if request.operation == Operation::Delete && !self.mutates_or_validates(request) {
-            // No other admission phase follows for this deletion, so record the metrics of both
-            // steps now.
+            // No mutating or validating plugin will run for this deletion, so record the metrics of
+            // both the `Admit` and the `Validate` step now.
             return step.end(self.start_timer(AdmissionStep::Validate, request).end(Ok(())));
         }
         step.record_only_if_rejected(Ok(()))
@@ -145,8 +147,8 @@ impl Chain {
         held: &mut Vec<Box<dyn Reservation>>,
     ) -> Result<(), Status> {
         for each in self.plugins_for(Phase::Reserve, request) {
-            // A mutating plugin only repeats its earlier check here, so a rejection counts towards
-            // the mutating step in the metrics.
+            // If the plugin also ran in the mutating phase, it only repeats that check here. The
+            // metrics therefore attribute a rejection to the mutating step.
             let repeats = each.plugin.handles(Phase::Mutate, request);
             let step = if repeats { AdmissionStep::Admit } else { AdmissionStep::Validate };
             let step_run = self.start_timer(step, request);
@@ -192,10 +194,10 @@ impl Chain {
     }
 }
 
-/// Waits until the watch caches have all earlier writes, because plugins read other objects from
-/// them. With several replicas this costs a call to etcd. That call is skipped for requests where
-/// kube-apiserver also reads only its caches, and for Events, whose admission needs only their
-/// namespace.
+/// Waits until the watch caches contain all earlier writes, because plugins read other objects from
+/// the caches. With several replicas this costs a call to etcd. While the watch on etcd is healthy,
+/// that call is skipped in two cases: for requests where kube-apiserver also relies on its caches,
+/// and for Events, whose admission reads only the Namespace.
 async fn wait_for_fresh_caches(request: &Attributes<'_>) -> Result<(), Status> {
     let store = request.registry.catalog.peek().stores.of(request.resource).cloned();
     let Some(store) = store else { return Ok(()) };

@@ -34,12 +34,12 @@ pub enum Phase {
 
 /// An admission plugin. `object` is `null` when the request has none, as in a deletion.
 pub trait Plugin: Send + Sync {
-    /// Whether the method of that phase is to be called for this request.
+    /// Whether this plugin should be called for this request in `phase`.
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool;
 
-    /// Whether one of this plugin's webhooks or policies matches the request. Building exactly the
-    /// object that kube-apiserver would pass to them takes extra work, which the write skips if
-    /// this is false.
+    /// Whether this plugin would pass the object to a webhook or policy, that is, whether any of
+    /// them matches the request. If not, the write skips the extra work of building the object
+    /// exactly as kube-apiserver would pass it.
     fn shows_object(&self, _phase: Phase, _request: &Attributes<'_>) -> bool {
         false
     }
@@ -54,7 +54,8 @@ pub trait Plugin: Send + Sync {
         Box::pin(async { Ok(Mutated::Unchanged) })
     }
 
-    /// Can reject a request even if its object is invalid or, in a deletion, does not exist.
+    /// Checks the request before validation. It therefore also runs if the object is invalid, or if
+    /// the object to delete does not exist.
     ///
     /// # Errors
     ///
@@ -63,7 +64,8 @@ pub trait Plugin: Send + Sync {
         Ok(())
     }
 
-    /// [`Self::restrict`] for a plugin that asks for permissions. It may run several times.
+    /// Like [`Self::restrict`], for a plugin that checks the user's permissions. It may be called
+    /// several times for one request.
     ///
     /// # Errors
     ///
@@ -112,7 +114,8 @@ pub struct Pass {
     pub state: Option<Box<dyn Any + Send>>,
 }
 
-/// Something scarce that is held until a write is over, such as quota or a ClusterIP.
+/// A limited resource, such as quota or a ClusterIP, that is reserved until the write succeeds or
+/// fails.
 pub trait Reservation: Send {
     /// A commit precondition that makes the write conflict if another replica has made the same
     /// kind of reservation meanwhile.

@@ -10,9 +10,9 @@ use super::{Attributes, Operation};
 /// The two steps of admission in kube-apiserver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AdmissionStep {
-    /// Mutating plugins, and those that restrict a request before its object is validated.
+    /// Covers the mutating plugins, and the plugins that check a request before validation.
     Admit,
-    /// Validating plugins, and quota.
+    /// Covers the validating plugins and the quota check.
     Validate,
 }
 

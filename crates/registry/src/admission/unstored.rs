@@ -1,4 +1,4 @@
-//! What admission needs for objects that are posted but never stored, such as a Binding or a
+//! Admission helpers for objects that are posted but never stored, such as a Binding or a
 //! TokenReview.
 
 use std::sync::Arc;
@@ -55,7 +55,8 @@ pub async fn mutate(
     manager: Option<&str>,
 ) -> Result<Value, Status> {
     let Registry { admission, clock, .. } = request.registry;
-    // A client must not hide the namespace from a webhook by naming it only in the path.
+    // Copy the namespace from the URL into the object. Otherwise a client could hide the namespace
+    // from a webhook by leaving it out of the body.
     metadata::set(&mut object, "namespace", request.namespace.into());
     if let Some(manager) = manager {
         let writer = Writer { manager, now: clock.timestamp() };

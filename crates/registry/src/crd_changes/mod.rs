@@ -1,8 +1,8 @@
-//! Keeps requests from being served with an older CRD than the server has seen.
+//! Prevents requests from being handled with an outdated version of a CRD.
 //!
 //! After a CRD is changed, the controller compiles it and fills a new cache, which can take
-//! seconds. Meanwhile the stored CRD differs from the one in force, and requests for that one
-//! resource wait. Writes go on if the change cannot affect them.
+//! seconds. Only then is the CRD *in force*, meaning that the catalog serves it. Until then,
+//! requests for that resource wait. Writes do not wait if the change cannot affect them.
 
 mod write_rules;
 
@@ -85,13 +85,14 @@ pub fn set_in_force(catalog: &Catalog, states: BTreeMap<String, CrdState>) {
     catalog.crds_in_force.stored_rules.lock().clear();
 }
 
-/// Whether the catalog has caught up with the stored CRD of this name, or with its absence.
+/// Whether the catalog reflects the latest change to the named CRD, including its deletion.
 fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     let stored =
         catalog.peek().stores.peek("apiextensions.k8s.io", "customresourcedefinitions", "", name);
     let states = catalog.crds_in_force.states.borrow();
     let Some(states) = &*states else { return true };
-    // A damaged CRD is cached without its name, so the controller cannot report it under that name.
+    // Treat a corrupt CRD as absent. It is cached with an empty name, so the controller never
+    // reports a state for it under `name`.
     match (stored.filter(|stored| stored.object.metadata.name == name), states.get(name)) {
         (Some(stored), Some(state)) => state.matches_stored_crd(&stored),
         (None, None) => true,
@@ -118,8 +119,8 @@ fn write_rules_of_stored_crd(catalog: &Catalog, name: &str) -> Option<WriteRules
     Some(rules)
 }
 
-/// Whether a write through this resource and store has the same result as under the newest stored
-/// CRD.
+/// Whether `resource` and `store` would validate and store an object in the same way as the latest
+/// stored CRD does.
 fn has_current_write_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore) -> bool {
     resource.write_rules.is_some()
         && resource.write_rules == store.resource.write_rules
@@ -143,7 +144,8 @@ pub enum CrdRequirement<'a> {
 ///
 /// # Errors
 ///
-/// A 429 with `Retry-After` at the time `give_up`, or if too many requests wait.
+/// Returns a 429 with `Retry-After` if the deadline `give_up` passes, or if too many requests are
+/// already waiting.
 pub async fn wait_for_crd(
     catalog: &Catalog,
     group: &str,
@@ -232,7 +234,8 @@ pub fn retire(store: &ObjectStore) {
     store.cache.end_watches();
 }
 
-/// Ends a watch that has subscribed to a store just after [`retire`] ended the others.
+/// Closes the store's watches if the store is outdated. Call this after starting a watch, because
+/// the watch may have started just after [`retire`] closed the existing watches.
 pub fn end_watches_if_retired(store: &ObjectStore) {
     if store.resource.is_outdated() {
         store.cache.end_watches();

@@ -1,4 +1,4 @@
-//! The API groups that discovery lists, in its order.
+//! Builds the ordered list of API groups for discovery.
 
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
@@ -25,6 +25,7 @@ impl DiscoveryGroups {
         Self { resources: resources.clone(), listed: OnceLock::new() }
     }
 
+    /// The emulated Kubernetes version.
     pub(super) fn release(&self) -> Release {
         self.resources.features().release()
     }
@@ -41,8 +42,8 @@ impl DiscoveryGroups {
 
 type GroupsByName = BTreeMap<String, Vec<Version>>;
 
-/// The served groups in discovery order: built-in ones in kube-apiserver's order, then those of
-/// CRDs by name.
+/// Returns the served groups in discovery order. Built-in groups come first, in kube-apiserver's
+/// order, followed by the groups of CRDs, sorted by name.
 fn groups(resources: &Resources) -> Vec<Group> {
     let mut groups = GroupsByName::new();
     for resource in resources.iter().filter(|resource| !resource.awaits_ca_bundle) {
@@ -97,7 +98,8 @@ fn remove_disabled(groups: &mut GroupsByName, resources: &Resources) {
     }
 }
 
-/// The review resources, such as TokenReview: in discovery, but never stored.
+/// Returns the review resources, such as TokenReview. Discovery lists them although they have no
+/// storage.
 fn review_resources(release: Release) -> &'static [(GroupVersion, Described)] {
     static REVIEWS: PerRelease<Vec<(GroupVersion, Described)>> = PerRelease::new(|release| {
         let recorded = recorded::group_versions().iter();

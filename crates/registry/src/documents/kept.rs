@@ -16,16 +16,17 @@ use crate::work::{self, CpuCost};
 
 pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
 
-/// Waits for a CPU time slice unless the document is already built. Call this before initialising a
-/// `OnceCell`: a request that waited inside the cell would block other users.
+/// Waits for a CPU time slice unless the document is already built. Call this before initializing a
+/// `OnceCell`, not inside the initializer. Waiting there would block every other request that needs
+/// the same cell.
 pub(super) async fn wait_for_cpu_unless(is_built: bool) {
     if !is_built {
         work::announce(CpuCost::LONG).await;
     }
 }
 
-/// Returns the cached response body with this name, which the first request builds. Names must not
-/// come from clients, because each name stays cached.
+/// Returns the response body that is cached under this name, and builds it on first use. Entries
+/// are never evicted, so the name must not be chosen by a client.
 pub async fn body(
     documents: &Documents,
     name: String,

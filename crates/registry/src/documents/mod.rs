@@ -95,7 +95,8 @@ pub struct Documents {
 }
 
 impl Documents {
-    /// The documents of these resources. Those that did not change are shared with `before`.
+    /// Sets up the lazily built documents for `resources`. Unchanged OpenAPI documents are reused
+    /// from `before`, the documents of the previous snapshot.
     #[must_use]
     pub fn new(resources: &Resources, about: &Arc<AboutServer>, before: Option<&Self>) -> Self {
         let groups = Arc::new(DiscoveryGroups::new(resources));

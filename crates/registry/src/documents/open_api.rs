@@ -1,5 +1,5 @@
-//! OpenAPI v2 and v3. The documents are large and seldom requested, so each is rendered on first
-//! use, off the threads of connections.
+//! OpenAPI v2 and v3. The documents are large and rarely requested, so each is rendered on first
+//! use, without blocking the threads that serve connections.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -45,7 +45,8 @@ pub struct Rendered {
 #[derive(Debug)]
 pub struct V3Document {
     key: v3::Key,
-    /// The types of its resources. A changed CRD has a new type, and so a new document.
+    /// The type definitions of the document's resources, used to detect changes. A changed CRD gets
+    /// a new type definition, which causes the document to be rebuilt.
     types: Vec<Weak<TypeDef>>,
     hash: OnceCell<String>,
     encoded: [OnceCell<Rendered>; 2],
@@ -72,7 +73,8 @@ pub struct OpenApi {
 }
 
 impl OpenApi {
-    /// Unchanged documents are shared with `before`, because a change of a CRD affects few of them.
+    /// Reuses unchanged documents from the previous snapshot, `before`, because a CRD change
+    /// affects only a few of them.
     pub(super) fn new(groups: &Arc<DiscoveryGroups>, before: Option<&Self>) -> Self {
         let latest = before.map(|before| Arc::clone(&before.latest.lock())).unwrap_or_default();
         let groups = Arc::clone(groups);
@@ -108,13 +110,13 @@ impl OpenApi {
         Ok(cell.get_or_init(async || self.render(write, now)).await)
     }
 
-    /// `/openapi/v3`: the documents with their hashes.
+    /// Returns the index at `/openapi/v3`, which lists each v3 document with its hash.
     pub async fn v3_index(&self, now: Timestamp) -> Result<serde_json::Value, Status> {
         work::announce(work::CpuCost::LONG).await;
         let mut hashes = Vec::new();
         for document in self.v3_documents().values() {
             if !document.hash.initialized() {
-                // Other requests get the CPU between two documents.
+                // Yield between documents, so that other requests can run.
                 work::end_step().await;
             }
             hashes.push((&document.key, self.v3_hash(document, now).await?));

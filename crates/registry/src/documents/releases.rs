@@ -14,8 +14,8 @@ const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 const BUILT_IN: [&str; 4] =
     [KINDS, META, "io.k8s.apiextensions-apiserver.", "io.k8s.kube-aggregator."];
 
-/// Some changes were made between Kubernetes 1.34 and 1.37, in a version that is not known exactly.
-/// They are assumed to date from this version.
+/// The Kubernetes version that is assumed for a schema change when we only know that it happened
+/// between 1.34 and 1.37.
 const UNDATED: &str = "1.35";
 
 /// Changes to `required`. Each row has the Kubernetes version of the change, the type, and the
@@ -70,7 +70,7 @@ const ADDED_KEYWORDS: &[(&str, &str, &str, &str)] = &[
     (UNDATED, "resource.v1.ExactDeviceRequest", "allocationMode", "enum"),
 ];
 
-/// Fields that are no lists, but had `x-kubernetes-list-type: atomic` before [`UNDATED`].
+/// Fields that are not lists, but were marked `x-kubernetes-list-type: atomic` before [`UNDATED`].
 const FORMERLY_ATOMIC: [(&str, &str, &str); 3] = [
     (KINDS, "certificates.v1.CertificateSigningRequestSpec", "request"),
     (KINDS, "certificates.v1.CertificateSigningRequestStatus", "certificate"),
@@ -125,7 +125,7 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
                 schema.set("x-kubernetes-list-type", "atomic");
             }
         }
-        // 1.33 has this enum, and 1.34 lost it.
+        // Kubernetes 1.33 publishes the enum values of `reinvocationPolicy`, but 1.34 does not.
         let name = "admissionregistration.v1.MutatingWebhook";
         if release.includes("1.34")
             && let Some(schema) = property(types, KINDS, name, "reinvocationPolicy")

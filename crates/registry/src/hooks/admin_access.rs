@@ -17,7 +17,7 @@ const LABEL: &str = "resource.kubernetes.io/admin-access";
 
 pub(super) struct AdminAccess;
 
-/// The first field with which a write asks for admin access.
+/// Returns the path of the first field that requests admin access in this write, if any.
 fn admin_access_path(object: &Value, old: Option<&Value>) -> Option<Path> {
     let Some(old) = old else {
         let spec = object.member("spec");

@@ -1,7 +1,7 @@
-//! Leaves time between a pod's deletionTimestamp and its removal.
+//! Adds a delay between setting a pod's deletionTimestamp and removing the pod.
 //!
-//! kube-apiserver needs a write to etcd for each. Operators' tests rely on that delay: their
-//! controller must find the marked pod in its cache.
+//! In kube-apiserver these are two separate etcd writes, so there is a natural delay. Operators'
+//! tests rely on it: their controller must see the terminating pod in its cache.
 
 use std::time::Duration;
 

@@ -33,8 +33,8 @@ use crate::write::WriteContext;
 
 pub use signers::allows_signer;
 
-/// The steps that a resource adds to creates, and to updates of its main resource. `old` is the
-/// stored object.
+/// Extra steps that run when an object of a specific resource is created, or updated through its
+/// main resource. In each method, `old` is the stored object.
 pub(crate) trait ResourceHook: Send + Sync {
     /// Whether the steps also run for updates of `status`.
     fn covers_status(&self) -> bool {

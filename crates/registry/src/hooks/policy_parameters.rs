@@ -1,5 +1,5 @@
-//! A user who gives an admission policy parameters must be allowed to read them, because a policy
-//! can leak them in its messages.
+//! Checks that a user who sets the parameters of an admission policy is allowed to read the
+//! parameter objects, because a policy can leak them in its messages.
 
 use api::status::Status;
 use auth::User;
@@ -39,7 +39,7 @@ impl ParameterResource<'_> {
     }
 }
 
-/// Rejects policies and bindings that newly name parameters which the user may not read.
+/// Rejects a policy or binding that adds a reference to parameters which the user may not read.
 pub(super) struct PolicyParameters;
 
 impl ResourceHook for PolicyParameters {

@@ -88,7 +88,8 @@ fn check_binding(
     }
     let Some(role) = write.registry.catalog.peek().stores.peek(GROUP, plural, namespace, name)
     else {
-        // kube-apiserver names the resource of the request, not that of the role.
+        // As in kube-apiserver, the 404 names the binding's resource, such as `rolebindings`,
+        // although it is the role that is missing.
         return Err(Status::not_found(write.resource.group_resource(), name));
     };
     let role = read_role(&role)?;
@@ -172,10 +173,10 @@ fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
     live == object
 }
 
-/// Whether the write changes the result of `is_binding_adopted` for a ClusterRoleBinding that the
-/// server generated. That result decides whether the binding applies in cluster mode (as the API
-/// server of a real cluster). This is checked in every mode, because a server in cluster mode may
-/// use the same store.
+/// Whether the write changes whether a server-generated ClusterRoleBinding counts as adopted by a
+/// user (see `is_binding_adopted`). Adoption decides whether the binding takes effect in cluster
+/// mode, where this server is the API server of a real cluster. The check runs in every mode,
+/// because a server in cluster mode may use the same store.
 fn changes_generated_binding_adoption(
     write: &WriteContext<'_>,
     live: &Value,

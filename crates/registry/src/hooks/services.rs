@@ -1,13 +1,15 @@
 //! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
 //! IPAddress; the allocated ports are read from the Services.
 //!
-//! Contention: the allocation lock is held for one commit. A webhook on `ipaddresses` is called
-//! outside the lock. A node port adds a pass over the cached ports of all Services, which the first
-//! one after a start has to decode. The periodic repair takes the lock only for addresses that look
-//! wrong.
+//! Locking: the allocation lock is held for one commit. Webhooks on `ipaddresses` are called
+//! without the lock. Allocating a node port also scans the cached ports of all Services, and the
+//! first such allocation after startup has to decode every Service. The periodic repair takes the
+//! lock only for addresses that look inconsistent.
 //!
-//! Only one replica can create an IPAddress. Node ports have no such object, so a write that takes
-//! one passes a [`Fence`]: it conflicts if another write has passed since it read the ports.
+//! Replicas cannot allocate the same address twice, because only one create of its IPAddress
+//! succeeds. Node ports have no such object, so a write that allocates a port commits with a
+//! [`Fence`]. The commit conflicts if another write has committed with that fence since the ports
+//! were read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -43,8 +45,8 @@ const CIDRS: &str = "servicecidrs";
 const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
 const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
 const ALLOCATOR: &str = "ipallocator.k8s.io";
-/// The repair leaves an IPAddress alone for this long after its creation, because another replica
-/// may still be writing its Service.
+/// The periodic repair ignores an IPAddress that is younger than this, because another replica may
+/// still be writing its Service.
 const CLAIM_GRACE_SECONDS: i64 = 60;
 
 /// The ranges that Services are allocated from. Clones share one lock.
@@ -61,8 +63,8 @@ pub struct ServiceNetwork {
 #[derive(Debug, Default)]
 struct AllocatorState {
     ports: NodePortCache,
-    /// The addresses whose IPAddress is being written without the lock, because the write may wait
-    /// for a webhook.
+    /// Addresses that are reserved in memory while their IPAddress object is written. That write
+    /// runs without the lock, because it may wait for a webhook.
     set_aside: BTreeMap<IpAddr, Weak<()>>,
 }
 
@@ -275,8 +277,8 @@ impl ServiceNetwork {
             random: fastrand::u64(..),
         };
         let name = metadata::text(object, "name").to_owned();
-        // Only a client's dry run counts here. A real write also previews its allocation with
-        // `dry_run` set, but without a user.
+        // `preview_allocation` also sets `dry_run` during a real write, but passes no user. Check
+        // for a user to recognize a dry run that the client requested.
         let is_dry_run = write.options.dry_run && write.options.user.is_some();
         let allocate = if is_dry_run { allocate_dry_run } else { allocate };
         match allocate(object, old, &free) {
@@ -372,8 +374,8 @@ struct ServiceAllocation {
     claimed: Vec<IpAddr>,
     /// The former addresses, which are released if the write succeeds.
     dropped: Vec<IpAddr>,
-    /// Set if the write takes node ports. Unlike addresses, ports have no object that keeps another
-    /// replica from taking them.
+    /// Set if the write allocates node ports. It keeps another replica from allocating the same
+    /// ports. Addresses need no fence, because their IPAddress objects prevent duplicates.
     fence: Option<Fence>,
     lock: OwnedMutexGuard<AllocatorState>,
 }
@@ -462,7 +464,7 @@ fn any_address_needs_admission(registry: &Registry, addresses: &[IpAddr]) -> boo
     })
 }
 
-/// Claims all of the addresses, or none.
+/// Creates an IPAddress for each address. If one create fails, the earlier creates are rolled back.
 async fn create_ip_addresses(
     registry: &Registry,
     addresses: &[IpAddr],

@@ -15,8 +15,8 @@ use crate::write::WriteContext;
 
 const CLOCK_SKEW_SECONDS: u64 = 300;
 
-/// Whether the permission check `may` passes for this signer's name, or for the wildcard that
-/// covers its domain.
+/// Checks a permission on a signer. Returns true if the authorization callback `may` allows either
+/// the signer's name or its domain wildcard, such as `example.com/*`.
 pub fn allows_signer(signer: &str, may: impl Fn(ResourceTarget<'_>) -> bool) -> bool {
     let domain = signer.split('/').next().unwrap_or_default();
     [signer, &format!("{domain}/*")].into_iter().any(|name| {

@@ -1,4 +1,5 @@
-//! Records who created a CertificateSigningRequest, whatever the client claims.
+//! Records the requesting user in a new CertificateSigningRequest, overwriting any values that the
+//! client sent.
 
 use api::json::Fields as _;
 use api::status::Status;

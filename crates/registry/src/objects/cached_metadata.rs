@@ -94,7 +94,7 @@ impl CachedMetadata {
         }
     }
 
-    /// A copy with another resourceVersion. `json` stays as it is.
+    /// Returns a copy with a different resourceVersion. The `json` field is not updated.
     pub(super) fn at(&self, resource_version: String) -> Self {
         Self { resource_version, whole: OnceLock::new(), ..self.copy() }
     }

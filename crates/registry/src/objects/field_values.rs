@@ -1,4 +1,4 @@
-//! The values of an object's selectable fields, read once.
+//! Caches the values of an object's selectable fields, so that they are extracted only once.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ impl FieldValues {
         Self::collect(names, |path| reader.at(path))
     }
 
-    /// Like [`Self::read`], from a value.
+    /// Like [`Self::read`], but extracts the fields from a parsed JSON value.
     pub(super) fn of(names: &Arc<[String]>, object: &Value) -> Option<Self> {
         Self::collect(names, |path| {
             let mut steps = path.split('.');

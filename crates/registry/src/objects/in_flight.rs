@@ -41,6 +41,8 @@ pub(super) struct UncachedWriteGuard<'a> {
 }
 
 impl UncachedWrites {
+    /// Registers a prepared entry, which the watch cache takes when it sees `value` stored at
+    /// `key`.
     pub(super) fn offer<'a>(
         &'a self,
         key: &'a str,

@@ -59,7 +59,7 @@ pub fn uid(object: &Value) -> Option<String> {
     Some(text(object, "uid").to_owned()).filter(|uid| !uid.is_empty())
 }
 
-/// Sets a metadata field, keeping the field order; `null` removes it.
+/// Sets a metadata field, keeping the field order. Passing `null` removes the field.
 pub fn set(object: &mut Value, field: &str, value: Value) {
     let fields = members_mut(object);
     if value.is_null() {
@@ -78,7 +78,7 @@ pub fn set(object: &mut Value, field: &str, value: Value) {
     fields.shift_insert(at, field.to_owned(), value);
 }
 
-/// Adds labels or annotations, which replace those of the same keys.
+/// Adds labels or annotations, overwriting existing entries that have the same keys.
 pub fn extend(object: &mut Value, field: &str, added: Map<String, Value>) {
     if added.is_empty() {
         return;

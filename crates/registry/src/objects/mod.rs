@@ -40,8 +40,8 @@ pub use stored::ObjectDecoder;
 /// The prefix of a resourceVersion that is spliced into stored JSON.
 const VERSION_START: &[u8] = b",\"resourceVersion\":\"";
 
-/// An object in the watch cache: its JSON, shared with the store and all readers, and the few
-/// values that selectors need.
+/// An object in the watch cache. It holds the object's JSON, whose bytes are shared with the store
+/// and all readers, and the few parsed values that selectors need.
 #[derive(Debug)]
 pub struct Object {
     /// Its metadata.
@@ -56,8 +56,8 @@ pub struct Object {
     version_at: Option<usize>,
     /// The selectable fields; set only for objects read from the store.
     fields: Option<FieldValues>,
-    /// The exact text of its `RawExtension` fields, if encoding their values would give another
-    /// text.
+    /// The original text of the object's `RawExtension` fields. It is kept only if serializing the
+    /// parsed values would not reproduce it.
     raw: Option<Arc<RawTexts>>,
     /// Its protobuf in the storage version, encoded on first use.
     pub(crate) message: OnceLock<Option<Box<[u8]>>>,
@@ -92,7 +92,8 @@ impl Clone for Object {
 }
 
 impl Object {
-    /// Wraps a canonical value without setting a resourceVersion.
+    /// Builds an `Object` from a value that is not in the store, so no resourceVersion is set. The
+    /// value must already be decoded into canonical form.
     #[must_use]
     pub fn unstored(value: Value, layout: Layout) -> Self {
         Self::with_raw(value, None, layout, RawTexts::default())
@@ -160,7 +161,8 @@ impl Object {
         }
     }
 
-    /// A custom resource as it is stored, with its resourceVersion.
+    /// Returns the object as it is stored, without the changes that a read makes, but with its
+    /// resourceVersion.
     pub(crate) fn as_stored(&self) -> Value {
         let Some(mut stored) = self.outdated.as_ref().and_then(|text| parse(text)) else {
             return self.item_value();
@@ -173,9 +175,10 @@ impl Object {
         stored
     }
 
-    /// Returns a built-in object as it is stored, plus its defaults. That includes the stored
-    /// fields which a read removes. Updates start from this form, and subresources return it.
-    /// `None` if a read does not change the object.
+    /// Some built-in objects are modified when they are read, for example by removing a field. This
+    /// returns such an object without those modifications, but with defaults applied. Updates start
+    /// from this form, and subresources return it. Returns `None` for a custom resource, or if
+    /// reading does not modify the object.
     #[must_use]
     pub fn undecorated(&self, resource: &Resource) -> Option<Value> {
         if !resource.is_typed() || !self.is_outdated() {
@@ -216,8 +219,8 @@ impl Object {
         Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
     }
 
-    /// Returns a copy with `revision` as its resourceVersion. At most the metadata is parsed for
-    /// this.
+    /// Returns a copy with `revision` as its resourceVersion, without parsing anything but the
+    /// metadata.
     fn copy_at_revision(&self, revision: u64) -> Option<Self> {
         let mut metadata = self.metadata.at(revision.to_string());
         let mut json = self.json.clone();
@@ -247,7 +250,8 @@ impl Object {
             && self.json_with_prefix("{") == other.json_with_prefix("{")
     }
 
-    /// Its protobuf, with raw JSON as sent; `None` if the kind has no protobuf encoding.
+    /// Returns the object encoded as protobuf, or `None` if the kind has no protobuf encoding.
+    /// `RawExtension` fields keep the exact text that the client sent.
     #[must_use]
     pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
         let write = || {
@@ -293,8 +297,9 @@ impl Object {
         parse(&self.json_with_prefix("{")).unwrap_or_default()
     }
 
-    /// Decodes [`Self::item_json`] into a struct. For a [`Value`] use [`Self::value`]: `serde_json`
-    /// misreads an object whose first key is one that it reserves.
+    /// Deserializes [`Self::item_json`] into a struct. To get a [`Value`], use [`Self::value`]
+    /// instead, because `serde_json` misparses a JSON object that starts with one of its internal
+    /// marker keys.
     ///
     /// # Errors
     ///
@@ -303,7 +308,7 @@ impl Object {
         work::parse_stored(self.json.len(), || serde_json::from_slice(&self.json_with_prefix("{")))
     }
 
-    /// Appends its JSON as a list item in the version of `resource`.
+    /// Appends the object's JSON to `out`, as a list item in the API version of `resource`.
     pub fn push_item_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
             self.push("{", out);
@@ -312,7 +317,7 @@ impl Object {
         }
     }
 
-    /// Its JSON with `kind` and `apiVersion`.
+    /// Returns the object's JSON, including `kind` and `apiVersion`.
     #[must_use]
     pub fn full_json(&self, resource: &Resource) -> Vec<u8> {
         // Reserve one more byte for the newline that ends a response.
@@ -336,7 +341,8 @@ impl Object {
         out.extend(json::to_vec(&value));
     }
 
-    /// Its value in the version of `resource`, with `kind` and `apiVersion`.
+    /// Parses the object into a JSON value in the API version of `resource`, including `kind` and
+    /// `apiVersion`.
     #[must_use]
     pub fn value(&self, resource: &Resource) -> Value {
         let stored = self.json_with_prefix(self.json_prefix(resource));

@@ -21,8 +21,8 @@ pub fn metadata_len(object: &Object) -> usize {
     object.metadata.json.len()
 }
 
-/// Appends the metadata as JSON, with its fields in the order of ObjectMeta. On failure `out` may
-/// have gained a part of it.
+/// Appends the metadata as JSON, with its fields in the order of ObjectMeta. If this returns
+/// `None`, `out` may contain partial output.
 pub fn push_metadata(object: &Object, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
     if !object.can_serve_stored_metadata(resource) {
         return None;
@@ -41,7 +41,7 @@ pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<C
     if !object.can_serve_stored_metadata(resource) {
         return None;
     }
-    // Each built-in message starts with its metadata.
+    // In the protobuf encoding of every built-in kind, the metadata is the first field.
     let whole = object.message.get().and_then(Option::as_deref);
     if let Some(metadata) = whole.and_then(leading_metadata) {
         return Some(metadata.into());
@@ -53,11 +53,11 @@ pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<C
     message_of_text(partial_object_metadata(), &json).map(Cow::Owned)
 }
 
-/// Whether [`Object::push_full_json`] writes the same as encoding [`Object::value`] would.
+/// Whether [`Object::push_full_json`] produces the same bytes as serializing [`Object::value`].
 #[must_use]
 pub fn is_written_as_its_value(object: &Object, resource: &Resource) -> bool {
-    // A version with a different schema is pruned, which leaves the fields of embedded metadata in
-    // another order.
+    // Converting to a CRD version with a different schema prunes the object. That changes the field
+    // order in the metadata of embedded resources, so the bytes could differ.
     object.raw.is_none() && (resource.is_stored_as_served() || resource.has_storage_schema)
 }
 
@@ -104,7 +104,7 @@ impl Object {
         resource.shows_stored_metadata && !self.metadata.json.is_empty()
     }
 
-    /// Where the metadata starts in `self.json`, of which it is a slice.
+    /// Returns the byte offset of the metadata within `self.json`. Both share the same buffer.
     fn metadata_start(&self) -> usize {
         self.metadata.json.as_ptr().addr() - self.json.as_ptr().addr()
     }
@@ -192,7 +192,7 @@ pub fn is_in_grace_period(object: &Object) -> bool {
     object.metadata.deletion_timestamp.is_some() && matches!(seconds(), Some(b'1'..=b'9'))
 }
 
-/// [`Object::value`] without managedFields, which are half of the work of parsing a pod.
+/// Like [`Object::value`], but omits managedFields. Skipping them halves the time to parse a pod.
 #[must_use]
 pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
     let mut text = object.json_with_prefix(object.json_prefix(resource));
@@ -202,8 +202,8 @@ pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
         && let offset = fields.as_ptr().addr() - object.json.as_ptr().addr()
         && offset > version_at
     {
-        // Count from the end, because `text` equals the stored JSON only after the inserted
-        // resourceVersion.
+        // Compute the position from the end. `text` has the resourceVersion inserted, so only the
+        // part after it lines up with the stored JSON.
         let start = text.len() - (object.json.len() - offset);
         text.splice(start..start + fields.len(), *b"null");
     }

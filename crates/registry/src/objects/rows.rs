@@ -15,11 +15,11 @@ use crate::resources::Resource;
 use crate::resources::custom::printer::PrinterColumns;
 use crate::work::{self, CpuCost};
 
-/// An object caches the fields of its Table row if its JSON is at least this many times as long as
-/// they are.
+/// Limits the memory used for cached rows: the fields of a Table row are cached if the object's
+/// JSON is at least this many times larger than those fields.
 const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
-/// Fields up to this size are always cached, even if they are most of the object, as for an
-/// Event.
+/// Row fields up to this many bytes are always cached, even if they make up most of the object, as
+/// they do for an Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
 /// The estimated CPU cost of building a row from fields that are already extracted.
 const ROW_COST: CpuCost = CpuCost::parsing(100);
@@ -29,8 +29,8 @@ const ROW_COST: CpuCost = CpuCost::parsing(100);
 pub(super) enum CachedRow {
     /// The fields that the row reads, as JSON.
     Fields { projection: Arc<Projection>, json: Box<str> },
-    /// The evaluated cells, for each CRD version. This is used for a large custom resource whose
-    /// columns read too much of it to cache the fields.
+    /// The computed cells for each CRD version. They are cached instead of the fields when the
+    /// printer columns of a custom resource read fields that are too large to cache.
     Cells(Arc<Mutex<Vec<VersionCells>>>),
 }
 

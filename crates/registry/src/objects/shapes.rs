@@ -10,12 +10,12 @@ use tuning::Tunable;
 
 const SHAPES_MAX: Tunable = Tunable::new(16);
 
-/// The encoded `fieldsV1` of a new object's only manager.
+/// The serialized `fieldsV1` of a new object, which has only one managedFields entry.
 pub(crate) type FieldsText = Arc<[u8]>;
 
-/// The managedFields of new objects, by shape: objects with the same fields and list items get the
-/// same managedFields. Each value has the entries with an empty `fieldsV1`, and the encoded
-/// `fieldsV1`.
+/// Caches the managedFields of new objects. Objects with the same fields and list items get the
+/// same managedFields, so that structure is the cache key. Each value is a pair: the managedFields
+/// entries with `fieldsV1` left empty, and the serialized `fieldsV1`.
 #[derive(Debug, Default)]
 pub(crate) struct ManagedFieldsCache(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
 

@@ -1,4 +1,5 @@
-//! The objects of each resource: read from the watch cache, written to the backend.
+//! Stores the objects of each resource. Reads come from the watch cache, and writes go to the
+//! storage backend.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,8 +29,8 @@ pub struct ObjectStore {
     /// The watch cache, which serves reads.
     pub cache: Arc<Cache<ObjectDecoder>>,
     pub(crate) backend: Arc<dyn Backend>,
-    /// A precondition that is added to each create and update, and a flag that is set once a write
-    /// has failed it.
+    /// A precondition that is added to every create and update. The flag is set once a write has
+    /// conflicted on that precondition.
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: ManagedFieldsCache,
     pub(super) in_flight: Arc<UncachedWrites>,
@@ -50,7 +51,7 @@ pub(crate) struct EncodedObject<'a> {
 }
 
 impl ObjectStore {
-    /// Stores a new object, with its raw JSON as sent.
+    /// Stores a new object. Its `RawExtension` fields keep the exact text that the client sent.
     ///
     /// # Errors
     ///
@@ -171,8 +172,8 @@ impl ObjectStore {
         self.put_encoded(key, &value, &compressed, expected, conditions).await
     }
 
-    /// Commits the bytes `written`, which are the JSON `value` or its compressed form, and waits
-    /// until the cache has the change.
+    /// Commits `written` to the backend, and waits until the watch cache has the change. `value` is
+    /// the object's JSON, and `written` is either the same bytes or their compressed form.
     pub(crate) async fn put_encoded(
         &self,
         key: &str,
@@ -238,14 +239,15 @@ impl ObjectStore {
         let committed = self.backend.commit_guarded(change, fence, guard).await;
         if matches!(&committed, Err(Error::Conflict(with)) if with.key == barrier) {
             self.guard.iter().for_each(|(_, is_barred)| is_barred.store(true, Ordering::Relaxed));
-            // Catch up, so that a retry sees the state after the barrier.
+            // Wait for the cache to catch up, so that a retry sees the write that raised the
+            // barrier.
             drop(self.cache.wait_until(Freshness::Consistent).await);
         }
         committed
     }
 
-    /// Whether the stored bytes are out of date, for example in an earlier storage version or with
-    /// other encryption than new objects get. A no-op update then rewrites them.
+    /// Whether the stored bytes need a migration, for example because they use an earlier storage
+    /// version or outdated encryption. If so, even a no-op update rewrites them.
     pub(crate) async fn is_stale(&self, key: &str) -> bool {
         self.cache.peek(key).is_some_and(|entry| {
             entry.object.is_of_former_version || entry.object.outdated.is_some()

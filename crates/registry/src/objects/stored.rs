@@ -1,4 +1,4 @@
-//! An object's bytes in the store, and how the watch cache reads them.
+//! Encodes objects for storage, and decodes them for the watch cache.
 //!
 //! The stored JSON is the served JSON without the resourceVersion. So the cache shares those bytes
 //! where it can, and records the offset for the resourceVersion.
@@ -20,7 +20,8 @@ use super::{Object, metadata};
 use crate::resources::{Layout, Resource};
 use crate::work;
 
-/// Encodes an object for storage, without its resourceVersion, which is the revision.
+/// Encodes an object for storage. The resourceVersion is left out, because it is derived from the
+/// storage revision.
 pub(super) fn encode(object: &Value, layout: Layout, raw: &RawTexts) -> Bytes {
     if raw.is_empty() {
         return encode_with_offsets(object, layout).0;
@@ -59,8 +60,9 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
     (Bytes::copy_from_slice(json.as_bytes()), offsets)
 }
 
-/// Encodes an object for storage. `fields`, if given, replaces its empty `fieldsV1`. Also returns
-/// the object's summary, if it can be served from the stored bytes unchanged.
+/// Encodes an object for storage. If `fields` is given, it is inserted in place of the empty
+/// `fieldsV1` in managedFields. Also returns an `ObjectSummary` if the object can be served
+/// directly from the stored bytes.
 pub(super) fn encode_and_summarize(
     object: Value,
     resource: &Resource,
@@ -105,7 +107,8 @@ impl Decoder for ObjectDecoder {
     type Object = Object;
 
     fn decode(&self, stored: &KeyValue) -> Object {
-        // A user of the library may open stores directly on etcd, with no layer that decompresses.
+        // The value can still be compressed if a library user opened the store directly on etcd,
+        // without the backend wrapper that decompresses.
         if is_compressed(&stored.value)
             && let Ok(value) = decompress(stored.key.as_str(), stored.value.clone())
         {
@@ -147,7 +150,7 @@ impl ObjectDecoder {
         let value = match read {
             Some(value) => resource.read_stored(value),
             None => {
-                // Cache an empty object in its place, so that the damaged one can be listed and
+                // Cache an empty placeholder, so that the corrupt object can still be listed and
                 // deleted.
                 tracing::error!(
                     key = stored.key.as_str(),

@@ -1,4 +1,4 @@
-//! What the watch cache must know to serve an object from its stored bytes.
+//! The data that the watch cache needs in order to serve an object directly from its stored bytes.
 
 use std::ops::Range;
 
@@ -32,7 +32,8 @@ pub(super) struct MetadataOffsets {
 impl ObjectSummary {
     /// Parses stored bytes; `None` if they cannot be served as they are.
     pub(super) fn read(stored: &[u8], resource: &Resource) -> Option<Self> {
-        // A watch needs each object on one line.
+        // Watch events are separated by newlines, so JSON that contains a newline cannot be served
+        // as is.
         let text = std::str::from_utf8(stored).ok().filter(|text| !text.contains('\n'))?;
         if !text.starts_with(json_prefix(resource)) {
             return None;

@@ -1,12 +1,13 @@
-//! Undoes the first write of a request whose next write failed in an outage of etcd.
+//! Rolls back a request's first write, such as a quota update, if its next write fails during an
+//! etcd outage.
 //!
 //! The client is asked to retry that request. The retry must not be blocked by the quota, ClusterIP
 //! or disruption budget that the first attempt used up. The undo needs etcd too, so a task repeats
 //! it until etcd is back. It must be conditional on the revision of the first write, because a
 //! controller may have corrected the object meanwhile.
 //!
-//! So a retry can still be refused: if it reaches another replica first, if another writer has
-//! changed the object, or if this replica stops.
+//! The client's retry can still be rejected in three cases: it reaches another replica before the
+//! undo is done, another writer has changed the object, or this replica stops.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +19,11 @@ use tokio::sync::watch;
 use super::{ObjectEntry, ObjectStore};
 
 const POLL: Duration = Duration::from_millis(100);
-/// How long an undo is retried. After this time no client still retries, and the controllers repair
-/// what is left.
+/// How long an undo is retried. By then clients have stopped retrying, and the controllers repair
+/// any remaining inconsistency.
 const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
-/// How many writes to one store wait to be undone.
+/// Counts the writes to one store that still have to be undone.
 #[derive(Debug, Clone)]
 pub(super) struct PendingUndoCount(Arc<watch::Sender<usize>>);
 
@@ -57,15 +58,16 @@ where
     });
 }
 
-/// Waits until this replica has no pending undo for a store. Make a consistent read first, so that
-/// during an outage the request fails there instead of waiting here.
+/// Waits until this replica has no pending undo for the store. Callers should do a consistent read
+/// first. During an outage that read fails the request, whereas this function would keep waiting.
 pub async fn finished(store: &ObjectStore) {
     if store.is_shared() {
         drop(store.undoing.0.subscribe().wait_for(|count| *count == 0).await);
     }
 }
 
-/// Replaces the status of an object that has not changed since it was `written`.
+/// Sets the status of the object `written` back to `status`, unless the object has been modified
+/// since.
 ///
 /// # Errors
 ///

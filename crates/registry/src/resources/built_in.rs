@@ -1,5 +1,5 @@
-//! The built-in kinds other than flow control. Their types are recorded from kube-apiserver;
-//! kind-specific code is in crate [`kinds`].
+//! Builds the resources of all built-in kinds except the flow control kinds. Their type definitions
+//! were recorded from kube-apiserver. Kind-specific code is in crate [`kinds`].
 
 use std::sync::Arc;
 
@@ -72,7 +72,7 @@ pub(super) fn finish_decoding(
     Ok(decoded)
 }
 
-/// Delegates to crate [`kinds`].
+/// The `Strategy` of a built-in kind, which delegates to crate [`kinds`].
 struct BuiltInStrategy {
     group: String,
     kind: String,

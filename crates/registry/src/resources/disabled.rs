@@ -1,8 +1,9 @@
 //! Tracks which core resources and review resources, such as TokenReview, `--runtime-config`
 //! disables.
 //!
-//! Any other disabled resource is left out of [`Resources`]. But the server itself needs the core
-//! group, and reviews are never listed there, so routing and discovery ask here.
+//! Other disabled resources are simply left out of [`Resources`]. That does not work for these two:
+//! the server itself needs the core resources, and review resources are never in that list. Routing
+//! and discovery check this module instead.
 
 use openapi::resource::{GroupVersion, Resource as Described};
 
@@ -14,7 +15,7 @@ use crate::catalog::REVIEW_GROUPS;
 pub(super) struct DisabledResources {
     /// The group and plural of each disabled resource.
     resources: Vec<(String, String)>,
-    /// The groups that have no resource left.
+    /// The groups in which every resource is disabled.
     groups: Vec<String>,
 }
 

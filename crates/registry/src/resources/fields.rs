@@ -59,7 +59,7 @@ impl SelectableFields {
         &self.cached
     }
 
-    /// Whether [`Object::field`] knows this field of the objects in the watch cache.
+    /// Whether the watch cache extracts this field, so that [`Object::field`] can return it.
     #[must_use]
     pub fn is_cached(&self, field: &str) -> bool {
         field == NAME || field == NAMESPACE || self.cached.iter().any(|cached| cached == field)
@@ -91,8 +91,8 @@ impl SelectableFields {
     }
 }
 
-/// The string that a field selector compares with. `whole`, the object's value, is needed for
-/// fields other than name and namespace.
+/// Returns the value of `field` as the string that a field selector is compared with. For fields
+/// other than name and namespace, pass the parsed object as `whole`, or the result is `None`.
 #[must_use]
 pub fn field_text<'a>(
     object: &'a Object,
@@ -140,7 +140,8 @@ fn sorted(names: impl IntoIterator<Item = String>) -> Arc<[String]> {
     names.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// Whether a selector looks at more than name and namespace.
+/// Whether any of `fields` is something other than name or namespace, so that `field_text` needs
+/// the parsed object.
 #[must_use]
 pub fn needs_whole<'a>(mut fields: impl Iterator<Item = &'a str>) -> bool {
     fields.any(|field| field != NAME && field != NAMESPACE)

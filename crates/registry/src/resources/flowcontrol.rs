@@ -17,7 +17,8 @@ use kinds::internal::TableChoice;
 
 use super::{Resource, Strategy};
 
-/// Newest first. The beta versions are served only if `--runtime-config` enables them.
+/// The API versions of flow control, newest first. The beta versions are served only if
+/// `--runtime-config` enables them.
 const KNOWN_VERSIONS: &[&str] = &["v1", "v1beta3", "v1beta2", "v1beta1"];
 
 /// The resource of FlowSchemas or of PriorityLevelConfigurations; `None` for any other kind.
@@ -46,7 +47,7 @@ pub(super) fn resource(
 }
 
 /// The strategy of FlowSchemas and PriorityLevelConfigurations. The two kinds differ only in
-/// validation, and older versions in their concurrency shares field.
+/// validation. Older API versions differ only in the field for concurrency shares.
 struct FlowControlStrategy {
     hub_type: &'static Arc<TypeDef>,
     rules: OnceLock<FlowControlKind>,

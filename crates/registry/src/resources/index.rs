@@ -45,7 +45,7 @@ impl Resource {
     }
 }
 
-/// The resources of a version by their plurals.
+/// The resources of one API version, keyed by plural name.
 type ResourcesByPlural = BTreeMap<String, Arc<Resource>>;
 
 /// The kinds that are served, in the order in which discovery lists their groups.
@@ -54,7 +54,7 @@ pub struct Resources {
     list: Arc<[Arc<Resource>]>,
     /// The resources by group, then version, then plural.
     index: Arc<BTreeMap<String, BTreeMap<String, ResourcesByPlural>>>,
-    /// The versions of each resource, by the prefix of its keys.
+    /// The served versions of each resource, keyed by its storage key prefix.
     versions: Arc<BTreeMap<String, Vec<Arc<Resource>>>>,
     /// Storage versions that are not served but still need a store. Either the resource is served
     /// in another version, or `--runtime-config` hides it while its objects still take effect.
@@ -145,7 +145,7 @@ impl Resources {
         self.list.iter()
     }
 
-    /// The resource that a path names.
+    /// Finds a resource by the group, version and plural in a request's URL.
     #[must_use]
     pub fn find(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Resource>> {
         self.index.get(group)?.get(version)?.get(plural)
@@ -194,8 +194,8 @@ impl Resources {
     }
 }
 
-/// Whether stored objects stay in force when `--runtime-config` hides their resource. Otherwise a
-/// policy or FlowSchema would be skipped, or an address allocated twice.
+/// Whether stored objects must still take effect when `--runtime-config` disables their resource.
+/// Ignoring them would skip a policy or FlowSchema, or allocate an address twice.
 fn takes_effect_when_hidden(resource: &Resource, features: &Features) -> bool {
     let GroupVersionKind { group, version, .. } = &resource.kind;
     let plural = &*resource.described.plural;

@@ -10,6 +10,8 @@ use openapi::resource::GroupVersion;
 use super::{Resource, Resources};
 use crate::RuntimeConfig;
 
+/// Returns the resource versions that `config` would enable in kube-apiserver, but that this server
+/// does not implement.
 pub(super) fn enabled(
     release: Release,
     config: &RuntimeConfig,
@@ -36,7 +38,8 @@ pub fn is_version_missing(resources: &Resources, group: &str, version: &str) -> 
     resources.missing.iter().any(|missing| missing.0 == group && missing.1 == version)
 }
 
-/// The versions in which kube-apiserver would also serve a resource, given the same flags.
+/// Returns the versions of a resource that kube-apiserver would serve with the same flags, but that
+/// this server does not implement.
 pub fn missing_versions_of(
     resources: &Resources,
     resource: &Resource,

@@ -53,7 +53,7 @@ pub enum Layout {
     Sorted,
 }
 
-/// One kind that is served.
+/// Describes one kind in one API version, and how its objects are handled.
 pub struct Resource {
     /// Its group, version and kind.
     pub kind: GroupVersionKind,
@@ -161,8 +161,9 @@ impl Resource {
         Self::new(group_version, described, parts)
     }
 
-    /// Lets Table rows be built from only a part of each object. Use it only with the Table that
-    /// the crate `kinds` defines, because any other Table may read any field.
+    /// Enables the fast path that builds Table rows by parsing only the fields that the columns
+    /// need. Use it only with a Table from the crate `kinds`, because a caller's own Table may read
+    /// any field.
     fn with_table_projection(mut self) -> Self {
         let GroupVersionKind { group, kind, .. } = &self.kind;
         if self.is_stored_as_served() && kinds::convert::derived_annotation(group, kind).is_none() {
@@ -233,13 +234,13 @@ impl Resource {
         &self.described.type_def
     }
 
-    /// The group and resource, as most errors name them.
+    /// The group and resource, which most error messages use.
     #[must_use]
     pub fn group_resource(&self) -> GroupResource<'_> {
         GroupResource { group: &self.kind.group, resource: &self.described.plural }
     }
 
-    /// The group and kind, as some errors name them.
+    /// The group and kind, which some error messages use instead of the group and resource.
     #[must_use]
     pub fn group_kind(&self) -> GroupResource<'_> {
         GroupResource { group: &self.kind.group, resource: &self.kind.kind }
@@ -387,7 +388,7 @@ impl Resource {
     }
 }
 
-/// The prefix of the keys of a resource that is stored under this group.
+/// Returns the storage key prefix of a resource. `group` is the group of its storage version.
 pub(crate) fn key_prefix(group: &str, plural: &str) -> String {
     ["/registry/", group, if group.is_empty() { "" } else { "/" }, plural, "/"].concat()
 }

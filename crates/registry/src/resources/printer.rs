@@ -22,12 +22,12 @@ pub trait Printer: Send + Sync {
         None
     }
 
-    /// The metadata for a row that includes only metadata.
+    /// Returns the metadata to embed in a Table row for `includeObject=Metadata`.
     fn metadata(&self, object: &Value) -> Value {
         object["metadata"].clone()
     }
 
-    /// Whether an empty Table has `rows: null`.
+    /// Whether a Table without rows is serialized with `rows: null` instead of `rows: []`.
     fn says_null_of_none(&self) -> bool {
         false
     }

@@ -11,9 +11,9 @@ use validation::flowcontrol::Context;
 
 /// The behavior of a kind. Objects are in canonical form with defaults filled in.
 pub trait Strategy: Send + Sync {
-    /// Returns the kind's constant properties. The server reads them only through this method.
-    /// Implementations outside this workspace override the individual methods that this default
-    /// calls.
+    /// Returns the kind's constant properties. The server reads them only through this method. The
+    /// default implementation collects them from the individual methods below, which are the
+    /// methods that code outside this workspace should override.
     #[doc(hidden)]
     #[allow(clippy::needless_update, reason = "a later fact gets no method")]
     fn traits(&self) -> Traits {
@@ -52,7 +52,8 @@ pub trait Strategy: Send + Sync {
     /// schema.
     fn prune_applied(&self, _object: &mut Value) {}
 
-    /// Gives a valid object the form in which it would be read back from the store.
+    /// Normalizes a validated object, so that it equals what a later read from storage would
+    /// return.
     fn normalize(&self, _object: &mut Value) {}
 
     /// The warnings of an update that is rejected with `errors`.
@@ -102,7 +103,8 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Why creates are currently rejected, if they are.
+    /// Returns the reason if creates are currently rejected, for example while the CRD is
+    /// terminating.
     fn creation_refusal(&self) -> Option<&'static str> {
         None
     }
@@ -122,7 +124,8 @@ pub trait Strategy: Send + Sync {
         &[]
     }
 
-    /// Whether a write to the main resource also writes the status, although that is a subresource.
+    /// Whether a write to the main resource can change `status`, even though the kind has a
+    /// `/status` subresource.
     fn main_writes_status(&self) -> bool {
         false
     }
@@ -142,8 +145,8 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// The metadata fields that a status update may also change: none for many kinds, some for
-    /// older ones.
+    /// The metadata fields that an update of `/status` may also change. Many kinds allow none, but
+    /// older kinds allow some.
     fn metadata_with_status(&self) -> &'static [&'static str] {
         &[]
     }
@@ -202,7 +205,7 @@ pub trait Strategy: Send + Sync {
     /// Drops the fields of disabled features from a subresource update.
     fn drop_disabled(&self, _object: &mut Value, _old: &Value) {}
 
-    /// Whether an empty list or map in place of an absent one counts as a change.
+    /// Whether replacing an absent list or map with an empty list or map counts as a change.
     fn tells_empty_from_absent(&self) -> bool {
         false
     }
@@ -218,7 +221,8 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Why the object with this name cannot be deleted, whichever admission plugins run.
+    /// Returns the reason if the named object must never be deleted. This applies regardless of
+    /// which admission plugins are enabled.
     fn deletion_refusal(&self, _name: &str) -> Option<&'static str> {
         None
     }
@@ -252,7 +256,7 @@ pub trait Strategy: Send + Sync {
         None
     }
 
-    /// Warnings about a valid object. `old` is the one that it replaces.
+    /// Returns the warnings for a valid object. In an update, `old` is the stored object.
     fn warnings(&self, _object: &Value, _old: Option<&Value>) -> Vec<String> {
         Vec::new()
     }

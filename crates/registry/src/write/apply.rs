@@ -53,7 +53,8 @@ impl WriteContext<'_> {
     ) -> Result<Value, Status> {
         restore_zero_deletion_times(&mut merged);
         let (object, _) = self.decode(merged).map_err(Status::other)?;
-        // The apply changed something, but decoding or the defaults have undone that change.
+        // The merge changed the object, but decoding or defaulting has undone the change. The
+        // `RawExtension` fields still count as re-encoded, which may violate their immutability.
         if let Some(live) = live
             && !is_same
             && self.keeps_raw_texts(&object, live)
@@ -83,9 +84,9 @@ impl WriteContext<'_> {
         Ok(object)
     }
 
-    /// Replaces a malformed creationTimestamp or deletionTimestamp by the stored one, as the write
-    /// would do anyway. It is an error only in an update of the main resource where the stored
-    /// object has none.
+    /// Replaces a malformed creationTimestamp or deletionTimestamp with the stored value, because
+    /// the write would overwrite it anyway. Fails only if this is an update of the main resource
+    /// and the stored object does not have that timestamp.
     fn replace_malformed_times(
         &self,
         object: &mut Value,

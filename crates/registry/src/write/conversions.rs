@@ -1,5 +1,6 @@
-//! Webhook conversions for managedFields, which compare objects in each manager's version. That
-//! code is synchronous, so it records a missing conversion and is rerun once that is fetched.
+//! Calls the conversion webhook for the managedFields code, which compares objects in each field
+//! manager's API version. That code is synchronous and cannot call a webhook itself. It reads from
+//! a cache instead, and after a cache miss it is run again with the webhook's result.
 
 use api::status::Status;
 use parking_lot::Mutex;
@@ -18,8 +19,8 @@ pub struct Conversions(Mutex<ConversionCache>);
 #[derive(Debug, Default)]
 struct ConversionCache {
     known: Vec<(ConversionRequest, Value)>,
-    /// The first cache miss. Later misses are ignored, because they are based on an unconverted
-    /// object.
+    /// The first conversion that was not in the cache. Later misses in the same run are ignored,
+    /// because the run continued with an unconverted object.
     missed: Option<ConversionRequest>,
 }
 
@@ -30,7 +31,8 @@ struct ConversionRequest {
 }
 
 impl Conversions {
-    /// The cached conversion. On a miss, records it and returns the object unchanged.
+    /// Returns the converted object from the cache. On a cache miss, records the missing conversion
+    /// and returns the object unchanged.
     pub(super) fn get(&self, object: &Value, kind: &str, from: &str, to: &str) -> Value {
         let mut source = object.as_object().cloned().unwrap_or_default();
         source.extend([("apiVersion".to_owned(), json!(from)), ("kind".to_owned(), json!(kind))]);

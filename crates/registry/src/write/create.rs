@@ -65,8 +65,9 @@ impl WriteContext<'_> {
     ) -> Result<Written, Status> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
-        // As in kube-apiserver, managedFields are computed before the status is dropped. So a list
-        // item without its key, even in the status, leaves the object without managedFields.
+        // As in kube-apiserver, compute managedFields before the status is dropped. As a result,
+        // the object gets no managedFields if any list item lacks its merge key, even an item in
+        // the status.
         let fields = self.set_initial_managed_fields(&mut object);
         let fields = fields.as_deref();
         let sent_name = metadata::text(&object, "name").to_owned();
@@ -82,8 +83,8 @@ impl WriteContext<'_> {
         Ok(self.validate_and_store_new(object, &sent_name, raw, fields, labels).await?)
     }
 
-    /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
-    /// ignored, but must parse.
+    /// Creates an object through server-side apply, which has already set its managedFields. A
+    /// resourceVersion in the object must be well-formed, but is otherwise ignored.
     pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
         self.create_applied_with(object, LabelSource::Defaulted).await
     }
@@ -145,9 +146,8 @@ impl WriteContext<'_> {
         Err(Status::generate_name_conflict(self.resource.group_resource(), &last_name))
     }
 
-    /// Validates an object that has its name, and stores it. `fields` is the encoded field set of
-    /// its managedFields entry, if [`Self::set_initial_managed_fields`] has left that out of the
-    /// object.
+    /// Validates and stores a new object whose name is already set. `fields` is the serialized
+    /// `fieldsV1` that [`Self::set_initial_managed_fields`] returned, if any.
     async fn validate_and_store_new(
         &self,
         mut object: Value,
@@ -186,8 +186,8 @@ impl WriteContext<'_> {
             if let Some(existing) = self.read_existing(&key).await? {
                 return Err(self.already_exists_error(&name, Some(&existing.object)));
             }
-            // kube-apiserver rejects a resourceVersion only when it stores, so a dry run returns
-            // it.
+            // kube-apiserver rejects a resourceVersion on a new object only in its storage layer. A
+            // dry run therefore succeeds, and returns the resourceVersion that was sent.
             if !sent_version.is_empty() {
                 metadata::set(&mut object, "resourceVersion", sent_version.into());
             }
@@ -200,7 +200,8 @@ impl WriteContext<'_> {
 
         let mut stored = self.to_storage_version(object).await?;
         let created = loop {
-            // The write consumes the object. Only a store with several replicas can need a retry.
+            // The write consumes the object, so keep a copy for a retry. A retry is needed only if
+            // other replicas share the store.
             let for_retry = self.store.is_shared().then(|| stored.clone());
             let reserved =
                 self.reserve_or_reallocate(&request, &mut stored, unallocated_spec).await?;
@@ -270,8 +271,9 @@ impl WriteContext<'_> {
         Ok(())
     }
 
-    /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more
-    /// error, which kube-apiserver lists after those about the name.
+    /// Validates a new object. If the resource is namespaced and the URL has no namespace, this
+    /// adds an error for that. As in kube-apiserver, it is listed right after the errors about the
+    /// name.
     fn create_validation_errors(&self, object: &Value) -> ErrorList {
         let errors = self.resource.strategy.validate_create(object, self.registry.validation());
         if !self.resource.described.namespaced || !self.namespace.is_empty() {
@@ -286,7 +288,8 @@ impl WriteContext<'_> {
         all.into_iter().chain(others).collect()
     }
 
-    /// The 409 for a name that is in use. It says so if the other object is being deleted.
+    /// Builds the 409 AlreadyExists error. If the existing object is being deleted, the message
+    /// mentions that.
     fn already_exists_error(&self, name: &str, existing: Option<&Object>) -> CreateError {
         let mut status = Status::already_exists(self.resource.group_resource(), name);
         if existing.is_some_and(|existing| existing.metadata.deletion_timestamp.is_some()) {
@@ -295,8 +298,8 @@ impl WriteContext<'_> {
         CreateError::NameTaken(status)
     }
 
-    /// Rejects the create if the resource takes no new objects now, and clears server-owned
-    /// metadata.
+    /// Clears server-owned metadata. Fails if the resource currently rejects creates, for example
+    /// because its CRD is terminating.
     pub(super) fn prepare_create(&self, object: &mut Value) -> Result<(), Status> {
         if let Some(why) = self.resource.strategy.creation_refusal() {
             return Err(self.forbidden(object, why));
@@ -319,7 +322,8 @@ impl WriteContext<'_> {
     ) -> Result<RawTexts, Status> {
         let name = metadata::text(object, "name").to_owned();
         let request = self.attributes(&name, None);
-        // A mutated object is decoded and defaulted again.
+        // If admission changes the object, it is decoded and defaulted again. The label source then
+        // depends on the labels that the object has now.
         let labels_if_mutated = LabelSource::of(object);
         if self.registry.admission.mutate(&request, object).await? == Mutated::Changed {
             *labels = labels_if_mutated;

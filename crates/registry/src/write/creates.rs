@@ -1,8 +1,8 @@
-//! Tracks the creates that may have passed their last check that the namespace or CRD is not
-//! terminating, and are not committed yet.
+//! Tracks in-flight creates. Such a create may already have checked that its namespace and CRD are
+//! not terminating, but is not committed yet.
 //!
-//! The controllers that empty a namespace or a CRD wait for them. They would otherwise miss an
-//! object that is still on its way to the store.
+//! The controllers that delete all objects of a namespace or CRD wait for these creates. Otherwise
+//! they could miss an object that is about to be stored.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

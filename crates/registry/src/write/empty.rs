@@ -66,9 +66,9 @@ impl WriteContext<'_> {
     }
 }
 
-/// Writes a `null` deletionTimestamp back as Go's zero time, in `metadata` and in a claim
-/// template's `spec.metadata`. Decoding turns the zero time into `null`, which a second decoding
-/// would lose.
+/// Replaces a `null` deletionTimestamp with Go's zero time, in `metadata` and in a claim template's
+/// `spec.metadata`. Call this before decoding an object a second time: the first decoding turned
+/// the zero time into `null`, and the second would drop that `null`.
 pub(super) fn restore_zero_deletion_times(object: &mut Value) {
     for path in [&["metadata"][..], &["spec", "metadata"]] {
         let metadata = path.iter().try_fold(&mut *object, |parent, name| parent.get_mut(*name));

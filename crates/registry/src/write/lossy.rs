@@ -1,5 +1,6 @@
-//! Writes through a version that cannot express the stored object exactly, such as
-//! `autoscaling/v1`. kube-apiserver converts such a request first, and works on the result.
+//! Handles writes in an API version that cannot represent every stored field, such as
+//! `autoscaling/v1`. kube-apiserver converts such a request first, and then works on the converted
+//! object.
 
 use std::borrow::Cow;
 
@@ -18,7 +19,8 @@ impl WriteContext<'_> {
         Cow::Owned(self.resource.to_served(self.resource.to_stored(object.clone())))
     }
 
-    /// Restores the spec or the status, whichever this request does not write.
+    /// Undoes the effect of a lossy conversion on the part that this request does not write. A
+    /// status update gets `spec` back from `existing`, and any other update gets `status` back.
     pub(super) fn restore_unwritten_part(&self, stored: &mut Value, existing: &Object) {
         let part = if self.subresource.path().starts_with(&["status"]) { "spec" } else { "status" };
         restore_fields_if_lossy(self.resource, &[part], stored, existing);

@@ -43,9 +43,9 @@ impl WriteContext<'_> {
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
         let sent = object;
         let mut object = self.resource.without_empty_fields(sent);
-        // Restore some empty lists, because kube-apiserver compares Go values. There an empty list
-        // differs from a missing one inside an atomic list, and wherever Go serializes a missing
-        // list as `null`.
+        // Restore the empty lists that kube-apiserver treats as different from missing lists when
+        // it compares Go values. That is the case inside an atomic list, and in fields where Go
+        // serializes a missing list as `null`.
         if let Cow::Owned(pruned) = &mut object
             && self.resource.is_typed()
         {
@@ -120,7 +120,7 @@ pub fn track_fields_of_unstored(
     patch::managed::update(&endpoint, None, object, writer)
 }
 
-/// The versions of a resource, for managedFields.
+/// Gives the managedFields code the types of a resource's API versions, and converts between them.
 struct ResourceVersions<'a> {
     resources: &'a Resources,
     written: &'a Resource,
@@ -160,7 +160,8 @@ impl Versions for ResourceVersions<'_> {
         if self.written.crd_versions.is_empty() {
             return Some(self.find(to)?.to_served(self.find(from)?.to_stored(object.clone())));
         }
-        // Nothing is pruned here, so a field that the version lacks is an error.
+        // This conversion does not prune, so a field that is not in the target version's schema
+        // causes an error.
         let converted = match self.written.reviewed {
             Some(_) => self.conversions.get(object, &self.written.kind.kind, from, to),
             None => {

@@ -57,7 +57,8 @@ const LEVELS_MAX: usize = 120;
 pub struct WriteOptions {
     /// The field manager.
     pub manager: String,
-    /// Whether the client named the field manager in an option, rather than by its user agent.
+    /// Whether the client set the `fieldManager` option. Otherwise the manager's name comes from
+    /// its User-Agent.
     pub names_manager: bool,
     /// The `fieldValidation` option, if the client sent one.
     pub field_validation: Option<&'static str>,
@@ -110,7 +111,7 @@ pub struct WriteContext<'a> {
     pub options: WriteOptions,
 }
 
-/// The object that an update proposes.
+/// The new object that the caller of an update wants to store.
 pub struct UpdatedObject {
     /// The object, decoded and with defaults.
     pub object: Value,
@@ -187,7 +188,8 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    /// Drops the owner references that a patch or mutating admission has repeated, with a warning.
+    /// Removes duplicate owner references that a patch or mutating admission has introduced, and
+    /// adds a warning.
     pub fn drop_repeated_owners(&self, object: &mut Value) {
         let warning = metadata::drop_repeated_owners(object, " after mutating admission happens");
         if let Some((recorder, warning)) = self.options.recorder.as_ref().zip(warning) {
@@ -278,8 +280,9 @@ impl<'c> WriteContext<'c> {
         if self.resource.is_stored_as_served() {
             return Ok(stored);
         }
-        // Some versions carry fields in annotations, which the conversion has just unpacked. Those
-        // came from the client unchecked, so the result is decoded again.
+        // Some API versions, such as `autoscaling/v1`, keep extra fields as JSON in annotations.
+        // The conversion has just turned that unchecked client input into real fields, so decode
+        // the result again.
         let decoded = self.store.resource.decode_in_place(stored).map_err(Status::bad_request)?;
         let mut stored = decoded.value;
         self.store.resource.drop_empty(&mut stored);
@@ -343,7 +346,7 @@ fn set_or_remove_status(object: &mut Value, status: Option<Value>) {
 
 /// Why a changed object was not stored.
 enum StoreError {
-    /// A concurrent write came first.
+    /// A concurrent write changed or deleted the object first.
     Conflict,
     /// The write failed with this Status.
     Rejected(Box<Status>),
@@ -355,8 +358,8 @@ impl From<Status> for StoreError {
     }
 }
 
-/// An object that has changed or vanished since it was read is a conflict, after which the write is
-/// retried.
+/// Maps a storage error to `Conflict` if the object was changed or deleted after it was read, so
+/// that the write is retried.
 impl From<storage::Error> for StoreError {
     fn from(error: storage::Error) -> Self {
         match error {

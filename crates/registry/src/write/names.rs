@@ -2,10 +2,10 @@
 
 /// The maximum length of a generated name's prefix, in bytes.
 const GENERATE_NAME_BYTES_MAX: usize = 58;
-/// The alphabet of the suffix: no vowels, so that it spells no words.
+/// The characters of the random suffix. Vowels are left out to avoid forming words.
 const NAME_CHARACTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 
-/// The prefix of a name that is generated from `generateName`.
+/// Returns `generateName`, truncated to leave room for the random suffix.
 pub fn generated_start(generate_name: &str) -> String {
     let mut end = generate_name.len().min(GENERATE_NAME_BYTES_MAX);
     while !generate_name.is_char_boundary(end) {

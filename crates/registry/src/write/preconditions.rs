@@ -1,4 +1,5 @@
-//! Checks of the stored object and the user that precede a write.
+//! Checks that run before a write: uid and resourceVersion preconditions, the object's name, and
+//! the permission to create.
 
 use api::status::Status;
 use auth::authorize::{Attributes, Authorizer, ResourceTarget, Target};
@@ -24,7 +25,7 @@ impl WriteContext<'_> {
         self.check_precondition("ResourceVersion", wanted, metadata::text(live, "resourceVersion"))
     }
 
-    /// Fails with a 409 if the request wants another value of `field` than the object has.
+    /// Fails with a 409 if the object's `field` does not have the value that the request expects.
     fn check_precondition(
         &self,
         field: &str,
@@ -41,8 +42,8 @@ impl WriteContext<'_> {
         })
     }
 
-    /// An update that creates the object needs the `create` permission: on the subresource, if it
-    /// writes one, and on the main resource.
+    /// Checks the `create` permission for an update that creates the object. The user needs it on
+    /// the main resource, and also on the subresource if the request is for a subresource.
     pub async fn authorize_create(&self) -> Result<(), Status> {
         let authorizer = self.registry.deferred_authorizer();
         authorizer.settle(|authorizer| self.check_create_permission(authorizer)).await
@@ -128,7 +129,7 @@ impl WriteContext<'_> {
     }
 }
 
-/// The message for a precondition on `field` that does not hold.
+/// Returns the error message if the precondition on `field` fails, or `None` if it is met.
 #[must_use]
 pub fn precondition_failure(field: &str, wanted: Option<&str>, actual: &str) -> Option<String> {
     let wanted = wanted.filter(|wanted| *wanted != actual)?;
@@ -137,7 +138,8 @@ pub fn precondition_failure(field: &str, wanted: Option<&str>, actual: &str) -> 
     ))
 }
 
-/// The 409 of a check that kube-apiserver makes in its storage layer.
+/// Builds the 409 Conflict that kube-apiserver's storage layer returns when a precondition fails.
+/// The message starts with `StorageError: invalid object` and includes the etcd key.
 pub(super) fn storage_conflict(
     resource: &Resource,
     (namespace, name): (&str, &str),

@@ -1,6 +1,7 @@
-//! Raw JSON fields in writes. They are compared byte for byte ([`kinds::raw`]).
+//! Handles `RawExtension` fields ("raw JSON") in writes. They are compared byte for byte (see
+//! [`kinds::raw`]).
 //!
-//! Their text travels beside the object into the store, as `RawTexts`.
+//! Parsing loses their exact text, so it is passed to the store separately, as `RawTexts`.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -70,14 +71,15 @@ impl WriteContext<'_> {
         texts.below(self.subresource.path(), &stored)
     }
 
-    /// Whether an apply changed nothing, and so leaves raw JSON as it is stored.
+    /// Whether the kind has `RawExtension` fields and the apply changed nothing but managedFields.
+    /// Those fields then keep their stored text.
     pub(super) fn keeps_raw_texts(&self, object: &Value, live: &Value) -> bool {
         let content = copy_without_managed_fields;
         !self.resource.raw.is_empty() && content(object) == content(live)
     }
 
-    /// Fails if encoding the raw JSON again would change the text of an immutable field. An apply
-    /// encodes it again even when defaulting has undone all its changes.
+    /// Fails if re-encoding a `RawExtension` would change the text of an immutable field. An apply
+    /// re-encodes these fields even if defaulting has undone all of its changes.
     pub(super) fn check_reencoding(&self, live: &Value) -> Result<(), Status> {
         let group = &self.resource.kind.group;
         let plural = &self.resource.described.plural;
@@ -91,8 +93,8 @@ impl WriteContext<'_> {
         errors::invalid(self.resource, self.name, &found)
     }
 
-    /// Increments the generation if only the text of raw JSON in `spec` changed, which comparing
-    /// values misses.
+    /// Increments the generation if a `RawExtension` in `spec` changed only in its text, for
+    /// example in key order. Comparing the parsed values does not detect that.
     pub(super) fn bump_generation_for_raw_change(
         &self,
         changed: &[&RawMember],
@@ -109,7 +111,7 @@ impl WriteContext<'_> {
         }
     }
 
-    /// The raw JSON fields that change.
+    /// Returns the `RawExtension` fields that this update changes.
     pub(super) fn changed_raw_fields(
         &self,
         (object, raw): (&Value, &RawTexts),
@@ -136,7 +138,7 @@ pub(super) fn check_immutable_fields(
         if errors.iter().any(|error| error.field == name) {
             continue;
         }
-        // A part of the status may be set or cleared, but not changed.
+        // An immutable field in the status may be set or cleared, but not changed to another value.
         if let Some(part) = name.strip_prefix("status.") {
             if [object, live].iter().all(|each| !each["status"][part].is_null()) {
                 errors.push(Error::invalid(&Path::new(name), Shown::null(), SET_ONCE));
@@ -152,9 +154,10 @@ pub(super) fn check_immutable_fields(
     }
 }
 
-/// Returns `live` with a placeholder in place of changed raw JSON inside atomic lists.
-/// managedFields and validation then see a change even if only the text differs. The placeholder
-/// must be valid, because an invalid stored object relaxes validation.
+/// Returns `live` with a placeholder in place of each changed `RawExtension` inside an atomic list.
+/// The managedFields code and validation compare parsed values, so this makes them notice a change
+/// in the text alone. The placeholder must pass validation, because some rules are relaxed if the
+/// old object is invalid.
 pub(super) fn mask_changed_raw_json<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
     fn mask(value: &mut Value, path: &[&str]) {
         match (path, value) {

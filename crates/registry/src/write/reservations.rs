@@ -1,7 +1,9 @@
-//! Reservations that plugins and hooks hold across the commit.
+//! Manages the quota, addresses and ports that plugins and hooks reserve until a write is
+//! committed.
 //!
-//! Validating webhooks and policies see a Service's new addresses and ports before these are
-//! reserved. If another write takes one, they run again with other values.
+//! Validating webhooks and policies see a Service's new addresses and ports before they are
+//! reserved. If another write takes one of them first, new values are picked and validating
+//! admission runs again.
 
 use std::sync::Arc;
 
@@ -52,8 +54,8 @@ impl<'c> WriteContext<'c> {
         // The hook takes a lock. This guard keeps the request from queuing for a CPU time slice
         // while it holds the lock.
         let _committing = self.options.recorder.clone().map(UncancellableWrite::begin);
-        // Pass the user only if the client asked for a dry run. That is how the hook recognises a
-        // client's dry run, for which it checks less.
+        // Pass the user only if the client asked for a dry run. The Service hook uses that to
+        // recognize a client's dry run, in which it skips some checks.
         let user = if self.options.dry_run { self.options.user.clone() } else { None };
         let options = WriteOptions { dry_run: true, user, ..WriteOptions::internal("") };
         self.registry.hooks.allocate(&Self { options, ..*self }, object, old).await.map(drop)
@@ -88,8 +90,9 @@ impl<'c> WriteContext<'c> {
         unallocated: &Value,
         failure: Status,
     ) -> Result<(), Status> {
-        // An address or port that is in use gives an Invalid error for the Service. A health check
-        // port that is in use gives a plain 500, so allocate again to detect that case.
+        // Find out whether an address or port that is already in use caused the failure. That
+        // normally gives an Invalid error for the Service. A health check port gives a plain 500
+        // instead, so detect that case by trying the allocation again.
         let is_invalid =
             failure.details.as_ref().is_some_and(|details| details.kind == request.kind.kind);
         if !is_invalid && self.preview_allocation(object, request.old).await.is_ok() {
@@ -110,8 +113,9 @@ impl<'c> WriteContext<'c> {
     ) -> Result<WriteReservations<'c>, Status> {
         let registry = self.registry;
         let mut held = Vec::new();
-        // Reservations hold locks. With this guard the write finishes even if its client leaves,
-        // and it does not queue for the CPU meanwhile. A dry run needs it too.
+        // Reservations hold locks. This guard makes the write finish even if the client
+        // disconnects, and keeps it from queuing for a CPU time slice while it holds them. That
+        // applies to a dry run too.
         let committing = self.options.recorder.clone().map(UncancellableWrite::begin);
         // The create is registered before the last checks that its namespace and its CRD are not
         // being deleted.
@@ -162,8 +166,9 @@ impl WriteReservations<'_> {
     /// Commits the reservations if the write succeeded, and cancels them if it failed.
     pub(super) async fn settle(self, failure: Option<&PutError>) {
         match failure {
-            // The write may or may not be stored, so nothing is given back. A controller repairs a
-            // leak later, whereas an address that was given out twice could not be repaired.
+            // It is unknown whether the write was stored, so do not cancel the reservations. A
+            // controller can repair a leaked address later, but not an address that was allocated
+            // twice.
             Some(PutError::Storage(error @ storage::Error::ReadOnly(_)))
                 if !storage::internal::may_be_sent_again(error) => {}
             Some(PutError::Storage(storage::Error::KeyExists(_))) => {

@@ -18,8 +18,9 @@ use crate::objects::{FieldsText, metadata};
 const SHAPE_BYTES_MAX: Tunable = Tunable::new(16 << 10);
 
 impl WriteContext<'_> {
-    /// Sets the managedFields of a new object. If their `fieldsV1` is left empty, returns its
-    /// encoded text, which is inserted when the object is stored.
+    /// Sets the managedFields of a new object. If they come from the cache, `fieldsV1` is left
+    /// empty in the object and is returned as serialized JSON, to be inserted when the object is
+    /// stored.
     pub(super) fn set_initial_managed_fields(&self, object: &mut Value) -> Option<FieldsText> {
         let Some((mut entries, text)) = self.cached_managed_fields(object) else {
             let entries = self.managed_fields(None, object);
@@ -38,8 +39,8 @@ impl WriteContext<'_> {
         if let Some(known) = self.store.shapes.get(&shape) {
             return Some(known);
         }
-        // Do not cache for a deeply nested object. Its `fieldsV1` is about as deep, and the depth
-        // check would miss it if it were kept as text.
+        // Skip the cache for a deeply nested object. Its `fieldsV1` is nested about as deeply, and
+        // would bypass the nesting limit if it were kept as text.
         if levels(object) >= LEVELS_MAX / 2 {
             return None;
         }
@@ -50,8 +51,9 @@ impl WriteContext<'_> {
         Some((entries, text))
     }
 
-    /// The key under which the object's managedFields are cached; `None` if anything reads or
-    /// converts them before they are stored.
+    /// Returns the cache key for the object's managedFields. Returns `None` if the cache cannot be
+    /// used, for example because a webhook, a conversion or a dry run needs the complete
+    /// managedFields.
     fn managed_fields_cache_key(&self, object: &Value) -> Option<Vec<u8>> {
         let request = self.attributes(metadata::text(object, "name"), None);
         let is_shown = |phase| self.registry.admission.shows_object(phase, &request);

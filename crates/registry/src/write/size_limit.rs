@@ -1,7 +1,7 @@
 //! Stores an object unless it is too large for Kubernetes.
 //!
-//! What counts is the size that kube-apiserver would send to etcd, not that of the JSON which is
-//! stored here. On etcd and under envtest the limit is enforced. Elsewhere the client only gets a
+//! The limit applies to the bytes that kube-apiserver would send to etcd, not to the JSON that this
+//! server stores. It is enforced on etcd and under envtest. Otherwise the client only gets a
 //! warning.
 
 use api::status::Status;
@@ -15,7 +15,8 @@ use super::{RawJson, StoreError, WriteContext, upstream_size};
 use crate::objects::{CommitConditions, ObjectEntry, metadata};
 use crate::work;
 
-/// kube-apiserver's etcd client sends no more than this, whatever etcd would take.
+/// The maximum request size of kube-apiserver's etcd client. It applies even if etcd's own limit is
+/// higher.
 const CLIENT_BYTES_MAX: usize = 2 << 20;
 /// The number of bytes that etcd adds to a transaction before it checks the size.
 const RAFT_HEADER_BYTES: usize = 17;
@@ -81,12 +82,13 @@ impl WriteContext<'_> {
     ) -> Result<ObjectEntry, PutError> {
         let encoded = self.store.encode(put.key, object, put.raw, fields);
         let json = &encoded.value;
-        // Protobuf is hardly ever longer than JSON, so an object well below the limit is not
-        // measured.
+        // Skip the exact size calculation if the JSON is well below the limit, because protobuf is
+        // almost never larger than JSON.
         if json.len() <= self.assumed_etcd_limit().min(CLIENT_BYTES_MAX) / 16 * 15 {
             let conditions = put.conditions.clone();
             match self.store.put_encoded(put.key, json, json, put.expected, conditions).await {
-                // This etcd has a lower limit than usual.
+                // etcd is configured with a lower limit than assumed, so fall through to the exact
+                // check.
                 Err(Error::TooLarge { .. }) if self.store.is_shared() => {}
                 result => return Ok(result?),
             }
@@ -128,7 +130,8 @@ impl WriteContext<'_> {
         Ok(self.store.write(key, object, (raw, None), expected, put.conditions.clone()).await?)
     }
 
-    /// The size limit of a transaction, in bytes, that is assumed without asking a real etcd.
+    /// Returns the assumed size limit of an etcd transaction in bytes. It is based on envtest's
+    /// setting or on etcd's default, and does not query etcd.
     fn assumed_etcd_limit(&self) -> usize {
         let limit = self.registry.catalog.modes.imitated_etcd_limit;
         limit.unwrap_or(ETCD_REQUEST_BYTES_MAX).saturating_sub(RAFT_HEADER_BYTES)

@@ -126,7 +126,8 @@ async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_
     assert_eq!(addresses().len(), 0);
 }
 
-/// Kinds and plugins reach this module only through `Strategy`, `ResourceHook` and `Plugin`.
+/// Checks that the write code has no special cases for a kind or plugin. They belong in a
+/// `Strategy`, `ResourceHook` or `Plugin`.
 #[tokio::test]
 async fn the_write_path_names_no_kind() {
     let served = TestCluster::start().await.registry.served();
@@ -155,6 +156,8 @@ async fn the_write_path_names_no_kind() {
     }
 }
 
+/// The stored object is invalid under the current flags. If other flags would accept it, removing
+/// its finalizer is rejected, unless the object was created before a server upgrade.
 #[tokio::test]
 async fn finalizer_removal_fails_if_only_other_flags_allow_the_object_unless_it_predates_an_upgrade()
  {

@@ -20,9 +20,10 @@ use crate::internal::predates_upgrade;
 use crate::objects::{ObjectEntry, metadata};
 
 impl WriteContext<'_> {
-    /// Whether `errors` can be ignored: the update only unblocks a deletion, and the stored object
-    /// already had all these errors because it predates the rules. A custom resource never
-    /// qualifies, because an update or a change of its CRD can repair it.
+    /// Whether the validation `errors` can be ignored. They can if the update only removes deletion
+    /// blockers such as finalizers, and the stored object already had these errors because it is
+    /// older than the rules. This never applies to a custom resource, which can be repaired by an
+    /// update or by changing its CRD.
     pub(super) fn only_unblocks_deletion(
         &self,
         object: &Value,
@@ -37,12 +38,13 @@ impl WriteContext<'_> {
                 || self.is_invalid_under_all_flags(existing))
     }
 
-    /// Whether every Kubernetes version would reject even an unchanged update, with default gates,
-    /// with all gates on and with all off. Such an object comes from an import or from an older
-    /// replica, whatever its age.
+    /// Whether the stored object is invalid under every configuration. This validates a no-op
+    /// update for each Kubernetes version with default gates, all gates on, and all gates off. An
+    /// object that always fails must come from an import or from a replica that runs an older
+    /// server, so its creation time does not matter.
     fn is_invalid_under_all_flags(&self, existing: &ObjectEntry) -> bool {
-        // Unlike the live object, the stored one has the fields that only other Kubernetes versions
-        // know.
+        // Use the stored object and not `live`, because `live` lacks the fields that exist only in
+        // other Kubernetes versions.
         let stored = existing.object.value(self.resource);
         let context = Context { observer: &Silent, ..self.registry.validation() };
         let variants = |defaults: Features| {

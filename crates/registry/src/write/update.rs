@@ -32,7 +32,7 @@ use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, metadata};
 use crate::{conversion, errors, work};
 
-/// The new object on its way through the steps of an update.
+/// The new object, and the state that the steps of an update pass to each other.
 struct UpdateDraft {
     object: Value,
     /// The exact text of its `RawExtension` fields.
@@ -43,7 +43,8 @@ struct UpdateDraft {
     /// A copy of the object that still has its empty lists and maps. It is set only if validation
     /// may reject them.
     with_empty: Option<Value>,
-    /// The request sets deletionTimestamp to the zero time. That is dropped, but is still an error.
+    /// Whether the request sets deletionTimestamp to Go's zero time. The value is dropped from the
+    /// object, but validation must still reject it.
     has_zero_deletion_time: bool,
     /// A mutating webhook or policy matches the request.
     has_webhooks: bool,
@@ -84,8 +85,8 @@ impl<'c> WriteContext<'c> {
             let updated = self.with_conversions(|| propose(&live)).await.flatten();
             match self.boxed_attempt(&key, &base, live, updated).await {
                 Ok(written) => return Ok(written),
-                // Other requests get the CPU before the next attempt. If the client sent a
-                // resourceVersion, that attempt fails with a 409.
+                // Yield to other requests before retrying. If the client sent a resourceVersion,
+                // the retry fails with a 409.
                 Err(StoreError::Conflict) => work::yield_cpu_slice().await,
                 Err(StoreError::Rejected(status)) => return Err(*status),
             }
@@ -136,8 +137,8 @@ impl<'c> WriteContext<'c> {
     /// Whether the update may skip the read from etcd, as kube-apiserver does. That is safe if the
     /// commit would notice a stale object, because the update is then retried.
     ///
-    /// A dry run has no commit. A hook also reads other objects, such as roles or the namespace,
-    /// and the commit does not check those.
+    /// It is not safe for a dry run, which never commits. Nor is it safe for a resource with a
+    /// hook, because hooks read other objects, such as roles, that the commit does not check.
     fn may_start_from_cache(&self) -> bool {
         let is_from_client = self.options.user.is_some();
         is_from_client
@@ -152,9 +153,9 @@ impl<'c> WriteContext<'c> {
         conversion::as_served(self.registry, self.resource, vec![cached]).await.ok()?.pop()
     }
 
-    /// The stored object as a JSON value. If the store was also used under another Kubernetes
-    /// version, it is decoded again, because its unknown fields and missing defaults must not count
-    /// as the client's changes.
+    /// Returns the stored object as a JSON value for the emulated Kubernetes version. If the store
+    /// has been used with another emulated version, the object is decoded again. Otherwise dropping
+    /// its unknown fields and adding missing defaults would look like changes made by the client.
     #[doc(hidden)]
     pub fn in_this_release(&self, object: &Object) -> Value {
         let stored =
@@ -167,7 +168,8 @@ impl<'c> WriteContext<'c> {
         object
     }
 
-    /// [`Self::attempt`] in a box, so that it is compiled once and not for each caller of `update`.
+    /// Boxes the future of [`Self::attempt`], so that it is compiled once and not for each caller
+    /// of `update`.
     #[inline(never)]
     fn boxed_attempt<'a>(
         &'a self,
@@ -179,8 +181,8 @@ impl<'c> WriteContext<'c> {
         Box::pin(self.attempt(key, base, live, updated))
     }
 
-    /// One attempt at the update. The order of the checks in these steps is kube-apiserver's,
-    /// because it decides which error a client gets when several apply.
+    /// Makes one attempt at the update. The checks run in the same order as in kube-apiserver,
+    /// because the order decides which error a client gets if several checks fail.
     async fn attempt(
         &self,
         key: &str,
@@ -236,7 +238,8 @@ impl<'c> WriteContext<'c> {
         self.check_uid(live, uid.as_deref())?;
         let request = self.attributes(self.name, Some(live));
         let has_webhooks = self.registry.admission.shows_object(Phase::Mutate, &request);
-        // Mutating webhooks also see a stale update, so `mutate` checks the version after them.
+        // Mutating webhooks must be called even if the resourceVersion is stale. So if any webhook
+        // matches, `mutate` does this check after calling it.
         if !has_webhooks {
             self.check_sent_resource_version(&object, existing.modified)?;
         }
@@ -247,8 +250,8 @@ impl<'c> WriteContext<'c> {
         };
         self.ensure_namespace(&mut object)?;
         if !is_tracked {
-            // A change in only the text of a `RawExtension` counts too, unless a subresource is
-            // written.
+            // In a write to the main resource, the manager also takes ownership of a `RawExtension`
+            // that changed only in its text.
             let mut changed = Vec::new();
             if self.subresource.is_none() {
                 changed = self.changed_raw_fields((&object, &raw), (live, &existing.object.raw()));
@@ -268,7 +271,7 @@ impl<'c> WriteContext<'c> {
         })
     }
 
-    /// Runs mutating admission, and leaves only the changes that this request may make.
+    /// Runs mutating admission, and resets the fields that this request may not change.
     async fn mutate(
         &self,
         draft: &mut UpdateDraft,
@@ -283,9 +286,9 @@ impl<'c> WriteContext<'c> {
         if !self.subresource.is_none() || request.has_dropped_restricted_field(object) {
             self.restrict(object, live).await?;
         }
-        // If a mutating webhook or policy matches, it must get the object as it was sent, so
-        // unwritable fields are reset after admission. They are also reset here in any case,
-        // because `with_empty` is taken from the result.
+        // A mutating webhook or policy must see the object as it was sent, so keep a copy for it.
+        // The unwritable fields of that copy are reset after admission. The reset below is needed
+        // either way, to compute `with_empty`.
         let sent = has_webhooks.then(|| object.clone());
         self.reset_unwritable(object, live)?;
         *with_empty = self.drop_empty(object);
@@ -361,7 +364,7 @@ impl<'c> WriteContext<'c> {
                 raw::IMMUTABLE,
             ));
         }
-        // An object that breaks a newer rule must still be able to lose its finalizers.
+        // Allow finalizers to be removed from an object that violates a newer validation rule.
         if !errors.is_empty() && self.only_unblocks_deletion(object, existing, live, &errors) {
             errors = ErrorList::default();
         }
@@ -405,9 +408,9 @@ impl<'c> WriteContext<'c> {
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(UpdateDecision::Remove(object, raw));
         }
-        // A no-op update is not stored, unless the stored bytes need a migration. If the object was
-        // converted, equality in the request's version proves nothing, so the stored forms are
-        // compared further down.
+        // Skip the write for a no-op update, unless the stored bytes need a migration. If the
+        // object was converted on read, comparing it with `live` is not enough, so it is compared
+        // with the stored object further down.
         let is_converted = self.is_converted_on_read(&existing.object);
         let is_unchanged = !is_converted && changed_raw.is_empty() && is_equal(&object, live);
         let may_equal_stored = is_converted && self.may_be_no_op_after_conversion(&object, live);
@@ -445,9 +448,9 @@ impl<'c> WriteContext<'c> {
             || existing.is_outdated()
     }
 
-    /// Whether a converted update may turn out to change nothing. For most built-in kinds
-    /// kube-apiserver compares it with the object as read, so any difference from `live` counts as
-    /// a change.
+    /// Whether the update could equal the stored object once it is converted back to the storage
+    /// version. For built-in kinds with a lossless conversion, kube-apiserver compares it with the
+    /// object as it was read, so any difference from `live` counts as a change.
     fn may_be_no_op_after_conversion(&self, object: &Value, live: &Value) -> bool {
         !self.resource.is_typed() || self.resource.is_lossy() || object == live
     }

@@ -12,7 +12,8 @@ use storage::Revision;
 
 use crate::resources::Resource;
 
-/// The length of the value in etcd. `object` is in the storage version, without a resourceVersion.
+/// Returns the size of the value that kube-apiserver would store in etcd. `object` must be in the
+/// storage version, without a resourceVersion.
 pub(super) fn value_bytes(resource: &Resource, object: &Value, raw: &RawTexts) -> usize {
     // Go's encoder ends with a newline.
     let json_bytes = || to_vec(object).len() + 1;
@@ -43,7 +44,8 @@ fn bytes_saved_by_v1beta1(crd: &Value) -> usize {
     bytes
 }
 
-/// The length of the key in etcd, which has no group for most built-in kinds.
+/// Returns the length of kube-apiserver's etcd key. Unlike this server's `key`, it omits the API
+/// group for most built-in kinds.
 pub(super) fn key_bytes(resource: &Resource, key: &str) -> usize {
     let group = resource.kind.group.as_str();
     if !resource.is_typed()

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::review::VersionSchema;
 use crate::resources::Convert;
 
-/// A version other than the storage version. Conversion changes `apiVersion` and prunes by the
-/// target's schema.
+/// Converts between the storage version and another version of a CRD. It changes `apiVersion`, and
+/// prunes the fields that are not in the target version's schema.
 pub(super) struct OtherVersion {
     pub(super) served: VersionSchema,
     pub(super) stored: VersionSchema,
@@ -17,7 +17,7 @@ impl Convert for OtherVersion {
         to_version(object, &self.stored)
     }
 
-    /// Does not apply this version's defaults, which are only for requests.
+    /// This version's defaults are not applied here, because they apply only to request bodies.
     fn to_served(&self, object: Value) -> Value {
         to_version(object, &self.served)
     }

@@ -42,7 +42,8 @@ pub(super) fn read_value(
         problems.extend(decoded.problems);
         *metadata = decoded.value;
     }
-    // An object of another kind is not pruned: it is rejected for its kind.
+    // Skip pruning if the object has the wrong kind or apiVersion, because it will be rejected
+    // anyway.
     if value["kind"] == *kind.kind && value["apiVersion"] == *kind.group_version() {
         let unknown = schema.prune(&mut value);
         problems

@@ -58,7 +58,8 @@ const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
 /// entries than this, only the preferred version lists them, which is enough for kubectl.
 const REPEATED_ALIASES_MAX: usize = 10_000;
 
-/// A CRD that is ready to serve. Costly to build, so it is kept until a change affects its objects.
+/// A compiled CRD that is ready to serve. Compiling is expensive, so the result is reused until the
+/// CRD changes in a way that affects its objects.
 #[derive(Debug)]
 pub struct Compiled {
     shared: SharedCrdData,
@@ -83,7 +84,7 @@ struct SharedCrdData {
     write_rules: WriteRules,
 }
 
-/// The names by which objects are served.
+/// The names under which a custom resource is served, from the CRD's `status.acceptedNames`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct AcceptedNames {
     singular: String,

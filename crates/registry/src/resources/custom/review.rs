@@ -62,7 +62,7 @@ pub struct Reviewed {
     review_version: String,
     pub(super) served: VersionSchema,
     pub(super) stored: VersionSchema,
-    /// All versions of the CRD: objects may be stored in any.
+    /// All versions of the CRD, because a stored object may be in any of them.
     all: CrdVersions,
 }
 
@@ -140,7 +140,7 @@ impl Reviewed {
         self.defaulted_to_served(services, objects, &mut BatchSize::new()).await
     }
 
-    /// Like [`Self::to_served`], for objects that have their defaults.
+    /// Like [`Self::to_served`], for objects whose defaults have already been applied.
     pub(crate) async fn defaulted_to_served(
         &self,
         services: &dyn Services,
@@ -284,9 +284,9 @@ impl Reviewed {
     }
 }
 
-/// The longest prefix of `objects` in which no uid repeats. A webhook that collects its results by
-/// uid would return the same state for two states of an object, and the response would still look
-/// valid.
+/// Returns the longest prefix of `objects` in which no uid repeats. Two revisions of one object
+/// must not share a batch: a webhook that keys its results by uid would return the same revision
+/// for both, and the response would still look valid.
 fn prefix_with_unique_uids(objects: &[Value]) -> &[Value] {
     let mut seen = BTreeSet::new();
     let uids = objects.iter().map(|object| object.member("metadata").text("uid"));
@@ -326,7 +326,8 @@ fn check_v1_response(reply: &Value, uid: &str) -> Result<(), String> {
     }
 }
 
-/// The converted objects of a response. In metadata, only labels and annotations may change.
+/// Extracts and checks the converted objects in a webhook's response. The only metadata that a
+/// webhook may change is labels and annotations.
 fn extract_converted_objects(
     mut reply: Value,
     sent: &[Value],
@@ -368,7 +369,7 @@ fn validate_labels_or_annotations(field: &str, value: &Value) -> Result<(), Stri
     }
     let alone = json!({ "metadata": { "name": "any", field: value } });
     let errors = object_meta::validate(&Metadata::of(&alone), NameRule::PathSegment);
-    // kube-apiserver misspells this path.
+    // Reproduce a typo in kube-apiserver's message: `annotation` instead of `annotations`.
     errors.aggregate().map_or(Ok(()), |why| Err(why.replace(".annotations:", ".annotation:")))
 }
 

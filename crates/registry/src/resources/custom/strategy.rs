@@ -56,8 +56,8 @@ impl Strategy for CustomStrategy {
 
     fn normalize(&self, object: &mut Value) {
         whole_floats_to_integers(object);
-        // Server-side apply is the only way for a `null` status to pass validation although it is
-        // not nullable. Drop it before the object is stored.
+        // After a server-side apply, and only then, `status: null` can pass validation although the
+        // schema does not allow null. Drop it before the object is stored.
         if object.get("status").is_some_and(Value::is_null) {
             self.schema.drop_nulls(object);
         }
@@ -176,8 +176,8 @@ impl CustomStrategy {
         let metadata = Metadata::of(object);
         errors.extend(object_meta::validate(&metadata, NameRule::PathSegment));
         let of_update = object_meta::validate_update(&metadata, &Metadata::of(old));
-        // kube-apiserver checks the update twice, and declarative validation replaces only the
-        // errors of the second check.
+        // Add these errors twice on purpose. kube-apiserver validates the metadata update twice,
+        // and declarative validation replaces only the errors of the second run.
         errors.extend(of_update.iter().cloned());
         errors.extend(self.add_declarative_metadata_errors(
             of_update,
@@ -199,8 +199,8 @@ impl CustomStrategy {
         }
     }
 
-    /// Adds the errors from declarative validation of the metadata. Every declarative rule also has
-    /// a handwritten twin, so this is skipped if the handwritten rules found nothing.
+    /// Adds the errors from declarative validation of the metadata. Every declarative rule has a
+    /// handwritten equivalent, so this is skipped if the handwritten rules found no error.
     fn add_declarative_metadata_errors(
         &self,
         handwritten: ErrorList,
@@ -221,7 +221,7 @@ impl CustomStrategy {
         errors.into_iter().map(|error| reword_custom(error, self.schema.release())).collect()
     }
 
-    /// Checks `kind` and `apiVersion`, which decoding left as sent.
+    /// Validates `kind` and `apiVersion`, which decoding does not check.
     fn check_type_meta(&self, object: &Value) -> ErrorList {
         let group_version = self.kind.group_version();
         let wanted = [("kind", self.kind.kind.as_str()), ("apiVersion", group_version.as_str())];

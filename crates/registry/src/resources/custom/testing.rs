@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{Compiled, Reviewed};
 use crate::resources::Resource;
 
-/// The Widget CRD: `v1` is stored, `v1beta1` has another schema.
+/// Returns the Widget CRD. Its storage version is `v1`, and `v1beta1` has a different schema.
 pub fn definition() -> Value {
     let version = |name: &str, spec: Value| {
         json!({
@@ -65,7 +65,7 @@ pub fn widgets() -> Arc<Resource> {
     Arc::clone(Compiled::new(&definition()).unwrap().stored())
 }
 
-/// Version `v1` of widgets, with a conversion webhook.
+/// Returns a converter for version `v1` of widgets that calls the webhook in `client_config`.
 pub fn reviewed(client_config: &Value) -> Arc<Reviewed> {
     let mut crd = definition();
     crd["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {

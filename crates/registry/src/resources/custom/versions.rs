@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::convert::set_api_version;
 use super::review::VersionSchema;
 
-/// A version that the CRD no longer has.
+/// The error for an API version that has been removed from the CRD.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RemovedVersion {
     #[error("request to convert CR from an invalid group/version: {0}")]
@@ -51,7 +51,7 @@ impl CrdVersions {
         self.0.iter().map(|version| (&*version.api_version, version.scale.as_ref()))
     }
 
-    /// Prunes and defaults an object by the version that it is stored in.
+    /// Prunes and defaults an object, using the schema of the version that it is stored in.
     pub(crate) fn decode(&self, stored: &mut Value) -> Result<(), RemovedVersion> {
         let api_version = stored["apiVersion"].as_str().unwrap_or_default();
         let own =

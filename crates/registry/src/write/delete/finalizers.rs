@@ -1,5 +1,5 @@
-//! The finalizers that a delete adds and removes. The garbage collector learns the propagation
-//! policy from one of two finalizers.
+//! Computes the finalizers that a delete adds and removes. The finalizers `orphan` and
+//! `foregroundDeletion` tell the garbage collector the propagation policy.
 
 use super::Deletion;
 use crate::objects::{ObjectEntry, metadata};
@@ -9,8 +9,8 @@ const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
 
 impl Deletion<'_> {
-    /// The finalizers that the object has after this delete. `only_marks` says that this is the
-    /// first delete of a kind which needs a cleanup, such as a CRD or a Namespace.
+    /// Returns the object's finalizers after this delete. `only_marks` is true for the first delete
+    /// of a CRD or a Namespace, which only marks the object so that a controller can clean up.
     pub(super) fn finalizers_after_delete(
         &self,
         mut finalizers: Vec<String>,
@@ -18,7 +18,8 @@ impl Deletion<'_> {
         only_marks: bool,
     ) -> Vec<String> {
         if only_marks {
-            // A kind with a finalizer of its own ignores the propagation policy here.
+            // If the kind has its own cleanup finalizer, as a CRD does, add it and ignore the
+            // propagation policy.
             if let Some(own) = self.resource.strategy.traits().finalizer {
                 if !finalizers.iter().any(|finalizer| finalizer == own) {
                     finalizers.push(own.to_owned());

@@ -24,8 +24,8 @@ impl Deletion<'_> {
     pub(super) fn new_grace_period(&self, object: &Value, options: &DeleteOptions) -> Option<i64> {
         let asked = requested_grace_period(options);
         if current_grace_period(object).is_some() {
-            // The request shortens the running grace period. A request that does not has already
-            // been caught by `is_redundant_delete`.
+            // The request shortens the current grace period. Otherwise `is_redundant_delete` would
+            // have returned true earlier.
             asked
         } else if metadata::is_being_deleted(object) {
             // The object waits only for its finalizers.
@@ -50,8 +50,8 @@ impl Deletion<'_> {
         options
     }
 
-    /// Marks the object for deletion in `grace` seconds. If it is marked already, its period can
-    /// only shrink.
+    /// Marks the object for deletion in `grace` seconds. If it is already marked, its grace period
+    /// can be shortened but not extended.
     pub(super) fn mark_deleted(&self, object: &mut Value, grace: i64, marks_first: bool) {
         let old_grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
         let was_marked = metadata::is_being_deleted(object);
@@ -96,7 +96,8 @@ impl Deletion<'_> {
         let end = start.saturating_add(grace).max(now.unix_seconds());
         let timestamp = Timestamp::from_unix_seconds(end).unwrap_or(now);
         metadata::set(object, "deletionTimestamp", json!(timestamp.to_string()));
-        // A period that is already over becomes one second, because 0 would mean a forced deletion.
+        // If the grace period has already expired, store one second, because 0 would force the
+        // deletion. A requested 0 stays 0.
         if end == now.unix_seconds() { grace.min(1) } else { grace }
     }
 }

@@ -35,12 +35,12 @@ pub enum Deleted {
     Waiting(Box<Object>),
 }
 
-/// The client that deletes.
+/// The client that requested a deletion.
 #[derive(Clone, Copy)]
 pub struct Deleter<'a> {
     /// The user.
     pub user: &'a User,
-    /// Takes warnings and audit annotations.
+    /// Collects warnings and audit annotations.
     pub recorder: &'a dyn Recorder,
     /// Whether the request is a `deletecollection`, for which admission gets no object name.
     pub of_collection: bool,
@@ -141,9 +141,9 @@ impl Deletion<'_> {
             let Some(entry) = found.map_err(|error| errors::read(&error))? else {
                 return Err(Status::not_found(self.resource.group_resource(), name));
             };
-            // A client can delete a custom resource only if that converts to the request's version.
-            // A collection was converted when it was listed, and the server itself may delete
-            // anything.
+            // A client's delete fails if the custom resource cannot be converted to the request's
+            // version. The check is skipped for a `deletecollection`, which converted the objects
+            // when it listed them, and for the server's own deletes.
             if is_single_delete(deleter) && !self.resource.is_typed() {
                 let read = vec![Arc::clone(&entry)];
                 let served =
@@ -154,7 +154,9 @@ impl Deletion<'_> {
             }
             let conflict =
                 |why: &str| storage_conflict(self.resource, (namespace, name), false, why);
-            // This option is for corrupt objects, and an object in the cache is never corrupt.
+            // `ignoreStoreReadErrorWithClusterBreakingPotential` is only for objects that cannot be
+            // read. Any object in the cache counts as readable, even the placeholder for a corrupt
+            // value.
             if options.only_unreadable {
                 return Err(conflict(
                     "unsafe deletion is not allowed because the object is decodable from storage",
@@ -190,8 +192,8 @@ impl Deletion<'_> {
             }
 
             self.check_crd_unchanged()?;
-            // A pod is marked and removed in two writes. Both must happen even if the client
-            // leaves.
+            // Deleting a pod takes two writes: setting its deletionTimestamp and removing it. Both
+            // must happen even if the client disconnects.
             let _committing = deleter.map(|deleter| UncancellableWrite::begin(deleter.recorder));
             match self
                 .try_delete(DeleteAttempt { key, entry: &entry, options, deleter, admitted })
@@ -216,7 +218,7 @@ impl Deletion<'_> {
         self.resource.strategy.traits().marks_first && !is_collection_delete(deleter)
     }
 
-    /// The options that admission is to see; `None` if this delete needs no admission.
+    /// Returns the options to pass to admission, or `None` if this delete skips admission.
     fn options_for_admission(
         &self,
         request: &Attributes<'_>,
@@ -341,7 +343,8 @@ impl Deletion<'_> {
                     Cow::Owned(self.resource.to_stored(object.clone()))
                 };
                 match self.store.update(key, &marked, raw.clone(), revision).await {
-                    // If there is no room for the update, skip it. The deletion below still works.
+                    // Skip the update if the store is full or the object is too large. The deletion
+                    // below still works.
                     Err(Error::NoSpace | Error::TooLarge { .. }) => last = None,
                     marked => revision = last.insert(marked?).modified,
                 }

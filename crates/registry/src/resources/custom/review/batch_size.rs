@@ -1,16 +1,16 @@
-//! How many objects the next call to a conversion webhook takes.
+//! Chooses how many objects to send in the next call to a conversion webhook.
 //!
-//! kube-apiserver sends each stored object alone, so only that is known to work: a gateway, a body
-//! limit or a slow webhook may fail on several. Batches therefore start with one object and grow
-//! while they succeed.
+//! kube-apiserver sends one stored object per call, so webhooks are only known to handle that. A
+//! larger batch may fail because of a gateway, a body size limit or a slow webhook. Batches
+//! therefore start with one object and grow as long as calls succeed.
 
 use std::time::Duration;
 
-/// The most objects in one call.
+/// The maximum number of objects in one call.
 const OBJECTS_MAX: usize = 256;
 /// The maximum factor by which a batch grows from one call to the next.
 const GROWTH_MAX: usize = 16;
-/// The target duration of a call. It only sizes batches, and never fails a call.
+/// The target duration of a call. It is used only to choose batch sizes, and is not a timeout.
 const CALL_AIM: Duration = Duration::from_secs(super::TIMEOUT.as_secs() / 2);
 
 /// The number of objects to send to a conversion webhook at once, adapted to its responses during
@@ -45,8 +45,9 @@ impl BatchSize {
                 let steps = divide_durations(CALL_AIM.saturating_sub(took), took.abs_diff(before));
                 objects.saturating_add(steps.saturating_mul(objects - fewer))
             }
-            // A second batch size is needed to learn how much of the duration is constant overhead
-            // per call. Doubling is safe, because twice this duration is within the timeout.
+            // Estimating the constant overhead per call needs timings for two different batch
+            // sizes, so double the size. That is safe, because twice this duration is still within
+            // the timeout.
             None if took < CALL_AIM => objects * 2,
             _ => objects,
         };
@@ -64,7 +65,7 @@ impl BatchSize {
     }
 }
 
-/// How often `part` fits into `whole`.
+/// Returns `whole / part`, rounded down.
 fn divide_durations(whole: Duration, part: Duration) -> usize {
     usize::try_from(whole.as_millis() / part.as_millis().max(1)).unwrap_or(usize::MAX)
 }
