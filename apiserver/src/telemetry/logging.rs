@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_verbosity_logs_http2_frames() {
+    fn http2_frames_are_not_logged_at_any_verbosity() {
         for targets in [LevelFilter::DEBUG, LevelFilter::TRACE].map(targets) {
             assert!(!targets.would_enable("h2::codec::framed_write", &Level::DEBUG));
             assert!(targets.would_enable("h2::proto", &Level::WARN));

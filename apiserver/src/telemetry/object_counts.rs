@@ -78,7 +78,7 @@ impl ObjectCounts {
             let plural = &store.resource.described.plural;
             let bytes = match self.latest_count(group, plural) {
                 Some(last) if last.json_bytes == json_bytes => last.bytes,
-                _ if json_bytes <= ONE_SEAT_BYTES || !is_protobuf_upstream(store) => json_bytes,
+                _ if json_bytes <= ONE_SEAT_BYTES || !upstream_stores_as_protobuf(store) => json_bytes,
                 _ => registry::blocking::run(true, || estimate_protobuf_bytes(store)),
             };
             let count = ResourceCount { at: Instant::now(), objects, json_bytes, bytes };
@@ -100,7 +100,7 @@ impl ObjectCounts {
 
 /// Whether kube-apiserver would store this resource as protobuf. It does so for all built-in
 /// resources except CRDs and APIServices.
-fn is_protobuf_upstream(store: &ObjectStore) -> bool {
+fn upstream_stores_as_protobuf(store: &ObjectStore) -> bool {
     let group = store.resource.kind.group.as_str();
     store.resource.is_typed() && !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
 }

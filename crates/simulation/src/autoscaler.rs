@@ -50,7 +50,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     if let Some(all) = status["conditions"].as_array_mut() {
         all.sort_by_key(|condition| condition["type"] != ABLE);
     }
-    pass.plan.status_needs_writes = true;
+    pass.plan.skips_status_on_failure = true;
     pass.set_status(status);
 }
 

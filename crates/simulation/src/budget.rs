@@ -28,7 +28,7 @@ pub(crate) struct WriteBudget {
     created: usize,
     written: usize,
     /// Whether a limit on creates has been reached. Updates and deletes are still allowed.
-    pub(crate) is_spent: bool,
+    pub(crate) create_limit_reached: bool,
 }
 
 impl WriteBudget {
@@ -49,25 +49,25 @@ impl ReconcilePass<'_> {
     /// Whether the limits allow creating one more object. Call this first, to avoid building an
     /// object that would be dropped.
     pub(crate) fn may_create(&mut self, resource: Resource) -> bool {
-        let WriteBudget { allowance, held, created, is_spent, .. } = self.budget;
-        if self.plan.is_full || is_spent {
+        let WriteBudget { allowance, held, created, create_limit_reached, .. } = self.budget;
+        if self.plan.is_full || create_limit_reached {
             return false;
         }
         let most = bounds::max_units_per_owner(self.cluster);
         if matches!(resource, Resource::Pod | Resource::Claim | Resource::EndpointSlice)
             && held + created >= most
         {
-            self.warn_of_limit(most);
+            self.warn_owner_limit_reached(most);
         } else if created >= allowance {
             self.has_reached(self.now + 1000);
         } else {
             return true;
         }
-        self.budget.is_spent = true;
+        self.budget.create_limit_reached = true;
         false
     }
 
-    pub(crate) fn warn_of_limit(&mut self, most: usize) {
+    pub(crate) fn warn_owner_limit_reached(&mut self, most: usize) {
         self.warn(
             "SimulationLimit",
             format!(

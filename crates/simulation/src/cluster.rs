@@ -48,7 +48,7 @@ pub(crate) enum Index {
     Placed(Arc<str>),
     /// Scheduled pods that have required anti-affinity. A pod has one entry per term, keyed by the
     /// term's topology key and hash.
-    Repelling(String, u64),
+    AntiAffinity(String, u64),
     /// Scheduled pods that share a controller and a node, except terminating pods. The key is a
     /// hash of the controller's UID and the node's name.
     Siblings(u64),
@@ -161,16 +161,16 @@ impl Cluster {
             return known.indexed_label;
         }
         let sharing =
-            selector.required_values().map(|label| self.find(&selecting(object, label)).len());
+            selector.required_values().map(|label| self.find(&selector_index_key(object, label)).len());
         sharing.enumerate().min_by_key(|(_, count)| *count).map_or(0, |(position, _)| position)
     }
 
     /// Drops the JSON of the objects that were parsed longest ago.
     pub(crate) fn drop_oldest_parsed_json(&mut self) {
-        while let Some((id, ticket)) = self.parsed.pop_oldest_over_limit() {
+        while let Some((id, parse_id)) = self.parsed.pop_oldest_over_limit() {
             if let Some(object) = self.objects.get(&id).and_then(|slot| self.slots[*slot].as_mut())
             {
-                object.drop_parsed_json(ticket);
+                object.drop_parsed_json(parse_id);
             }
         }
     }
@@ -214,10 +214,10 @@ impl Cluster {
 
     /// Removes the object's matching reservations, and returns whether it had any. Must run within
     /// [`Self::change_and_reindex`].
-    fn unreserve(&mut self, id: &Id, is_it: impl Fn(&Index) -> bool) -> bool {
+    fn unreserve(&mut self, id: &Id, should_remove: impl Fn(&Index) -> bool) -> bool {
         let Some(mut keys) = self.reserved.remove(id) else { return false };
         let before = keys.len();
-        keys.retain(|key| !is_it(key));
+        keys.retain(|key| !should_remove(key));
         let has_ended = keys.len() < before;
         self.reserved.extend((!keys.is_empty()).then(|| (id.clone(), keys)));
         has_ended
@@ -279,8 +279,8 @@ impl Cluster {
         &self,
         key: String,
     ) -> impl Iterator<Item = (&str, u64)> {
-        self.index.range(Index::Repelling(key, 0)..).map_while(|(key, _)| match key {
-            Index::Repelling(key, hash) => Some((key.as_str(), *hash)),
+        self.index.range(Index::AntiAffinity(key, 0)..).map_while(|(key, _)| match key {
+            Index::AntiAffinity(key, hash) => Some((key.as_str(), *hash)),
             _ => None,
         })
     }
@@ -466,12 +466,12 @@ impl Cluster {
             self.verdicts.get_mut().census.clear();
         }
         if takes_room || id.resource == Resource::Namespace {
-            self.verdicts.get_mut().forget_failures();
+            self.verdicts.get_mut().clear_failures();
         }
         if id.resource == Resource::Node
             && let Some(changed) = slot.or(old_slot)
         {
-            self.verdicts.get_mut().forget_node(changed);
+            self.verdicts.get_mut().invalidate_node(changed);
             let rank = (self.pod_count_on(&id.name), id.name.to_string());
             self.by_load.remove(&rank);
             self.by_load.extend(slot.map(|slot| (rank, slot)));
@@ -512,7 +512,7 @@ impl Cluster {
         keys.extend(address::of(object).map(|address| Index::Address(address.to_owned())));
         if let Some(selector) = &object.selector {
             let label = selector.required_values().nth(object.indexed_label);
-            keys.push(selecting(object, label.unwrap_or_default()));
+            keys.push(selector_index_key(object, label.unwrap_or_default()));
         }
         match resource {
             Resource::Pod => {
@@ -534,7 +534,7 @@ impl Cluster {
                     );
                     let terms = object.pod.repulsions.iter();
                     keys.extend(
-                        terms.map(|term| Index::Repelling(term.topology_key.clone(), term.hash)),
+                        terms.map(|term| Index::AntiAffinity(term.topology_key.clone(), term.hash)),
                     );
                 } else if object.pod.is_unschedulable {
                     keys.extend(
@@ -569,7 +569,7 @@ fn siblings_key(pod: &Object, node: &str) -> Option<Index> {
 }
 
 /// Builds the index key for an object whose selector requires this label.
-fn selecting(object: &Object, (key, value): (&str, &str)) -> Index {
+fn selector_index_key(object: &Object, (key, value): (&str, &str)) -> Index {
     Index::Selecting(Arc::clone(&object.id.namespace), key.to_owned(), value.to_owned())
 }
 

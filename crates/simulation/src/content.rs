@@ -42,9 +42,9 @@ impl ParsedQueue {
 
     fn add(&self, id: &Id) -> ParseId {
         let mut versions = self.0.lock();
-        let ticket = ParseId(versions.back().map_or(0, |(_, last)| last.0) + 1);
-        versions.push_back((id.clone(), ticket));
-        ticket
+        let parse_id = ParseId(versions.back().map_or(0, |(_, last)| last.0) + 1);
+        versions.push_back((id.clone(), parse_id));
+        parse_id
     }
 }
 
@@ -70,7 +70,7 @@ impl LazyJson {
         &loaded.0
     }
 
-    pub(crate) fn ticket(&self) -> Option<ParseId> {
+    pub(crate) fn parse_id(&self) -> Option<ParseId> {
         self.value.get().map(|loaded| loaded.1)
     }
 

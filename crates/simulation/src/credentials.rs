@@ -26,7 +26,7 @@ const VALID_SECONDS_MAX: i64 = 365 * 86_400;
 /// A certificate is valid from this long before it is signed, for clients whose clocks are behind.
 const BACKDATED_SECONDS: i64 = 300;
 /// For a certificate with at least this lifetime, `notAfter` is backdated as well as `notBefore`.
-const LONG_SECONDS: i64 = 8 * 3600;
+const LONG_LIFETIME_SECONDS: i64 = 8 * 3600;
 /// CertificateSigningRequests older than this are not signed, because Kubernetes would have deleted
 /// them. They can exist if the server ran without a signer before, and signing them now would grant
 /// access unexpectedly.
@@ -58,10 +58,10 @@ pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
     }
     let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
     // Test suites written for envtest fill in the token themselves, often without a ServiceAccount.
-    let is_handmade = uid.is_empty() && !secret.value()["data"].is_blank("token");
+    let has_user_supplied_token = uid.is_empty() && !secret.value()["data"].is_blank("token");
     let account = pass.get_in_namespace(Resource::ServiceAccount, name);
     let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
-        if is_handmade {
+        if has_user_supplied_token {
             pass.warn("NotSimulated", "Kubernetes deletes a token Secret that has no account");
         } else if !uid.is_empty() || is_older_than(pass, GRACE_SECONDS) {
             pass.delete(Verb::Delete, secret);
@@ -73,7 +73,7 @@ pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
     for key in ["ca.crt", "namespace", "token"] {
         let value = match key {
             // The CA may have changed since the Secret was filled.
-            "ca.crt" if !is_handmade || data.is_blank(key) => Ok(signer.root_ca().to_owned()),
+            "ca.crt" if !has_user_supplied_token || data.is_blank(key) => Ok(signer.root_ca().to_owned()),
             _ if !data.is_blank(key) => continue,
             "namespace" => Ok(namespace.to_owned()),
             _ => signer.token(namespace, secret.name(), name, account.uid()),
@@ -119,7 +119,7 @@ pub(crate) fn sign_request(pass: &mut ReconcilePass<'_>) {
         let seconds = spec.int("expirationSeconds").unwrap_or(i64::MAX).min(VALID_SECONDS_MAX);
         let request = STANDARD.decode(spec.text("request")).unwrap_or_default();
         let start = now - BACKDATED_SECONDS;
-        let valid = start..seconds + if seconds < LONG_SECONDS { now } else { start };
+        let valid = start..seconds + if seconds < LONG_LIFETIME_SECONDS { now } else { start };
         signer.certificate(&request, valid).map_err(|why| why.to_string())
     };
     match signed {

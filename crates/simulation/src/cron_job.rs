@@ -34,7 +34,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     if let Some(time) = due_schedule_time(pass).filter(|time| start_job(pass, *time, &active)) {
         status.set("lastScheduleTime", time::format(time));
     }
-    pass.plan.status_needs_writes = true;
+    pass.plan.skips_status_on_failure = true;
     // Delete an old Job only after the status has recorded its run, or it would be started again.
     if !pass.set_status(status) {
         trim_history(pass, ended);

@@ -78,7 +78,7 @@ impl<'a> CsiAttachments<'a> {
 /// Returns selectors for the nodes with enough storage capacity to provision this claim, or `None`
 /// if capacity does not restrict the nodes.
 /// Upstream: `hasEnoughCapacity`.
-pub(crate) fn nodes_with_room(cluster: &Cluster, claim: &Object) -> Option<Vec<Selector>> {
+pub(crate) fn nodes_with_capacity(cluster: &Cluster, claim: &Object) -> Option<Vec<Selector>> {
     let driver = volume::provisioner(cluster, claim)?;
     let is_of_driver = |pool: &Value| {
         let class = cluster.get(Resource::StorageClass, "", pool.text("storageClassName"));
@@ -100,7 +100,7 @@ pub(crate) fn nodes_with_room(cluster: &Cluster, claim: &Object) -> Option<Vec<S
 /// Returns the CSI driver name and volume handle for a claim. If the claim has no volume yet, its
 /// UID is used as the handle.
 fn driver_and_handle<'a>(cluster: &'a Cluster, claim: &'a Object) -> Option<(&'a str, &'a str)> {
-    let Some(own) = volume::own_volume(cluster, claim) else {
+    let Some(own) = volume::bound_or_prebound_volume(cluster, claim) else {
         return Some((volume::provisioner(cluster, claim)?, claim.uid()));
     };
     let source = own.spec().get("csi")?;

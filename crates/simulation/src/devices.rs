@@ -38,7 +38,7 @@ impl DeviceClaims {
 
     /// Whether all ResourceClaims and templates that the pod refers to are usable.
     /// Upstream: `DynamicResources.PreEnqueue`.
-    pub(crate) fn has_all_of(&self, pod: &Object) -> bool {
+    pub(crate) fn has_required_claims(&self, pod: &Object) -> bool {
         let mut wanted = pod.pod.device_claims.iter();
         wanted.all(|(kind, name)| {
             self.0.contains(&(*kind, pod.id.namespace.to_string(), name.clone()))
@@ -49,7 +49,7 @@ impl DeviceClaims {
 /// Returns the ResourceClaims and templates that must exist before a pod can be scheduled. If the
 /// pod's status names a claim generated from a template, that claim is returned instead of the
 /// template.
-pub(crate) fn wanted_by(spec: &Value, status: &Value) -> Box<[(ClaimKind, String)]> {
+pub(crate) fn required_claims(spec: &Value, status: &Value) -> Box<[(ClaimKind, String)]> {
     let made = status.items("resourceClaimStatuses").iter();
     let made: BTreeMap<_, _> = made.map(|it| (it.text("name"), it)).collect();
     let wanted = spec.items("resourceClaims").iter().filter_map(|claim| {

@@ -12,7 +12,7 @@ const FAILED: &str = "ErrImagePull";
 const BACKING_OFF: &str = "ImagePullBackOff";
 /// How long a container stays in `ErrImagePull`. It is long enough for polling clients to see the
 /// state. The actual time can be up to a second shorter, because timestamps are rounded down.
-const FAILED_FOR: Millis = 3000;
+const ERR_IMAGE_PULL_DURATION: Millis = 3000;
 
 /// The error message of a failed image pull, worded as containerd words it.
 pub(crate) fn error(image: &str) -> String {
@@ -73,9 +73,9 @@ fn is_back_off_due(pass: &mut ReconcilePass<'_>, outcome: Option<PodOutcome>) ->
         // If `image-error` is set to last only briefly, leave half of that time for
         // `ImagePullBackOff`.
         Some(PodOutcome { first: State::ImageError, then: Some((lasts, _)), .. }) => {
-            FAILED_FOR.min(lasts / 2)
+            ERR_IMAGE_PULL_DURATION.min(lasts / 2)
         }
-        _ => FAILED_FOR,
+        _ => ERR_IMAGE_PULL_DURATION,
     };
     let unready = conditions::find(pass.object.status(), "ContainersReady");
     time::parse(&unready["lastTransitionTime"])

@@ -66,15 +66,15 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     } else if let Some(outcome) = desired_outcome(pass) {
         let state = current_state(pass, outcome);
         let stage = next_stage(pass, state);
-        let of_rules = pod.annotation(ANNOTATION).is_none().then_some(outcome);
-        apply_stage(pass, node, &mut status, stage, of_rules);
+        let outcome_from_rules = pod.annotation(ANNOTATION).is_none().then_some(outcome);
+        apply_stage(pass, node, &mut status, stage, outcome_from_rules);
         failed_pull::back_off(pass, &mut status, Some(outcome));
     } else if failed_pull::is_waiting(first_container_status(pod)) {
         failed_pull::back_off(pass, &mut status, None);
     } else if (pod.spec().has("readinessGates") || outage::is_unready_due_to_node(pod, node))
         && conditions::is_true(&status, "ContainersReady")
     {
-        let ready = gated_readiness(pod, node);
+        let ready = ready_condition_from_gates(pod, node);
         conditions::set(&mut status, ready, &pass.timestamp());
     }
     if pass.cluster.has_ipv6 {
@@ -252,7 +252,7 @@ fn apply_stage(
     node: &Object,
     status: &mut Value,
     stage: ContainerStage,
-    of_rules: Option<PodOutcome>,
+    outcome_from_rules: Option<PodOutcome>,
 ) {
     let (pod, now) = (pass.object, pass.timestamp());
     status.set("observedGeneration", pod.generation());
@@ -274,7 +274,7 @@ fn apply_stage(
             status.set(one, address);
         }
     }
-    let suffix = of_rules.map(PodOutcome::id_suffix).unwrap_or_default();
+    let suffix = outcome_from_rules.map(PodOutcome::container_id_suffix).unwrap_or_default();
     for (containers, statuses) in CONTAINER_LISTS {
         let old: BTreeMap<_, _> =
             pod.status().items(statuses).iter().map(|old| (old.text("name"), old)).collect();
@@ -377,7 +377,7 @@ fn set_conditions(
             if stage == ContainerStage::Ended(0) { reason } else { "" },
             "",
         ),
-        if reason.is_empty() { gated_readiness(pod, node) } else { readiness("Ready") },
+        if reason.is_empty() { ready_condition_from_gates(pod, node) } else { readiness("Ready") },
         readiness("ContainersReady"),
     ] {
         conditions::set(status, condition, now);
@@ -394,7 +394,7 @@ fn set_conditions(
 
 /// Computes the Ready condition from the readiness gates and the node's health, for a pod whose
 /// containers are ready.
-fn gated_readiness(pod: &Object, node: &Object) -> Value {
+fn ready_condition_from_gates(pod: &Object, node: &Object) -> Value {
     if outage::is_down(node) && outage::is_unready_due_to_node(pod, node) {
         return outage::not_ready_condition();
     }

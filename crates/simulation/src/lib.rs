@@ -140,7 +140,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     Heartbeat Node "kubelet" [] node::renew_lease;
     Scheduler Pod "default-scheduler" ["scheduler"] scheduler::sync where scheduler::needs_node;
     ControllerManager Node "node-controller" ["nodelifecycle", "node-lifecycle"] node::reconcile;
-    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod where node::needs_garbage_collection;
+    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::gc_pod where node::needs_garbage_collection;
     ControllerManager ReplicaSet "replicaset-controller" ["replicaset"] replica_set::sync;
     ControllerManager Deployment "deployment-controller" ["deployment"] deployment::sync;
     ControllerManager StatefulSet "statefulset-controller" ["statefulset"] stateful_set::sync;
@@ -152,7 +152,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Volume "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::set_phase;
     ControllerManager Service "endpointslice-controller" as "endpoint-slice-controller" ["endpointslice"] service::sync_slices;
     ControllerManager Service "endpoint-controller" ["endpoint", "endpoints"] service::sync_endpoints;
-    ControllerManager Endpoints "endpoint-controller" ["endpoint", "endpoints"] service::collect_endpoints;
+    ControllerManager Endpoints "endpoint-controller" ["endpoint", "endpoints"] service::gc_endpoints;
     ControllerManager Budget "disruption-controller" as "controllermanager" ["disruption"] disruption::sync;
     Provider Claim "persistent-volume-provisioner" ["provisioner"] volume::provision;
     Provider Volume "persistent-volume-provisioner" ["provisioner"] reclaim::sync;

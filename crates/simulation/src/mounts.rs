@@ -25,7 +25,7 @@ pub(crate) struct VolumeFilter<'a> {
 /// A claim that has no volume yet.
 struct UnboundClaim<'a> {
     claim: &'a Object,
-    nodes_with_room: Option<Vec<Selector>>,
+    nodes_with_capacity: Option<Vec<Selector>>,
 }
 
 impl<'a> VolumeFilter<'a> {
@@ -33,11 +33,11 @@ impl<'a> VolumeFilter<'a> {
         let mut unbound: Vec<_> = claims
             .iter()
             .filter(|claim| {
-                !volume::is_bound(claim) && volume::own_volume(cluster, claim).is_none()
+                !volume::is_bound(claim) && volume::bound_or_prebound_volume(cluster, claim).is_none()
             })
             .map(|&claim| UnboundClaim {
                 claim,
-                nodes_with_room: csi::nodes_with_room(cluster, claim),
+                nodes_with_capacity: csi::nodes_with_capacity(cluster, claim),
             })
             .collect();
         let size = |it: &UnboundClaim<'_>| volume::requested_storage(it.claim);
@@ -88,7 +88,7 @@ impl UnboundClaim<'_> {
         if !volume::can_provision(cluster, self.claim, node) {
             return Some(NO_VOLUME);
         }
-        let has_room = self.nodes_with_room.as_ref()?.iter().any(|it| it.matches(node.labels()));
+        let has_room = self.nodes_with_capacity.as_ref()?.iter().any(|it| it.matches(node.labels()));
         (!has_room).then_some("node(s) did not have enough free storage")
     }
 }

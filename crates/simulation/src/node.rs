@@ -151,34 +151,34 @@ fn lease_spec(pass: &ReconcilePass<'_>) -> Value {
 const ORPHANED: &str = "PodGC: node no longer exists";
 /// How long to wait for a deleted Node to be recreated before its pods are deleted. Kubernetes
 /// waits 40 seconds, but tests written for earlier versions of this server would time out.
-const QUARANTINE: Millis = 3_000;
+const DELETED_NODE_GRACE_PERIOD: Millis = 3_000;
 
-fn is_failed_as_orphan(pod: &Object) -> bool {
+fn was_marked_failed_by_gc(pod: &Object) -> bool {
     pod.has_ended
         && pod.pod.is_disrupted
         && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED
 }
 
 /// Whether the pod garbage collector must clean up this pod. A pod whose node never existed is left
-/// waiting. A pod that [`collect_pod`] has marked as failed is deleted even if its node is back.
+/// waiting. A pod that [`gc_pod`] has marked as failed is deleted even if its node is back.
 pub(crate) fn needs_garbage_collection(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
-        return !pod.is_deleted && is_failed_as_orphan(pod);
+        return !pod.is_deleted && was_marked_failed_by_gc(pod);
     }
     pod.is_deleted || (!pod.node().is_empty() && conditions::is_true(pod.status(), "PodScheduled"))
 }
 
 /// Marks a pod that has no node to run it as failed, and then deletes it.
 /// Upstream: `PodGCController.gcOrphaned`.
-pub(crate) fn collect_pod(pass: &mut ReconcilePass<'_>) {
+pub(crate) fn gc_pod(pass: &mut ReconcilePass<'_>) {
     let pod = pass.object;
     // Check again: while a deadline is pending, this controller runs even if the node has come
     // back.
     if !needs_garbage_collection(pass.cluster, pod) {
         return;
     }
-    if !pod.is_deleted && !is_failed_as_orphan(pod) {
-        let deadline = pass.deadline.unwrap_or(pass.now + QUARANTINE);
+    if !pod.is_deleted && !was_marked_failed_by_gc(pod) {
+        let deadline = pass.deadline.unwrap_or(pass.now + DELETED_NODE_GRACE_PERIOD);
         pass.plan.deadline = Some(deadline);
         if !pass.has_reached(deadline) {
             return;

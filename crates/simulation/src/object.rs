@@ -175,10 +175,10 @@ impl Object {
         }
     }
 
-    /// Drops the parsed JSON, unless it is newer than the parse that `ticket` identifies. First
+    /// Drops the parsed JSON, unless it is newer than the parse that `parse_id` identifies. First
     /// caches the size and the requests, which controllers read from many objects at once.
-    pub(crate) fn drop_parsed_json(&mut self, ticket: ParseId) {
-        if self.content.ticket() != Some(ticket) {
+    pub(crate) fn drop_parsed_json(&mut self, parse_id: ParseId) {
+        if self.content.parse_id() != Some(parse_id) {
             return;
         }
         self.units();

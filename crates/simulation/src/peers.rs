@@ -25,7 +25,7 @@ struct SpreadConstraint {
     key: String,
     /// The pod may be scheduled to a domain only if that domain's pod count exceeds the lowest
     /// count by at most this number.
-    lead_max: usize,
+    max_pods_above_lowest: usize,
     domains_min: usize,
     honors_affinity: bool,
     honors_taints: bool,
@@ -47,7 +47,7 @@ impl SpreadConstraint {
         Self {
             pods: pods.filter(|it| !it.is_empty()),
             key: constraint.text("topologyKey").to_owned(),
-            lead_max: number("maxSkew").unwrap_or(1).saturating_sub(own),
+            max_pods_above_lowest: number("maxSkew").unwrap_or(1).saturating_sub(own),
             domains_min: number("minDomains").unwrap_or(1),
             honors_affinity: constraint.text("nodeAffinityPolicy") != "Ignore",
             honors_taints: constraint.text("nodeTaintsPolicy") == "Honor",
@@ -147,7 +147,7 @@ impl<'a> AffinityAndSpreadFilter<'a> {
             let has_empty = count.pods.len() < count.domains.max(spread.domains_min);
             let fewest =
                 if has_empty { 0 } else { count.pods.values().copied().min().unwrap_or(0) };
-            spreads.push((spread.key.as_str(), count, fewest + spread.lead_max));
+            spreads.push((spread.key.as_str(), count, fewest + spread.max_pods_above_lowest));
         }
         let (mut affinity, mut keys) = (Vec::new(), BTreeSet::new());
         for term in &rules.affinity {

@@ -31,11 +31,11 @@ pub struct Plan {
     pub(crate) is_full: bool,
     /// Whether the status write must be skipped if another write fails, because it describes their
     /// result.
-    pub(crate) status_needs_writes: bool,
+    pub(crate) skips_status_on_failure: bool,
     /// Normal events that are recorded if all writes succeed.
-    pub(crate) notes: Vec<Event>,
+    pub(crate) success_events: Vec<Event>,
     /// Normal events that describe a lasting state. Like the warnings, every plan repeats them.
-    pub(crate) reports: Vec<Event>,
+    pub(crate) state_events: Vec<Event>,
     /// Whether routine pod events were skipped because the cluster or the workload has too many
     /// pods.
     pub(crate) omits_events: bool,
@@ -218,13 +218,13 @@ impl<'a> ReconcilePass<'a> {
     }
 
     pub(crate) fn event_on_success(&mut self, reason: &'static str, message: String) {
-        self.plan.notes.push(Event { is_warning: false, reason, message });
+        self.plan.success_events.push(Event { is_warning: false, reason, message });
     }
 
     /// Records a Normal event even if the plan has no writes. Repeating it does not increase its
     /// `count`.
     pub(crate) fn event_once(&mut self, reason: &'static str, message: impl Into<String>) {
-        self.plan.reports.push(Event { is_warning: false, reason, message: message.into() });
+        self.plan.state_events.push(Event { is_warning: false, reason, message: message.into() });
     }
 
     /// Sets the event to record if a write is rejected.

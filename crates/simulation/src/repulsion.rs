@@ -65,14 +65,14 @@ impl<'a> AntiAffinityFilter<'a> {
             {
                 let others = self.cluster.find(&Index::Running(node.name().to_owned()));
                 let each = others.filter_map(|other| {
-                    let own = self.repels(self.pod, other, key).then_some(AntiAffinitySource::Own);
+                    let own = self.has_anti_affinity_to(self.pod, other, key).then_some(AntiAffinitySource::Own);
                     own.or_else(|| {
-                        self.repels(other, self.pod, key).then_some(AntiAffinitySource::Other)
+                        self.has_anti_affinity_to(other, self.pod, key).then_some(AntiAffinitySource::Other)
                     })
                 });
                 return each.min();
             }
-            ruled_out.get_or_init(|| self.values_ruled_out(key)).get(value).copied()
+            ruled_out.get_or_init(|| self.forbidden_domains(key)).get(value).copied()
         });
         unschedulable_reasons.min().map(|whose| match whose {
             AntiAffinitySource::Own => "didn't match pod anti-affinity rules",
@@ -81,11 +81,11 @@ impl<'a> AntiAffinityFilter<'a> {
     }
 
     /// Whether `pod` has an anti-affinity term with the topology key `key` that matches `other`.
-    fn repels(&self, pod: &Object, other: &Object, key: &str) -> bool {
+    fn has_anti_affinity_to(&self, pod: &Object, other: &Object, key: &str) -> bool {
         terms(pod, key).any(|term| term.matches(self.cluster, other))
     }
 
-    fn values_ruled_out(&self, key: &str) -> BTreeMap<&'a str, AntiAffinitySource> {
+    fn forbidden_domains(&self, key: &str) -> BTreeMap<&'a str, AntiAffinitySource> {
         let Self { cluster, pod, .. } = *self;
         let domain = |other: &Object| cluster.node_of(other)?.labels().value_of(key);
         let mut values = BTreeMap::new();
@@ -93,7 +93,7 @@ impl<'a> AntiAffinityFilter<'a> {
         for (_, hash) in
             cluster.anti_affinity_terms_from(key.to_owned()).take_while(|(other, _)| *other == key)
         {
-            let mut others = cluster.find(&Index::Repelling(key.to_owned(), hash)).peekable();
+            let mut others = cluster.find(&Index::AntiAffinity(key.to_owned(), hash)).peekable();
             let term = others.peek().and_then(|other| terms(other, key).find(|it| it.hash == hash));
             if term.is_some_and(|term| term.matches(cluster, pod)) {
                 values.extend(others.filter_map(domain).map(|it| (it, AntiAffinitySource::Other)));

@@ -9,7 +9,7 @@ use serde_json::Value;
 use validation::label_selector::LabelSelector;
 
 use crate::glob;
-use crate::state::{PodOutcome, State, StateError, single_spaced};
+use crate::state::{PodOutcome, State, StateError, collapse_whitespace};
 
 // Together, these limits bound the work of matching one pod.
 const GLOBS_MAX: usize = 128;
@@ -78,7 +78,7 @@ impl FromStr for Rules {
 
     fn from_str(text: &str) -> Result<Self, StateError> {
         let (mut rules, mut globs) = (Vec::new(), 0);
-        for entry in text.split(';').map(single_spaced).filter(|entry| !entry.is_empty()) {
+        for entry in text.split(';').map(collapse_whitespace).filter(|entry| !entry.is_empty()) {
             let new = if entry == SHELL_COMMANDS { shell_rules() } else { vec![entry.parse()?] };
             globs += new.iter().map(|rule| rule.globs.len()).sum::<usize>();
             check_limit(globs, GLOBS_MAX, "globs")?;
@@ -187,7 +187,7 @@ fn image_and_command(container: &Value) -> [String; 2] {
             let middle = text.floor_char_boundary(half)..text.ceil_char_boundary(text.len() - half);
             text.replace_range(middle, " ");
         }
-        single_spaced(&text.replace(';', " "))
+        collapse_whitespace(&text.replace(';', " "))
     })
 }
 

@@ -43,7 +43,7 @@ pub struct Memory {
     /// above zero, each create is tried as a dry run first.
     strays: usize,
     /// The state of the create rate limiter: the time at which the full burst is available again.
-    paid_at: Millis,
+    burst_refilled_at: Millis,
     /// How often each update of the last plan has been repeated, keyed by a hash of the uid and the
     /// change.
     repeats: BTreeMap<u64, RepeatedUpdate>,
@@ -63,7 +63,7 @@ impl Memory {
     pub fn matters(&self, now: Millis) -> bool {
         self.is_retrying()
             || self.strays > 0
-            || self.paid_at > now
+            || self.burst_refilled_at > now
             || self.repeats.values().any(|repeat| now < repeat.last + RETRY_MAX)
             || self.deadline.is_some()
     }
@@ -159,7 +159,7 @@ impl Run {
                 if memory.subject.0 == subject.0 { memory } else { Memory::default() };
             memory = Memory { subject, failure, deadline, ..Memory::default() };
         }
-        let owed = usize::try_from((memory.paid_at - now) / MILLIS_PER_UNIT).unwrap_or(0);
+        let owed = usize::try_from((memory.burst_refilled_at - now) / MILLIS_PER_UNIT).unwrap_or(0);
         let allowance = bounds::max_units_per_owner(cluster).saturating_sub(owed);
         let failure = memory.failure.as_ref();
         let mut plan = controller.plan_with_create_limit(
@@ -227,7 +227,7 @@ impl Run {
     /// Whether there is nothing to send.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
+        self.steps.is_empty() && self.events.is_empty() && self.plan.state_events.is_empty()
     }
 
     /// Whether this run claims node capacity that a [`crate::waiting::Round`] could give to another
@@ -267,19 +267,19 @@ impl Run {
     #[must_use]
     pub fn events_max(&self) -> usize {
         let of_writes = self.steps.iter().filter(|step| step.write.event.is_some()).count();
-        self.plan.reports.len() + self.events.len() + of_writes + self.plan.notes.len() + 1
+        self.plan.state_events.len() + self.events.len() + of_writes + self.plan.success_events.len() + 1
     }
 
     /// The events to record after the writes.
     pub fn take_events(&mut self, now: Millis) -> Vec<Recorded> {
-        let Self { plan: Plan { reports, source, subject, .. }, events, host, .. } = self;
-        let reports = reports.drain(..).map(|event| (false, event));
+        let Self { plan: Plan { state_events, source, subject, .. }, events, host, .. } = self;
+        let state_events = state_events.drain(..).map(|event| (false, event));
         let events = events.drain(..).map(|event| {
             let is_new_attempt = event.reason == FAILED_SCHEDULING && self.has_written;
             (!event.is_warning || is_new_attempt, event)
         });
         let source = source.as_deref().unwrap_or(self.source);
-        let each = reports.chain(events).map(|(is_counted, event)| {
+        let each = state_events.chain(events).map(|(is_counted, event)| {
             let mut object = event.object(subject, source, now);
             if let Some(host) = host.as_deref() {
                 object["source"].set("host", host);
@@ -302,7 +302,7 @@ impl Run {
         loop {
             let mut step = self.steps.pop_front()?;
             let Write { verb, resource, ref object, .. } = step.write;
-            if self.has_failed && (!step.is_sent_after_failure || self.plan.status_needs_writes) {
+            if self.has_failed && (!step.is_sent_after_failure || self.plan.skips_status_on_failure) {
                 continue;
             }
             let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) else {
@@ -355,7 +355,7 @@ impl Run {
             }
             if !is_dry_run {
                 let cost = Millis::try_from(step.units).unwrap_or(0) * MILLIS_PER_UNIT;
-                self.memory.paid_at = self.memory.paid_at.max(now) + cost;
+                self.memory.burst_refilled_at = self.memory.burst_refilled_at.max(now) + cost;
                 self.memory.strays += usize::from(missed.is_some());
             }
         }
@@ -363,7 +363,7 @@ impl Run {
             event.map(|event| Event { message: event.message.replace("{name}", &name), ..event }),
         );
         if self.steps.is_empty() && !self.has_failed {
-            self.events.append(&mut self.plan.notes);
+            self.events.append(&mut self.plan.success_events);
         }
         if let Some(why) = missed {
             self.fail(verb, Refusal::Rejected(why));

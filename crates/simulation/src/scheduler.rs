@@ -35,16 +35,16 @@ const COMPARED_MAX: usize = 100;
 /// Whether the scheduler should try this pod now. A pod that waits for a ResourceClaim or its
 /// PodGroup is not tried, and so gets no `PodScheduled` condition.
 pub(crate) fn needs_node(cluster: &Cluster, pod: &Object) -> bool {
-    lacks_node(cluster, pod)
+    needs_node_ignoring_group(cluster, pod)
         && (pod_group::allows_scheduling(cluster, pod) || !cluster.node_name(pod).is_empty())
 }
 
 /// Like [`needs_node`], but does not check the pod's PodGroup.
-pub(crate) fn lacks_node(cluster: &Cluster, pod: &Object) -> bool {
+pub(crate) fn needs_node_ignoring_group(cluster: &Cluster, pod: &Object) -> bool {
     pod.node().is_empty()
         && pod.is_active()
         && pod.pod.is_for_scheduler
-        && (cluster.device_claims.has_all_of(pod) || !cluster.node_name(pod).is_empty())
+        && (cluster.device_claims.has_required_claims(pod) || !cluster.node_name(pod).is_empty())
 }
 
 /// Binds one pod to a node, or reports why it is unschedulable.
@@ -54,7 +54,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     if !needs_node(pass.cluster, pod) {
         return;
     }
-    warn_of_ignored(pass);
+    warn_about_unsimulated_features(pass);
     if !pass.cluster.node_name(pod).is_empty() {
         return bind_to_reserved_node(pass);
     }
@@ -352,7 +352,7 @@ fn insufficient_resources(cluster: &Cluster, pod: &Object, node: &Object) -> Vec
         .collect()
 }
 
-fn warn_of_ignored(pass: &mut ReconcilePass<'_>) {
+fn warn_about_unsimulated_features(pass: &mut ReconcilePass<'_>) {
     let spec = pass.object.spec();
     pass.warn_not_simulated_if(
         spec.has("resourceClaims"),

@@ -53,7 +53,7 @@ fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a 
     let most = bounds::max_units_per_owner(cluster);
     if wanted.len() > most.div_ceil(service.units()) {
         wanted.truncate(most.div_ceil(service.units()));
-        pass.warn_of_limit(most);
+        pass.warn_owner_limit_reached(most);
     }
     let mut labels = labels(service, SLICE_MANAGER);
     labels.set("kubernetes.io/service-name", service.name());
@@ -196,7 +196,7 @@ pub(crate) fn sync_endpoints(pass: &mut ReconcilePass<'_>) {
 /// Deletes Endpoints whose Service is gone. They have no owner reference, so the garbage collector
 /// does not delete them.
 /// Upstream: `checkLeftoverEndpoints`.
-pub(crate) fn collect_endpoints(pass: &mut ReconcilePass<'_>) {
+pub(crate) fn gc_endpoints(pass: &mut ReconcilePass<'_>) {
     let endpoints = pass.object;
     if endpoints.labels().text(ENDPOINTS_MANAGER.0) == ENDPOINTS_MANAGER.1
         && !endpoints.is_deleted

@@ -88,7 +88,7 @@ impl FromStr for PodOutcome {
     type Err = StateError;
 
     fn from_str(text: &str) -> Result<Self, StateError> {
-        let text = single_spaced(text);
+        let text = collapse_whitespace(text);
         let (text, stop) = text.split_once(" stops in ").unwrap_or((&text, "0s"));
         let stops_in = millis(stop).ok_or_else(|| StateError::Stop(stop.to_owned()))?;
         let Some((first, rest)) = text.split_once(" for ") else {
@@ -109,7 +109,7 @@ fn millis(duration: &str) -> Option<Millis> {
 impl PodOutcome {
     /// Encodes the outcome as the suffix of a container ID. Rules are read only when a pod starts,
     /// so the status must keep their result across a restart of the server.
-    pub(crate) fn id_suffix(self) -> String {
+    pub(crate) fn container_id_suffix(self) -> String {
         let Self { first, then, stops_in } = self;
         let then = then.map(|(lasts, next)| format!(" for {lasts}ms then {next}"));
         let stop = (stops_in > 0).then(|| format!(" stops in {stops_in}ms"));
@@ -128,6 +128,6 @@ impl PodOutcome {
     }
 }
 
-pub(crate) fn single_spaced(text: &str) -> String {
+pub(crate) fn collapse_whitespace(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -99,7 +99,7 @@ impl StatefulSetPods<'_> {
             }
             // No more pods may be created. Go on to scaling down, which can bring the set below its
             // limit.
-            if pass.budget.is_spent {
+            if pass.budget.create_limit_reached {
                 break;
             }
         }

@@ -143,7 +143,7 @@ impl PodSummary {
             second_address: status.items("podIPs").get(1).map(|it| it.text("ip").into()),
             claims: claims(pod).collect(),
             has_ephemeral_volumes: spec.items("volumes").iter().any(|it| it.has("ephemeral")),
-            device_claims: devices::wanted_by(spec, status),
+            device_claims: devices::required_claims(spec, status),
             group: spec.member("schedulingGroup").member("podGroupName").as_str().map(Box::from),
             named_ports: named_ports.collect(),
             host_ports: HostPorts::of(ports(spec)),

@@ -53,14 +53,14 @@ impl<'a> Tolerations<'a> {
             [
                 self.by_value.get(&(scope, None)).copied(),
                 self.by_value.get(&(scope, Some(value))).copied(),
-                self.first_bound(scope, "Gt", value),
-                self.first_bound(scope, "Lt", value),
+                self.first_numeric_match(scope, "Gt", value),
+                self.first_numeric_match(scope, "Lt", value),
             ]
         });
         self.all.get(positions.flatten().min()?)
     }
 
-    fn first_bound(
+    fn first_numeric_match(
         &self,
         scope: TaintKeyAndEffect<'_>,
         operator: &str,

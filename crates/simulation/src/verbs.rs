@@ -11,10 +11,10 @@ pub(crate) fn is_patch(controller: &Controller, cluster: &Cluster, write: &Write
             !controller.is_named("nodelifecycle") && !controller.is_named("disruption")
         }
         (Verb::Update, Resource::Pod) if controller.resource == Resource::StatefulSet => {
-            adopts_or_releases(cluster, write)
+            adopts_or_orphans(cluster, write)
         }
         (Verb::Update, Resource::ReplicaSet | Resource::Revision) => {
-            adopts_or_releases(cluster, write)
+            adopts_or_orphans(cluster, write)
         }
         (Verb::Update | Verb::UpdateStatus, Resource::Pod | Resource::Node | Resource::Service) => {
             true
@@ -23,7 +23,7 @@ pub(crate) fn is_patch(controller: &Controller, cluster: &Cluster, write: &Write
     }
 }
 
-fn adopts_or_releases(cluster: &Cluster, write: &Write) -> bool {
+fn adopts_or_orphans(cluster: &Cluster, write: &Write) -> bool {
     let metadata = write.object.member("metadata");
     let live = cluster.get(write.resource, metadata.text("namespace"), metadata.text("name"));
     live.is_some_and(|it| {

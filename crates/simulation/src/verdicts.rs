@@ -15,7 +15,7 @@ use crate::repulsion::AntiAffinityFilter;
 use crate::run::hash;
 
 /// The limit on how many distinct sets of pod requirements are cached.
-const DEMANDS_MAX: Tunable = Tunable::new(256);
+const CACHE_ENTRIES_MAX: Tunable = Tunable::new(256);
 
 /// Hashes of a pod's scheduling requirements, used as cache keys. They are kept when the pod's JSON
 /// is dropped, so a waiting pod need not be parsed again.
@@ -78,7 +78,7 @@ impl SchedulerCache {
     /// Returns the cached set of nodes that cannot run a pod because of their labels, taints or
     /// allocatable resources. `demands` is the hash of the pod's node requirements.
     pub(crate) fn unsuitable(&mut self, demands: u64) -> &mut SlotSet {
-        if self.unsuitable.len() > DEMANDS_MAX.get() {
+        if self.unsuitable.len() > CACHE_ENTRIES_MAX.get() {
             self.unsuitable.clear();
         }
         self.unsuitable.entry(demands).or_default()
@@ -89,20 +89,20 @@ impl SchedulerCache {
     }
 
     pub(crate) fn cache_failure(&mut self, needs: u64, why: String) {
-        if self.failures.len() > DEMANDS_MAX.get() {
+        if self.failures.len() > CACHE_ENTRIES_MAX.get() {
             self.failures.clear();
         }
         self.failures.insert(needs, why);
     }
 
-    pub(crate) fn forget_failures(&mut self) {
+    pub(crate) fn clear_failures(&mut self) {
         self.failures.clear();
     }
 
     /// Forgets the results for the node in this slot, which has changed or is removed.
-    pub(crate) fn forget_node(&mut self, slot: usize) {
+    pub(crate) fn invalidate_node(&mut self, slot: usize) {
         self.unsuitable.values_mut().for_each(|slots| slots.remove(slot));
-        self.forget_failures();
+        self.clear_failures();
     }
 }
 

@@ -58,7 +58,7 @@ pub(crate) fn is_bound(claim: &Object) -> bool {
 /// Returns false if `spec.volumeName` refers to a missing or unusable volume.
 pub(crate) fn binds_after_scheduling(cluster: &Cluster, claim: &Object) -> bool {
     waits_for_consumer(cluster, claim)
-        && (!claim.spec().has("volumeName") || own_volume(cluster, claim).is_some())
+        && (!claim.spec().has("volumeName") || bound_or_prebound_volume(cluster, claim).is_some())
 }
 
 fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
@@ -69,7 +69,7 @@ fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
 /// Whether a pod on `node` can mount this claim, with either its current volume or a volume that it
 /// can still get.
 pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> bool {
-    match own_volume(cluster, claim) {
+    match bound_or_prebound_volume(cluster, claim) {
         Some(volume) => is_reachable(volume, node),
         None if is_bound(claim) => true,
         None => {
@@ -115,7 +115,7 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
     if claim.is_deleted {
         return;
     }
-    if let Some(volume) = own_volume(cluster, claim) {
+    if let Some(volume) = bound_or_prebound_volume(cluster, claim) {
         // Unless the claim sets `volumeName`, bind only if the VolumeAttributesClass matches. This
         // applies even to a volume that was provisioned for this claim.
         if claim.spec().has("volumeName") || attributes_class(volume) == attributes_class(claim) {
@@ -274,7 +274,7 @@ pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
     if !is_asked
         || claim.is_deleted
         || spec.has("volumeName")
-        || own_volume(cluster, claim).is_some()
+        || bound_or_prebound_volume(cluster, claim).is_some()
     {
         return;
     }
@@ -357,7 +357,7 @@ fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option
 
 /// Returns the volume that is bound or pre-bound to this claim, through the claim's `volumeName` or
 /// the volume's `claimRef`. Returns `None` if there is none, or the two are incompatible.
-pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
+pub(crate) fn bound_or_prebound_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
         "" => match claim_of(volume) {
             // A claim and a volume that name each other are bound even if they do not fit.

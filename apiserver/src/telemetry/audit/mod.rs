@@ -242,7 +242,7 @@ fn header_text_lossy(headers: &HeaderMap, name: &HeaderName) -> String {
 /// Creates an audit context for tests, for a non-streaming request that is logged at `level`.
 #[cfg(test)]
 pub(crate) fn begun_at(level: Level) -> Notes {
-    notes::tests::begun(level, AuditStages::Usual { streams: false })
+    notes::tests::test_audit_context(level, AuditStages::Usual { streams: false })
 }
 
 /// The flags of a log on standard output.

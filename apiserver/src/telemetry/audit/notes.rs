@@ -29,7 +29,7 @@ pub struct Notes {
     at: Instant,
     /// The latency of each phase of the request.
     pub parts: Parts,
-    begun: OnceLock<FixedAuditData>,
+    begun: OnceLock<ImmutableAuditData>,
     noted: Mutex<CollectedAuditData>,
     has_timed_out: AtomicBool,
 }
@@ -45,7 +45,7 @@ pub(super) enum AuditStages {
 
 /// The audit data that no longer changes once the audit policy has been evaluated.
 #[derive(Debug)]
-pub(super) struct FixedAuditData {
+pub(super) struct ImmutableAuditData {
     pub(super) plan: Plan,
     pub(super) course: AuditStages,
     facts: Arc<Facts>,
@@ -92,11 +92,11 @@ impl Notes {
         let (facts, object_ref) = subject();
         self.noted.lock().object_ref = object_ref;
         // Only the first call has an effect.
-        let _first = self.begun.set(FixedAuditData { plan, course, facts: Arc::new(facts) });
+        let _first = self.begun.set(ImmutableAuditData { plan, course, facts: Arc::new(facts) });
     }
 
     /// Returns the data that `begin` has set, or `None` if the request is not being audited.
-    pub(super) fn begun(&self) -> Option<&FixedAuditData> {
+    pub(super) fn begun(&self) -> Option<&ImmutableAuditData> {
         self.begun.get()
     }
 
@@ -246,7 +246,7 @@ impl Notes {
     /// Builds the audit event for `stage`, or returns `None` if the policy omits that stage. `at`
     /// is the stage's timestamp, and defaults to the time when the request was received.
     pub(super) fn event(&self, stage: Stage, at: Option<MicroTime>) -> Option<Event> {
-        let FixedAuditData { plan, facts, .. } = self.begun.get()?;
+        let ImmutableAuditData { plan, facts, .. } = self.begun.get()?;
         if plan.omitted.contains(stage) {
             return None;
         }
@@ -290,7 +290,7 @@ impl RequestContext for AuditWriteContext {
 pub(super) mod tests {
     use super::*;
 
-    pub(in super::super) fn begun(level: Level, course: AuditStages) -> Notes {
+    pub(in super::super) fn test_audit_context(level: Level, course: AuditStages) -> Notes {
         let notes = Notes::new(Instant::now());
         let plan = Plan { level, omitted: audit::Stages::default(), omits_managed_fields: false };
         let facts = Facts {
@@ -309,14 +309,14 @@ pub(super) mod tests {
     const USUAL: AuditStages = AuditStages::Usual { streams: false };
 
     #[test]
-    fn annotations_need_their_audit_level_and_the_first_value_wins() {
-        let notes = begun(Level::Metadata, USUAL);
+    fn annotations_are_filtered_by_audit_level_and_never_overwritten() {
+        let notes = test_audit_context(Level::Metadata, USUAL);
         notes.annotate("a", "1");
         notes.annotate("a", "2");
         notes.annotate_from(Level::Request, "b", "1");
         let event = notes.event(Stage::ResponseComplete, None).unwrap();
         assert_eq!(event.annotations, BTreeMap::from([("a".to_owned(), "1".to_owned())]));
-        let notes = begun(Level::Request, USUAL);
+        let notes = test_audit_context(Level::Request, USUAL);
         notes.annotate_from(Level::Request, "b", "1");
         let event = notes.event(Stage::ResponseComplete, None).unwrap();
         assert_eq!(event.annotations["b"], "1");
@@ -326,7 +326,7 @@ pub(super) mod tests {
     fn the_body_completes_the_object_ref_and_is_logged_from_level_request() {
         let object = serde_json::json!({ "metadata": { "name": "n", "uid": "u" } });
         for (level, is_logged) in [(Level::Metadata, false), (Level::Request, true)] {
-            let notes = begun(level, USUAL);
+            let notes = test_audit_context(level, USUAL);
             notes.note_object(&object, || object.clone());
             let event = notes.event(Stage::ResponseComplete, None).unwrap();
             let named = event.object_ref.unwrap();
@@ -337,7 +337,7 @@ pub(super) mod tests {
 
     #[test]
     fn nothing_is_collected_without_an_audit_log_or_a_matching_rule() {
-        for notes in [Notes::new(Instant::now()), begun(Level::None, USUAL)] {
+        for notes in [Notes::new(Instant::now()), test_audit_context(Level::None, USUAL)] {
             notes.annotate("a", "1");
             notes.note_object(&serde_json::json!({}), Value::default);
             assert!(notes.event(Stage::ResponseComplete, None).is_none());

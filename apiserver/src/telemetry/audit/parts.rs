@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn queues_and_webhooks_are_outside_the_sli() {
+    fn sli_latency_excludes_time_in_apf_queues_and_webhooks() {
         let parts = Parts::default();
         let seconds = Duration::from_secs;
         parts.took(Part::ApfQueueWait, seconds(1));

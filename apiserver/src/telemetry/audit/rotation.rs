@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn older_files_are_compressed_if_that_is_asked_for() {
+    fn backups_are_compressed_if_compression_is_enabled() {
         let mut log = log(Rotation { compress: true, ..ROTATION });
         log.rotating.write("12345678\n").unwrap();
         log.rotating.write("abcdefgh\n").unwrap();

@@ -106,8 +106,8 @@ pub(super) struct AuditSink {
     queue: mpsc::Sender<QueuedEvent>,
     /// The free capacity for small events. Large events have a separate capacity, so that they
     /// cannot use up this space and cause small events to be delayed or dropped.
-    small_room: Arc<Semaphore>,
-    large_room: Arc<Semaphore>,
+    small_event_capacity: Arc<Semaphore>,
+    large_event_capacity: Arc<Semaphore>,
     encoding: AuditEncoding,
     mode: AuditMode,
     metrics: AuditMetrics,
@@ -185,12 +185,12 @@ impl AuditSink {
             writing.await;
             drop(done);
         });
-        let [small_room, large_room] =
+        let [small_event_capacity, large_event_capacity] =
             [(); 2].map(|()| Arc::new(Semaphore::new(WAITING_KILOBYTES_MAX as usize)));
         Self {
             queue,
-            small_room,
-            large_room,
+            small_event_capacity,
+            large_event_capacity,
             encoding,
             mode: mode.clone(),
             metrics,
@@ -229,7 +229,7 @@ impl AuditSink {
     }
 
     fn queue_space_for(&self, bytes: usize) -> Arc<Semaphore> {
-        Arc::clone(if is_large(bytes) { &self.large_room } else { &self.small_room })
+        Arc::clone(if is_large(bytes) { &self.large_event_capacity } else { &self.small_event_capacity })
     }
 
     fn report_lost_event(&self, audit_id: &str) {
@@ -256,7 +256,7 @@ mod tests {
     use super::super::destination::AuditOutput;
     use super::super::log_sink;
     use super::super::notes::AuditStages;
-    use super::super::notes::tests::begun;
+    use super::super::notes::tests::test_audit_context;
     use super::*;
 
     /// An output whose writes block until the test lets them succeed or fail.
@@ -293,7 +293,7 @@ mod tests {
     }
 
     fn event() -> Event {
-        let notes = begun(Level::Metadata, AuditStages::Usual { streams: false });
+        let notes = test_audit_context(Level::Metadata, AuditStages::Usual { streams: false });
         notes.event(Stage::ResponseComplete, None).unwrap()
     }
 
@@ -331,7 +331,7 @@ mod tests {
     #[tokio::test]
     async fn small_events_are_queued_while_the_space_for_large_events_is_full() {
         let (sink, open, _written) = sink(AuditMode::Blocking);
-        let _all = sink.0[0].large_room.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
+        let _all = sink.0[0].large_event_capacity.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
         let mut emitted = Box::pin(sink.emit(large_event(Stage::ResponseComplete)));
         assert!(emitted.as_mut().now_or_never().is_none());
         open.send(true).unwrap();
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_batch_is_written_when_it_is_full_or_has_waited_enough() {
+    async fn a_batch_is_written_when_it_is_full_or_its_timeout_expires() {
         let batch = BatchFlags { max_size: 3, max_wait: Duration::from_secs(30), ..BATCH };
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
         (0..9).for_each(|_| open.send(true).unwrap());

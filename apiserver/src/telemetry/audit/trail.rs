@@ -121,7 +121,7 @@ mod tests {
 
     use super::super::destination::AuditOutput;
     use super::super::log_sink;
-    use super::super::notes::tests::begun;
+    use super::super::notes::tests::test_audit_context;
     use super::super::sink::AuditSinks;
     use super::*;
     use crate::telemetry::metrics::AuditMetrics;
@@ -161,7 +161,7 @@ mod tests {
 
     impl TestLog {
         fn trail(&self, course: AuditStages) -> Trail {
-            let notes = Arc::new(begun(Level::Metadata, course));
+            let notes = Arc::new(test_audit_context(Level::Metadata, course));
             Trail::begin(Some(&self.audit), &notes).unwrap()
         }
 
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn without_an_audit_log_there_is_no_trail() {
-        let notes = Arc::new(begun(Level::Metadata, USUAL));
+        let notes = Arc::new(test_audit_context(Level::Metadata, USUAL));
         assert!(Trail::begin(None, &notes).is_none());
     }
 }

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_throttle_allows_a_burst_and_then_its_rate() {
+    async fn the_throttle_allows_a_burst_and_then_limits_the_rate() {
         let mut throttle = BatchThrottle::new(10.0, 5);
         let begin = Instant::now();
         for _ in 0..5 {

@@ -21,7 +21,7 @@ use super::pod_security::PodSecurityMetrics;
 /// Status codes above this are reported as this value, to bound the label's cardinality.
 const CODE_MAX: u16 = 600;
 /// A metric with more series than this drops the series of deleted webhooks, policies and bindings.
-const SERIES_KEPT: usize = 1000;
+const PRUNE_THRESHOLD: usize = 1000;
 /// The labels that name a webhook, a policy or a binding.
 const NAME_LABELS: [&str; 3] = ["name", "policy", "policy_binding"];
 
@@ -173,7 +173,7 @@ impl<M> Default for SeriesCache<M> {
 impl<M: Clone> SeriesCache<M> {
     /// Calls `record` on the series of the metric `name` that has these labels, and creates the
     /// series if needed. Does nothing if the metric is not in `families`.
-    pub(super) fn with_series(
+    pub(super) fn update_series(
         &self,
         families: &FamiliesByName<M>,
         name: &'static str,
@@ -188,7 +188,7 @@ impl<M: Clone> SeriesCache<M> {
     }
 
     /// Removes the series of deleted webhooks, policies and bindings from each metric that has more
-    /// than `SERIES_KEPT` series.
+    /// than `PRUNE_THRESHOLD` series.
     fn prune(&self, families: &FamiliesByName<M>, configured: &BTreeSet<&str>) {
         let is_gone = |labels: &MetricLabels| {
             let mut names = labels.iter().filter(|(label, _)| NAME_LABELS.contains(label));
@@ -198,7 +198,7 @@ impl<M: Clone> SeriesCache<M> {
             METRICS.iter().filter(|metric| ![PLUGIN_SECONDS, STEP_SECONDS].contains(&metric.name));
         for family in named.filter_map(|metric| families.get(metric.name)) {
             let series = family.snapshot();
-            if series.len() > SERIES_KEPT {
+            if series.len() > PRUNE_THRESHOLD {
                 series
                     .iter()
                     .filter(|(labels, _)| is_gone(labels))
@@ -211,12 +211,12 @@ impl<M: Clone> SeriesCache<M> {
 
 impl AdmissionMetrics {
     fn count(&self, name: &'static str, labels: MetricLabels) {
-        self.counters.with_series(&self.families.counters, name, labels, Counter::inc);
+        self.counters.update_series(&self.families.counters, name, labels, Counter::inc);
     }
 
     fn observe(&self, name: &'static str, labels: MetricLabels, took: Duration) {
         let observe = |histogram: &Histogram| histogram.observe(took.as_secs_f64());
-        self.histograms.with_series(&self.families.histograms, name, labels, observe);
+        self.histograms.update_series(&self.families.histograms, name, labels, observe);
     }
 }
 
@@ -346,7 +346,7 @@ mod tests {
     use crate::telemetry::metrics::tests::metrics;
 
     #[test]
-    fn the_type_of_a_policys_error_follows_from_its_message() {
+    fn the_policy_error_type_is_derived_from_the_error_message() {
         let budget = "validation failed due to running out of cost budget, no further validation";
         assert_eq!(error_type(None), "no_error");
         assert_eq!(error_type(Some("compilation error: compilation failed")), "compile_error");
@@ -372,7 +372,7 @@ mod tests {
         ["kept", "deleted"].into_iter().for_each(call);
         observer.configured(&configured);
         assert!(metrics.text().contains(r#"name="deleted""#));
-        (0..SERIES_KEPT).for_each(|number| call(&format!("deleted-{number}")));
+        (0..PRUNE_THRESHOLD).for_each(|number| call(&format!("deleted-{number}")));
         observer.configured(&configured);
         call("kept");
         let text = metrics.text();

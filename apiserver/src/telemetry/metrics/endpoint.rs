@@ -14,11 +14,11 @@ use super::families::{MetricLabels, UNEXPECTED, labels};
 const COMPONENT: &str = "apiserver";
 const APPLY: &str = "application/apply-patch+yaml";
 /// The media types that every route of a built-in resource produces.
-const PRODUCED: [&str; 3] =
+const BUILT_IN_MEDIA_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 const CONNECT_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
 /// The non-resource paths that may appear in labels. A fixed list bounds the cardinality.
-const DOCUMENTS: [&str; 11] = [
+const KNOWN_NON_RESOURCE_PATHS: [&str; 11] = [
     "/api",
     "/apis",
     "/healthz",
@@ -77,7 +77,7 @@ enum CountedAs {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct ActionLabels {
+struct VerbAndScope {
     verb: &'static str,
     scope: &'static str,
 }
@@ -86,8 +86,8 @@ struct ActionLabels {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
     resource: String,
-    by_route: ActionLabels,
-    by_info: ActionLabels,
+    by_route: VerbAndScope,
+    by_info: VerbAndScope,
     group: String,
     version: String,
     /// The subresource or, for a non-resource request, the path.
@@ -97,7 +97,7 @@ pub struct Endpoint {
     removed_release: Option<&'static str>,
     is_watch: bool,
     /// Whether the size of the response is recorded.
-    has_size: bool,
+    records_response_size: bool,
 }
 
 impl Endpoint {
@@ -131,7 +131,7 @@ impl Endpoint {
                 }
                 // Sizes are recorded for reads. That includes `?watch` on a built-in resource,
                 // which kube-apiserver serves on its GET and LIST routes.
-                endpoint.has_size = match by_info.verb {
+                endpoint.records_response_size = match by_info.verb {
                     "GET" | "LIST" => !endpoint.is_watch,
                     "WATCH" => is_built_in || !endpoint.is_watch,
                     _ => false,
@@ -142,10 +142,10 @@ impl Endpoint {
             }
             RouteKind::UnknownSubresource => {}
             RouteKind::Other => {
-                let known = DOCUMENTS.iter().find(|known| info.path == **known);
+                let known = KNOWN_NON_RESOURCE_PATHS.iter().find(|known| info.path == **known);
                 endpoint.subresource = known.map(|known| (*known).to_owned()).unwrap_or_default();
-                endpoint.counted = sent.counted_path();
-                endpoint.has_size = true;
+                endpoint.counted = sent.classify_non_resource_path();
+                endpoint.records_response_size = true;
             }
         }
         endpoint
@@ -154,8 +154,8 @@ impl Endpoint {
     fn empty() -> Self {
         Self {
             resource: String::new(),
-            by_route: ActionLabels::default(),
-            by_info: ActionLabels::default(),
+            by_route: VerbAndScope::default(),
+            by_info: VerbAndScope::default(),
             group: String::new(),
             version: String::new(),
             subresource: String::new(),
@@ -163,13 +163,13 @@ impl Endpoint {
             counted: CountedAs::No,
             removed_release: None,
             is_watch: false,
-            has_size: false,
+            records_response_size: false,
         }
     }
 
     /// The labels of a cluster-wide watch of a resource.
     pub(crate) fn watch_of(group: &str, version: &str, resource: &str) -> Self {
-        let action = ActionLabels { verb: "WATCH", scope: "cluster" };
+        let action = VerbAndScope { verb: "WATCH", scope: "cluster" };
         Self {
             by_route: action,
             by_info: action,
@@ -203,12 +203,12 @@ impl Endpoint {
         self.is_counted() && (self.is_watch || self.by_route.verb == "CONNECT")
     }
 
-    pub(super) fn has_size(&self) -> bool {
-        self.has_size
+    pub(super) fn records_response_size(&self) -> bool {
+        self.records_response_size
     }
 
-    pub(super) fn has_body_size(&self) -> bool {
-        !self.has_size && self.by_route.verb != "CONNECT"
+    pub(super) fn records_request_body_size(&self) -> bool {
+        !self.records_response_size && self.by_route.verb != "CONNECT"
     }
 
     pub(crate) fn is_counted(&self) -> bool {
@@ -224,7 +224,7 @@ impl Endpoint {
     pub(crate) fn is_unrouted(&self, code: u16, accept: &str) -> bool {
         match (code, self.counted) {
             (405, CountedAs::BuiltIn | CountedAs::Custom) => true,
-            (406, CountedAs::BuiltIn) => check_route(accept, &PRODUCED).is_err(),
+            (406, CountedAs::BuiltIn) => check_route(accept, &BUILT_IN_MEDIA_TYPES).is_err(),
             (415, CountedAs::BuiltIn) => self.by_route.verb == "PATCH",
             _ => false,
         }
@@ -242,7 +242,7 @@ impl Endpoint {
 
     /// The labels of a response to `GET /readyz`.
     pub(super) fn readiness_labels() -> MetricLabels {
-        Self::empty().labels(ActionLabels { verb: "GET", scope: "" }, "", "/readyz")
+        Self::empty().labels(VerbAndScope { verb: "GET", scope: "" }, "", "/readyz")
     }
 
     /// The labels of a terminated or long-running request.
@@ -292,7 +292,7 @@ impl Endpoint {
         labels([("group", &self.group), ("resource", &self.resource), ("verb", verb)])
     }
 
-    fn labels(&self, action: ActionLabels, component: &str, subresource: &str) -> MetricLabels {
+    fn labels(&self, action: VerbAndScope, component: &str, subresource: &str) -> MetricLabels {
         labels([
             ("component", component),
             ("dry_run", self.dry_run),
@@ -307,7 +307,7 @@ impl Endpoint {
 }
 
 impl LabelInputs<'_> {
-    fn verb_and_scope(&self, is_named: bool) -> ActionLabels {
+    fn verb_and_scope(&self, is_named: bool) -> VerbAndScope {
         let scope = if !self.info.is_resource_request {
             ""
         } else if is_named || self.info.verb == "create" {
@@ -317,7 +317,7 @@ impl LabelInputs<'_> {
         } else {
             "cluster"
         };
-        ActionLabels { verb: self.verb(scope), scope }
+        VerbAndScope { verb: self.verb(scope), scope }
     }
 
     fn verb(&self, scope: &str) -> &'static str {
@@ -341,7 +341,7 @@ impl LabelInputs<'_> {
 
     /// Decides how a request to a non-resource path is counted. kube-apiserver counts only the
     /// health endpoints, aggregated discovery and OpenAPI v3.
-    fn counted_path(&self) -> CountedAs {
+    fn classify_non_resource_path(&self) -> CountedAs {
         let is_aggregated = || negotiate_aggregated(self.accept).is_some();
         let (component, subresource) = match self.info.path.as_str() {
             "/healthz" => ("", "/healthz"),

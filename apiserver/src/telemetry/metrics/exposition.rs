@@ -14,7 +14,7 @@ use prometheus_client::registry::Registry;
 use super::families::{MetricFamilies, MetricLabels, keep_declared_labels};
 use super::flows::AllFlowSeries;
 use super::ratios::RatioHistograms;
-use super::reading::{PREFIX, SeriesReading, SeriesValue};
+use super::reading::{PREFIX, SeriesSnapshot, SeriesValue};
 use super::{releases, table};
 
 /// prometheus-client appends this to every counter's name.
@@ -52,10 +52,10 @@ impl MetricsRenderer {
 
     /// Renders the metric families, flow control's series and `others` in the Prometheus text
     /// format.
-    pub(super) fn text(&self, others: Vec<SeriesReading>) -> String {
+    pub(super) fn text(&self, others: Vec<SeriesSnapshot>) -> String {
         self.ratios.refresh_progress();
         let mut read = BTreeMap::<_, Vec<_>>::new();
-        for SeriesReading { metric, labels, value } in
+        for SeriesSnapshot { metric, labels, value } in
             self.ratios.read().into_iter().chain(self.flows.read()).chain(others)
         {
             read.entry(metric).or_default().push((labels, value));

@@ -19,7 +19,7 @@ pub(super) const SERIES_MAX: usize = 20_000;
 /// The placeholder that kube-apiserver uses for a label value that is not allowed.
 pub(super) const UNEXPECTED: &str = "unexpected";
 /// Labels with few possible values. They are not replaced when a metric reaches [`SERIES_MAX`].
-const FIXED_LABELS: [&str; 8] =
+const LOW_CARDINALITY_LABELS: [&str; 8] =
     ["code", "component", "dry_run", "operation", "rejected", "scope", "type", "verb"];
 
 /// Names and values of labels, in alphabetical order of the names.
@@ -54,7 +54,7 @@ impl<M: Clone> MetricFamily<M> {
         let mut series = self.series.write();
         let mut labels = labels.clone();
         if series.len() >= SERIES_MAX {
-            let names = labels.iter_mut().filter(|(name, _)| !FIXED_LABELS.contains(name));
+            let names = labels.iter_mut().filter(|(name, _)| !LOW_CARDINALITY_LABELS.contains(name));
             names.for_each(|(_, value)| UNEXPECTED.clone_into(value));
         }
         series.entry(labels).or_insert_with(|| (self.new)(&self.metric)).clone()
@@ -177,7 +177,7 @@ impl MetricFamilies {
     }
 
     /// Removes one series of a gauge.
-    pub(super) fn forget_gauge(&self, name: &str, labels: MetricLabels) {
+    pub(super) fn remove_gauge_series(&self, name: &str, labels: MetricLabels) {
         if let LazySeries { family: Some(family), labels, .. } = self.gauge(name, labels) {
             family.forget(&labels);
         }
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn above_the_limit_new_names_share_a_series_and_nothing_is_lost() {
+    fn new_label_values_above_the_series_limit_are_counted_in_a_shared_series() {
         let families = MetricFamilies::new();
         let name = "apiserver_request_total";
         for number in 0..SERIES_MAX + 100 {

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use super::families::labels;
 use super::instruments::add_to_sum;
 use super::per_thread::PerThread;
-use super::reading::{SeriesReading, SeriesValue};
+use super::reading::{SeriesSnapshot, SeriesValue};
 
 /// The series of each FlowSchema and priority level that ever had a request. As in kube-apiserver,
 /// they remain after these objects are deleted.
@@ -32,7 +32,7 @@ impl AllFlowSeries {
     }
 
     /// Reads all series. A series exists only after its first update.
-    pub(super) fn read(&self) -> Vec<SeriesReading> {
+    pub(super) fn read(&self) -> Vec<SeriesSnapshot> {
         // Clone the map to release the lock quickly. A flow's first request takes this lock while
         // it holds its priority level's lock, so a slow scrape would block the whole level.
         let flows = self.0.lock().clone();
@@ -43,7 +43,7 @@ impl AllFlowSeries {
                     labels([("flow_schema", flow_schema), ("priority_level", priority_level)]);
                 labels.extend(extra_label.map(|(name, value)| (name, value.to_owned())));
                 labels.sort_unstable();
-                readings.push(SeriesReading { metric: name, labels, value });
+                readings.push(SeriesSnapshot { metric: name, labels, value });
             });
         }
         readings

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 /// The number of shards. Additional threads share them.
 const SHARD_COUNT: usize = 4;
 /// How many `AtomicU64` values fit in one [`CachePadded`].
-const LINE_NUMBERS: usize = 16;
+const ATOMICS_PER_BLOCK: usize = 16;
 
 /// Padding against false sharing. It spans two cache lines, because CPUs fetch them in pairs.
 #[derive(Debug, Default)]
@@ -30,23 +30,23 @@ impl<T> PerThread<T> {
 
 /// An array of atomics per thread, in one allocation that clones share.
 #[derive(Debug, Clone)]
-pub(super) struct PerThreadRows(Arc<[PerThread<[AtomicU64; LINE_NUMBERS]>]>);
+pub(super) struct PerThreadRows(Arc<[PerThread<[AtomicU64; ATOMICS_PER_BLOCK]>]>);
 
 impl PerThreadRows {
     /// Creates rows of `length` zeros.
     pub(super) fn new(length: usize) -> Self {
-        Self((0..length.div_ceil(LINE_NUMBERS)).map(|_| PerThread::default()).collect())
+        Self((0..length.div_ceil(ATOMICS_PER_BLOCK)).map(|_| PerThread::default()).collect())
     }
 
     /// This thread's value at index `index`.
     pub(super) fn for_this_thread(&self, index: usize) -> &AtomicU64 {
-        &self.0[index / LINE_NUMBERS].for_this_thread()[index % LINE_NUMBERS]
+        &self.0[index / ATOMICS_PER_BLOCK].for_this_thread()[index % ATOMICS_PER_BLOCK]
     }
 
     /// Every thread's value at index `index`.
     pub(super) fn all(&self, index: usize) -> impl Iterator<Item = u64> {
-        let lines = self.0[index / LINE_NUMBERS].all();
-        lines.map(move |line| line[index % LINE_NUMBERS].load(Ordering::Relaxed))
+        let lines = self.0[index / ATOMICS_PER_BLOCK].all();
+        lines.map(move |line| line[index % ATOMICS_PER_BLOCK].load(Ordering::Relaxed))
     }
 }
 

@@ -67,14 +67,14 @@ impl PodSecurityMetrics {
         for (event, is_pod) in [(privileged, true), (exempt, true), (exempt, false)] {
             for is_create in [true, false] {
                 let request = PodSecurityRequest { is_create, is_pod, subresource: "" };
-                metrics.with_series(event, request, |_| {});
+                metrics.update_series(event, request, |_| {});
             }
         }
         metrics
     }
 
     /// Calls `act` on the counter for this event and request, and creates the counter if needed.
-    fn with_series(
+    fn update_series(
         &self,
         event: PodSecurityEvent,
         request: PodSecurityRequest<'_>,
@@ -94,7 +94,7 @@ impl PodSecurityMetrics {
             ("resource", if request.is_pod { "pod" } else { "controller" }),
             ("subresource", request.subresource),
         ]));
-        self.counters.with_series(&self.families.counters, name, all, act);
+        self.counters.update_series(&self.families.counters, name, all, act);
     }
 
     fn evaluation_labels(&self, mode: &str, standard: Standard, is_allowed: bool) -> MetricLabels {
@@ -118,6 +118,6 @@ impl PodSecurityMetrics {
 
 impl PodSecurityCounter for PodSecurityMetrics {
     fn count(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>) {
-        self.with_series(event, request, Counter::inc);
+        self.update_series(event, request, Counter::inc);
     }
 }

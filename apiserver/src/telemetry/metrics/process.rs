@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::families::{MetricFamilies, MetricLabels, labels};
 use super::float;
 use super::instruments::Histogram;
-use super::reading::{SeriesReading, SeriesValue};
+use super::reading::{SeriesSnapshot, SeriesValue};
 use super::table::DEFAULT_BOUNDS;
 
 static COMPILATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
@@ -42,7 +42,7 @@ pub(super) fn start_timing_cel_rules(families: &MetricFamilies) {
 }
 
 /// Reads the process-wide metrics. Values that the OS does not provide are left out.
-pub(super) fn read(start_seconds: f64) -> Vec<SeriesReading> {
+pub(super) fn read(start_seconds: f64) -> Vec<SeriesSnapshot> {
     let usage = os::process_usage();
     let calls = https::internal::webhook_calls();
     let unlabelled = [
@@ -62,11 +62,11 @@ pub(super) fn read(start_seconds: f64) -> Vec<SeriesReading> {
         ),
     ];
     let unlabelled = unlabelled.into_iter().filter_map(|(metric, value)| {
-        Some(SeriesReading { metric, labels: MetricLabels::new(), value: value? })
+        Some(SeriesSnapshot { metric, labels: MetricLabels::new(), value: value? })
     });
     let by_host = calls.by_host_and_code.into_iter().map(|((host, code), count)| {
         let code = code.map_or_else(|| "<error>".to_owned(), |code| code.to_string());
-        SeriesReading {
+        SeriesSnapshot {
             metric: "rest_client_requests_total",
             labels: labels([("code", &code), ("host", &host), ("method", "POST")]),
             value: SeriesValue::Counter(count),

@@ -9,7 +9,7 @@ use apf::moment::Moment;
 use apf::ratios::{InFlight, LevelRatiosSnapshot, Phase};
 
 use super::families::labels;
-use super::reading::{SeriesReading, SeriesValue};
+use super::reading::{SeriesSnapshot, SeriesValue};
 
 /// Reads the ratio histograms on scrape.
 pub(super) struct RatioHistograms {
@@ -34,11 +34,11 @@ impl RatioHistograms {
     }
 
     /// The current value of every ratio histogram.
-    pub(super) fn read(&self) -> Vec<SeriesReading> {
+    pub(super) fn read(&self) -> Vec<SeriesSnapshot> {
         let mut ratios = Vec::new();
         for phase in [Phase::Executing, Phase::Waiting] {
             for kind in [RequestKind::Mutating, RequestKind::ReadOnly] {
-                ratios.push(SeriesReading {
+                ratios.push(SeriesSnapshot {
                     metric: "read_vs_write_current_requests",
                     labels: labels([("phase", phase.as_str()), ("request_kind", kind.as_str())]),
                     value: SeriesValue::Histogram(self.in_flight.snapshot(
@@ -51,33 +51,33 @@ impl RatioHistograms {
         }
         let levels = self.controller.as_ref().map(|controller| controller.level_ratios());
         for level in levels.into_iter().flatten() {
-            push_level(&mut ratios, level);
+            push_priority_level_series(&mut ratios, level);
         }
         ratios
     }
 }
 
-fn push_level(ratios: &mut Vec<SeriesReading>, level: LevelRatiosSnapshot) {
+fn push_priority_level_series(ratios: &mut Vec<SeriesSnapshot>, level: LevelRatiosSnapshot) {
     const REQUESTS: &str = "priority_level_request_utilization";
     let name = level.priority_level.as_str();
     let of_phase = |phase: Phase| labels([("phase", phase.as_str()), ("priority_level", name)]);
     ratios.extend([
-        SeriesReading {
+        SeriesSnapshot {
             metric: "demand_seats",
             labels: labels([("priority_level", name)]),
             value: SeriesValue::Histogram(level.demand_seats),
         },
-        SeriesReading {
+        SeriesSnapshot {
             metric: REQUESTS,
             labels: of_phase(Phase::Executing),
             value: SeriesValue::Histogram(level.executing_requests),
         },
-        SeriesReading {
+        SeriesSnapshot {
             metric: REQUESTS,
             labels: of_phase(Phase::Waiting),
             value: SeriesValue::Histogram(level.waiting_requests),
         },
-        SeriesReading {
+        SeriesSnapshot {
             metric: "priority_level_seat_utilization",
             labels: of_phase(Phase::Executing),
             value: SeriesValue::Histogram(level.seats),

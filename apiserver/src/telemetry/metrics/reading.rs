@@ -15,7 +15,7 @@ use super::families::MetricLabels;
 pub(super) const PREFIX: &str = "apiserver_flowcontrol_";
 
 /// A snapshot of one series.
-pub(super) struct SeriesReading {
+pub(super) struct SeriesSnapshot {
     /// The metric's name. Flow control metrics omit the [`PREFIX`].
     pub(super) metric: &'static str,
     pub(super) labels: MetricLabels,

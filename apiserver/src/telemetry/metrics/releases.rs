@@ -9,7 +9,7 @@ use super::table::{self, LEGACY_OBJECTS};
 
 /// How a metric looked before some Kubernetes version changed it.
 #[derive(Debug, Clone, Copy)]
-enum FormerMetricForm {
+enum PreviousMetricDefinition {
     Absent,
     Alpha,
     Labels(&'static [&'static str]),
@@ -17,17 +17,17 @@ enum FormerMetricForm {
     Help(&'static str),
 }
 
-use FormerMetricForm::{Absent, Alpha, Bounds, Help, Labels};
+use PreviousMetricDefinition::{Absent, Alpha, Bounds, Help, Labels};
 
 /// The labels of a metric before it got a separate `group` label. `resource` then included the
 /// group, as in `deployments.apps`.
-const RESOURCE: FormerMetricForm = Labels(&["resource"]);
-const KIND: FormerMetricForm = Labels(&["group", "kind", "version"]);
-const TYPE: FormerMetricForm = Labels(&["operation", "type"]);
+const RESOURCE: PreviousMetricDefinition = Labels(&["resource"]);
+const KIND: PreviousMetricDefinition = Labels(&["group", "kind", "version"]);
+const TYPE: PreviousMetricDefinition = Labels(&["operation", "type"]);
 
 /// Each entry has a Kubernetes version, a metric that it changed, and the metric's former form. The
 /// latest version comes first.
-const CHANGES: &[(&str, &str, FormerMetricForm)] = &[
+const CHANGES: &[(&str, &str, PreviousMetricDefinition)] = &[
     ("1.38", "apiserver_admission_webhook_fail_open_total", Absent),
     ("1.38", "apiserver_admission_webhook_rejection_total", Absent),
     ("1.37", "apiserver_watch_events_sizes", Alpha),
@@ -179,7 +179,7 @@ fn with_beta_promotion(metric: Metric, release: Release) -> Metric {
 
 fn revert_change(
     metric: Metric,
-    (_, _, before): &(&str, &str, FormerMetricForm),
+    (_, _, before): &(&str, &str, PreviousMetricDefinition),
 ) -> Option<Metric> {
     match *before {
         Absent => None,
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_name_known_metrics_and_are_in_order() {
+    fn the_changes_table_is_sorted_and_lists_only_known_metrics() {
         for (_, name, _) in CHANGES {
             assert!(table::all().any(|metric| metric.name == *name), "{name}");
         }
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn the_count_of_objects_is_replaced_deprecated_and_hidden() {
+    fn the_legacy_object_count_metric_is_deprecated_and_later_hidden() {
         let starts = by_release(LEGACY_OBJECTS, |metric| metric.help()[..20].to_owned());
         let deprecated = Some("[STABLE] (Deprecated");
         assert_eq!(
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn three_counters_of_tokens_are_beta_from_1_37() {
+    fn three_token_counters_are_beta_since_1_37() {
         for kind in ["legacy", "stale", "valid"] {
             let name = format!("serviceaccount_{kind}_tokens_total");
             let found = by_release(&name, |metric| metric.stability.as_str());
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn stability_and_buckets_follow_the_release() {
+    fn stability_and_buckets_depend_on_the_emulated_version() {
         let found = by_release("apiserver_watch_list_duration_seconds", |metric| {
             let Kind::Histogram(bounds) = metric.kind else { panic!("{metric:?}") };
             (metric.stability.as_str(), bounds.len())

@@ -243,12 +243,12 @@ impl RequestMetrics {
             without_waiting.get().observe(answer.took.saturating_sub(answer.waited).as_secs_f64());
         }
         if let Some(bytes) = answer.bytes
-            && endpoint.has_size()
+            && endpoint.records_response_size()
         {
             series.sizes.get().observe(float(bytes));
         }
         if let Some(bytes) = answer.body_bytes
-            && endpoint.has_body_size()
+            && endpoint.records_request_body_size()
         {
             series.body_sizes.get().observe(float(bytes as u64));
         }

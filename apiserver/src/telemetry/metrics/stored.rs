@@ -15,7 +15,7 @@ use storage::cache::Entry;
 use storage::internal::{etcd_bytes, events_received};
 
 use super::families::labels;
-use super::reading::{SeriesReading, SeriesValue};
+use super::reading::{SeriesSnapshot, SeriesValue};
 use super::{Metrics, float};
 
 const API_SERVICES: (&str, &str) = ("apiregistration.k8s.io", "apiservices");
@@ -26,7 +26,7 @@ const SIZE_INTERVAL: Duration = Duration::from_secs(30);
 const REASON_BYTES_MAX: usize = 128;
 
 /// Reads the counters of each watch cache, and the availability of each APIService.
-pub(super) fn read(served: &Served) -> Vec<SeriesReading> {
+pub(super) fn read(served: &Served) -> Vec<SeriesSnapshot> {
     let counters = served.stores.iter().flat_map(|store| {
         let group = &store.resource.kind.group;
         let plural = &store.resource.described.plural;
@@ -35,7 +35,7 @@ pub(super) fn read(served: &Served) -> Vec<SeriesReading> {
             ("apiserver_terminated_watchers_total", store.cache.slow_watchers()),
         ];
         counts.into_iter().filter(|(_, count)| *count > 0).map(move |(metric, count)| {
-            SeriesReading {
+            SeriesSnapshot {
                 metric,
                 labels: labels([("group", group), ("resource", plural)]),
                 value: SeriesValue::Counter(count),
@@ -47,7 +47,7 @@ pub(super) fn read(served: &Served) -> Vec<SeriesReading> {
         store.peek_in("").into_iter().filter_map(move |entry| {
             let ApiServiceAvailability { name, is_available, .. } =
                 ApiServiceAvailability::of(store, &entry)?;
-            Some(SeriesReading {
+            Some(SeriesSnapshot {
                 metric: "aggregator_unavailable_apiservice",
                 labels: labels([("name", &name)]),
                 value: SeriesValue::Gauge((!is_available).into()),
@@ -150,7 +150,7 @@ impl Metrics {
                 Ok(bytes) => _ = self.families.gauge(SIZE, labels.clone()).get().set(float(bytes)),
                 Err(error) => {
                     tracing::debug!(%error, "the size of the store is not known");
-                    self.families.forget_gauge(SIZE, labels.clone());
+                    self.families.remove_gauge_series(SIZE, labels.clone());
                 }
             }
             tokio::time::sleep(SIZE_INTERVAL).await;

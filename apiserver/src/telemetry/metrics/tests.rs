@@ -156,7 +156,7 @@ fn requests_that_are_not_authorized_add_a_bounded_number_of_series() {
 }
 
 #[test]
-fn a_watch_is_long_running_until_it_ends_and_then_counts() {
+fn a_watch_counts_as_long_running_while_open_and_as_a_request_when_it_ends() {
     let metrics = metrics();
     let watching = metrics.requests.watching(&endpoint(SCHEMAS, "watch=1"), Instant::now());
     let text = metrics.text();
@@ -173,7 +173,7 @@ fn a_watch_is_long_running_until_it_ends_and_then_counts() {
 }
 
 #[test]
-fn some_series_exist_from_the_start() {
+fn some_series_are_exposed_before_any_request() {
     let text = metrics().text();
     assert_lines(
         &text,
@@ -226,7 +226,7 @@ fn dry_runs_are_excluded_from_the_sli_duration_since_1_35() {
 }
 
 #[test]
-fn the_names_in_requests_for_an_unavailable_server_are_bounded() {
+fn label_cardinality_is_bounded_for_an_unavailable_aggregated_server() {
     let metrics = metrics();
     let endpoint = endpoint("/apis/a.example/v1/things", "");
     for name in std::iter::once("x".repeat(300)).chain((0..500).map(|number| format!("r{number}")))

@@ -168,7 +168,7 @@ fn create_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, replicas: i6
     metadata.set("name", &*sets.name);
     let mut set =
         json!({ "metadata": metadata, "spec": { "selector": selector, "template": template } });
-    make_current(&mut set, pass.object, sets.next_revision());
+    mark_as_latest_revision(&mut set, pass.object, sets.next_revision());
     set_replicas(&mut set, pass.object, replicas);
     pass.create(Resource::ReplicaSet, set);
     report_scaling(pass, 0, replicas);
@@ -179,7 +179,7 @@ fn update_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, set: &Object
         (pass.object, set.name() == sets.name, replicas > 0 || set.replicas() > 0);
     let edit = |set: &mut Value| {
         if is_new {
-            make_current(set, deployment, sets.next_revision());
+            mark_as_latest_revision(set, deployment, sets.next_revision());
         }
         if is_active {
             set_replicas(set, deployment, replicas);
@@ -210,7 +210,7 @@ fn set_replicas(set: &mut Value, deployment: &Object, replicas: i64) {
 /// Marks a ReplicaSet as the Deployment's latest revision, and copies the Deployment's annotations
 /// and `minReadySeconds` to it.
 /// Upstream: `SetNewReplicaSetAnnotations`.
-fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
+fn mark_as_latest_revision(set: &mut Value, deployment: &Object, revision: i64) {
     set["spec"].set("minReadySeconds", number(deployment.spec(), "minReadySeconds"));
     let annotations = set["metadata"].ensure("annotations");
     for (key, value) in deployment.metadata().entries("annotations") {

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_three_indexes_in_a_row_make_a_range() {
+    fn a_range_is_printed_only_for_three_or_more_consecutive_indexes() {
         let parsed = |list, end| CompletionIndexes::new(list, [].into_iter(), end);
         assert_eq!(parsed("0,1,2,4-5,7,9-20", 13).format(), "0-2,4,5,7,9-12");
         assert_eq!(parsed("", 5).count(), 0);

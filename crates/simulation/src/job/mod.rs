@@ -62,7 +62,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
         pass.event(reason, message);
     }
     tally.counted.iter().for_each(|pod| remove_job_finalizer(pass, pod));
-    let Some(verdict) = verdict else { return run_pods(pass, &tally, &pods, active) };
+    let Some(verdict) = verdict else { return reconcile_active_pods(pass, &tally, &pods, active) };
     // Under `TerminatingOrFailed`, a terminating pod has already been counted as failed.
     if verdict["type"] == SUCCEEDING && spec["podReplacementPolicy"] == "Failed" {
         for pod in
@@ -81,7 +81,7 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 }
 
 /// Returns the Job's `SuccessCriteriaMet` or `FailureTarget` condition, if either is true.
-fn recorded_verdict(status: &Value) -> Option<&Value> {
+fn existing_outcome_condition(status: &Value) -> Option<&Value> {
     let kind = [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::is_true(status, kind))?;
     Some(conditions::find(status, kind))
 }
@@ -94,13 +94,13 @@ fn success_or_failure_condition(
     tally: &JobPodCounts<'_>,
     pods: &[&Object],
 ) -> Option<Value> {
-    if let Some(verdict) = recorded_verdict(status) {
+    if let Some(verdict) = existing_outcome_condition(status) {
         return Some(verdict.clone());
     }
     let spec = pass.object.spec();
     let limit = number(spec, "backoffLimit");
     let failed_indexes = tally.failed_indexes.count();
-    let success = policies::met_success_rule(pass.object, &tally.completed)
+    let success = policies::matching_success_rule(pass.object, &tally.completed)
         .map(|position| format!("Matched rules at index {position}"));
     let has_active = pods.iter().any(|pod| pod.is_active());
     // The restarts of a terminating pod count too.
@@ -193,7 +193,7 @@ fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
 
 /// Creates and deletes pods until the Job has the desired number of active pods.
 /// Upstream: `manageJob`.
-fn run_pods(
+fn reconcile_active_pods(
     pass: &mut ReconcilePass<'_>,
     tally: &JobPodCounts<'_>,
     pods: &[&Object],
@@ -248,7 +248,7 @@ fn create_pods(
     free: impl Iterator<Item = i64>,
 ) {
     let (job, spec) = (pass.object, pass.object.spec());
-    if !retries::are_per_index(job)
+    if !retries::has_backoff_limit_per_index(job)
         && retry_time(job, pods).is_some_and(|time| !pass.has_reached(time))
     {
         return;
@@ -275,7 +275,7 @@ fn create_pods(
         if indexes::is_indexed_job(job) {
             indexes::assign(&mut pod, job, index);
         }
-        if retries::are_per_index(job) {
+        if retries::has_backoff_limit_per_index(job) {
             retries::annotate(&mut pod, job, predecessor);
         }
         pass.create_pod(pod);

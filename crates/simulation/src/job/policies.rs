@@ -62,7 +62,7 @@ fn full_name(pod: &Object) -> String {
 
 /// The position of the first `successPolicy` rule that the completed indexes satisfy.
 /// Upstream: `matchSuccessPolicy`.
-pub(super) fn met_success_rule(job: &Object, completed: &CompletionIndexes) -> Option<usize> {
+pub(super) fn matching_success_rule(job: &Object, completed: &CompletionIndexes) -> Option<usize> {
     job.spec()["successPolicy"].items("rules").iter().position(|rule| {
         let (reached, all) = match rule["succeededIndexes"].as_str() {
             Some(list) => {

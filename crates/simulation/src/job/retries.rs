@@ -13,7 +13,7 @@ use crate::time::{self, Millis};
 pub(super) const COUNTED: &str = "batch.kubernetes.io/job-index-failure-count";
 const IGNORED: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
 
-pub(super) fn are_per_index(job: &Object) -> bool {
+pub(super) fn has_backoff_limit_per_index(job: &Object) -> bool {
     job.spec().has("backoffLimitPerIndex")
 }
 

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::indexes::{self, CompletionIndexes};
 use super::policies::{self, PodFailureAction};
-use super::{FAILING, recorded_verdict, retries};
+use super::{FAILING, existing_outcome_condition, retries};
 use crate::object::{Object, count, number};
 use crate::{ReconcilePass, conditions};
 
@@ -50,10 +50,10 @@ impl<'a> JobPodCounts<'a> {
             .partition(|pod| pod.phase() == "Succeeded" && !listed.contains(pod.uid()));
         let mut tally = Self::default();
         tally.count_successes(job, successes, status);
-        if retries::are_per_index(job) && !job.is_deleted && recorded_verdict(status).is_none() {
-            tally.fail_indexes(job, &failures, status);
+        if retries::has_backoff_limit_per_index(job) && !job.is_deleted && existing_outcome_condition(status).is_none() {
+            tally.record_failed_indexes(job, &failures, status);
             let unlisted = failures.iter().copied().filter(|pod| !listed.contains(pod.uid()));
-            tally.find_predecessors(job, unlisted.collect(), pods);
+            tally.find_pods_awaiting_retry(job, unlisted.collect(), pods);
         }
         tally.count_failures(job, failures, status);
         tally
@@ -82,7 +82,7 @@ impl<'a> JobPodCounts<'a> {
     }
 
     /// Adds the completion indexes that will not be retried to `status.failedIndexes`.
-    fn fail_indexes(&mut self, job: &Object, failures: &[&Object], status: &mut Value) {
+    fn record_failed_indexes(&mut self, job: &Object, failures: &[&Object], status: &mut Value) {
         let last = failures.iter().filter(|pod| retries::is_last_attempt(job, pod));
         let new = last.filter_map(|pod| indexes::of(job, pod));
         let new = new.filter(|index| !self.completed.contains(*index));
@@ -94,7 +94,7 @@ impl<'a> JobPodCounts<'a> {
         status.set("failedIndexes", self.failed_indexes.format());
     }
 
-    fn find_predecessors(&mut self, job: &Object, mut failures: Vec<&'a Object>, all: &[&Object]) {
+    fn find_pods_awaiting_retry(&mut self, job: &Object, mut failures: Vec<&'a Object>, all: &[&Object]) {
         let active = all.iter().filter(|pod| pod.is_active());
         let running: BTreeSet<_> = active.filter_map(|pod| indexes::of(job, pod)).collect();
         let ended = self.ended_indexes();

@@ -131,7 +131,7 @@ fn pods_pinned_to_a_tainted_node_are_recreated_only_after_the_taint_is_removed()
 }
 
 #[test]
-fn a_ready_node_loses_the_taints_that_a_controller_manager_has_left() {
+fn stale_controller_manager_taints_are_removed_from_a_ready_node() {
     let mut model = ClusterModel::new(0);
     let key = "node.kubernetes.io/unreachable";
     let toleration = json!({ "key": key, "operator": "Exists", "tolerationSeconds": 300 });

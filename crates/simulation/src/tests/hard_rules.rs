@@ -85,7 +85,7 @@ fn pods_with_affinity_to_each_other_land_on_one_node() {
 }
 
 #[test]
-fn the_unschedulable_message_tells_own_from_existing_pods_anti_affinity() {
+fn the_unschedulable_message_says_whose_anti_affinity_blocks_the_pod() {
     let mut model = ClusterModel::new(0);
     for name in ["a", "b", "c", "d"] {
         model.add_pod(name, affinity("podAntiAffinity", "a"));
@@ -98,7 +98,7 @@ fn the_unschedulable_message_tells_own_from_existing_pods_anti_affinity() {
 }
 
 #[test]
-fn pods_wait_for_zones_and_spread_over_them() {
+fn zone_spread_keeps_pods_pending_until_nodes_have_zone_labels() {
     let mut model = ClusterModel::new(0);
     model.has_conflicts = false;
     for index in 0..7 {
@@ -113,7 +113,7 @@ fn pods_wait_for_zones_and_spread_over_them() {
 }
 
 #[test]
-fn the_options_of_a_spread_decide_which_domains_and_pods_count() {
+fn topology_spread_honors_node_affinity_policy_min_domains_and_selector() {
     for (field, value, placed) in [
         ("nodeAffinityPolicy", json!("Honor"), 3),
         ("nodeAffinityPolicy", json!("Ignore"), 1),
@@ -223,7 +223,7 @@ fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
 }
 
 #[test]
-fn pods_of_one_node_share_a_disk_only_to_read_it() {
+fn pods_on_the_same_node_can_share_a_disk_only_if_it_is_read_only() {
     let gce = |reads: bool| json!({ "gcePersistentDisk": { "pdName": "a", "readOnly": reads } });
     let aws = || json!({ "awsElasticBlockStore": { "volumeID": "a", "readOnly": true } });
     let iscsi = |name: &str| json!({ "iscsi": { "iqn": name } });
@@ -256,7 +256,7 @@ fn pods_of_one_node_share_a_disk_only_to_read_it() {
 }
 
 #[test]
-fn a_node_that_declares_features_must_declare_those_of_the_pod() {
+fn a_node_is_rejected_if_its_declared_features_lack_a_required_feature() {
     let restarts =
         json!({ "name": "c", "restartPolicyRules": [{ "action": "RestartAllContainers" }] });
     let mounts = json!({ "name": "c", "volumeMounts": [{ "bindMountOptions": ["noexec"] }] });

@@ -56,7 +56,7 @@ fn host_ports_clash_by_number_protocol_and_address() {
 }
 
 #[test]
-fn each_taint_needs_its_toleration() {
+fn a_pod_must_tolerate_every_taint_of_its_node() {
     let mut model = ClusterModel::new(0);
     let taints =
         long_list(|key| json!({ "key": key.to_string(), "value": "v", "effect": "NoSchedule" }));
@@ -141,7 +141,7 @@ fn an_adopted_pod_keeps_its_other_owners() {
 }
 
 #[test]
-fn the_requests_of_each_sidecar_count() {
+fn the_scheduler_counts_the_resource_requests_of_all_sidecars() {
     let mut model = ClusterModel::new(0);
     let sidecars = long_list(|name| {
         let requests = json!({ "cpu": "1m", format!("example.com/r{name}"): "0" });

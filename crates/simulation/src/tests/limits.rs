@@ -172,7 +172,7 @@ impl ClusterModel {
     }
 
     /// Runs until `duration` has passed, or no work is left.
-    pub(super) fn pass_time(&mut self, duration: Millis, check: &impl Fn(&Self)) {
+    pub(super) fn run_for(&mut self, duration: Millis, check: &impl Fn(&Self)) {
         let end = self.now + duration;
         for step in 0.. {
             assert!(step < 300_000, "time stands still: {:?}", self.running.keys());
@@ -241,11 +241,11 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
             assert!(model.created <= 2 * (room + slack) + CREATED_PER_SECOND * seconds);
         };
         for _ in 0..2 {
-            model.pass_time(3000, &check);
+            model.run_for(3000, &check);
             if !model.has_endless_job() {
-                model.pass_time(60_000, &check);
+                model.run_for(60_000, &check);
                 let revision = model.revision;
-                model.pass_time(30_000, &check);
+                model.run_for(30_000, &check);
                 assert_eq!(model.revision, revision, "it does not rest");
             }
             model.restart();
@@ -322,7 +322,7 @@ fn a_job_within_the_pod_limit_keeps_all_its_ended_pods() {
 }
 
 #[test]
-fn a_job_counts_each_deleted_pod_once_over_restarts() {
+fn a_job_counts_each_deleted_pod_once_across_server_restarts() {
     for (seed, mode) in (0..).zip(["Indexed", "NonIndexed"]) {
         let mut model = ClusterModel::new(seed);
         let completions = max_units_per_owner(&model.cluster) + 1;
@@ -352,7 +352,7 @@ fn the_pod_limit_per_owner_grows_with_the_number_of_nodes() {
 }
 
 #[test]
-fn only_the_start_of_a_huge_rejection_is_reported() {
+fn a_long_rejection_message_is_truncated() {
     let mut model = ClusterModel::new(0);
     let id = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
     let controller = CONTROLLERS.iter().find(|it| it.is_named("replicaset")).unwrap();
@@ -367,7 +367,7 @@ fn a_replica_set_reports_labels_mutated_by_admission_and_recovers_afterwards() {
     let mut model = ClusterModel::new(0);
     model.admission = admission("pod labels");
     let id = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 3 }));
-    model.pass_time(60_000, &|_| {});
+    model.run_for(60_000, &|_| {});
     assert_eq!(model.count_pods(|_| true), 1);
     assert_eq!(
         conditions::find(model.status(&id), "ReplicaFailure")["message"],
@@ -388,7 +388,7 @@ fn a_workload_that_selects_on_the_revision_hash_label_creates_nothing() {
     ] {
         let mut model = ClusterModel::new(0);
         model.add_workload(resource, json!({ "selector": { "matchLabels": { label: "x" } } }));
-        model.pass_time(60_000, &|_| {});
+        model.run_for(60_000, &|_| {});
         assert_eq!(model.created, 0, "{resource:?}");
     }
 }
@@ -404,7 +404,7 @@ fn pods_for_different_nodes_do_not_fight_over_a_claim() {
         Resource::DaemonSet,
         json!({ "template": { "spec": { "volumes": volumes } } }),
     );
-    model.pass_time(60_000, &|model| assert!(model.revision < 50));
+    model.run_for(60_000, &|model| assert!(model.revision < 50));
     model.admission = admission("none");
     model.settle(&|_| {});
     assert_eq!(model.ready_pods(), 4);
@@ -417,19 +417,19 @@ fn pods_that_compete_for_nodes_back_off_when_bindings_are_rejected() {
     let containers = json!([{ "name": "c", "ports": [{ "containerPort": 80, "hostPort": 80 }] }]);
     let spec = json!({ "replicas": 30, "template": { "spec": { "containers": containers } } });
     model.add_workload(Resource::ReplicaSet, spec);
-    model.pass_time(30_000, &|_| {});
+    model.run_for(30_000, &|_| {});
     // With back-off, each pod is retried only every ten seconds, which takes a few steps. So 200
     // steps must advance the clock by several seconds.
     let start = model.now;
     model.run(200, &|_| {});
     assert!(model.now - start > 5000);
     model.admission = admission("none");
-    model.pass_time(30_000, &|_| {});
+    model.run_for(30_000, &|_| {});
     assert_eq!(model.ready_pods(), 4);
 }
 
 #[test]
-fn a_claim_gets_another_node_when_the_volume_there_is_taken() {
+fn a_claim_moves_to_another_node_if_its_selected_node_has_no_free_volume() {
     for seed in 0..20 {
         let mut model = ClusterModel::new(seed);
         model.add_class("kubernetes.io/no-provisioner", "WaitForFirstConsumer");

@@ -56,7 +56,7 @@ impl ClusterModel {
         self.create(Resource::Volume, json!({ "metadata": { "name": name }, "spec": spec }));
     }
 
-    fn ready_when_settled(&mut self) -> i64 {
+    fn settle_and_count_ready_pods(&mut self) -> i64 {
         self.settle(&|_| ());
         self.ready_pods()
     }
@@ -68,15 +68,15 @@ fn a_node_takes_no_more_volumes_than_its_csi_node_allows() {
     model.put_reference(CsiNode, "node-0", csi_node(DRIVER, 2));
     let first = model.pod_with_claims("first", &["a", "b"]);
     model.pod_with_claims("sharing", &["a"]);
-    assert_eq!(model.ready_when_settled(), 2);
+    assert_eq!(model.settle_and_count_ready_pods(), 2);
     let pod = model.pod_with_claims("last", &["c"]);
     model.assert_unschedulable(&pod, "1 node(s) exceed max volume count");
     model.delete(&first, true);
-    assert_eq!(model.ready_when_settled(), 2);
+    assert_eq!(model.settle_and_count_ready_pods(), 2);
 }
 
 #[test]
-fn a_missing_csi_driver_blocks_scheduling_only_if_it_opts_in_and_csi_nodes_show_it() {
+fn prevent_pod_scheduling_if_missing_rejects_nodes_known_to_lack_the_csi_driver() {
     for (opts_in, node, listed, fits) in [
         (false, "node-0", "other", true),
         (true, "node-0", "other", false),
@@ -95,7 +95,7 @@ fn a_missing_csi_driver_blocks_scheduling_only_if_it_opts_in_and_csi_nodes_show_
             );
             model.put_reference(CsiNode, "node-0", csi_node(DRIVER, 1));
         }
-        assert_eq!(model.ready_when_settled(), 1, "{opts_in} {node} {listed}");
+        assert_eq!(model.settle_and_count_ready_pods(), 1, "{opts_in} {node} {listed}");
     }
 }
 
@@ -105,7 +105,7 @@ fn a_csi_driver_without_csi_nodes_or_capacities_does_not_block_scheduling() {
     let spec = json!({ "preventPodSchedulingIfMissing": true, "storageCapacity": true });
     model.put_reference(CsiDriver, DRIVER, json!({ "spec": spec }));
     model.pod_with_claims("p", &["a"]);
-    assert_eq!(model.ready_when_settled(), 1);
+    assert_eq!(model.settle_and_count_ready_pods(), 1);
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn only_a_new_volume_needs_storage_capacity() {
             model.assert_unschedulable(&pod, "1 node(s) did not have enough free storage");
             model.add_free_volume("v");
         }
-        assert_eq!(model.ready_when_settled(), 1, "{pool}");
+        assert_eq!(model.settle_and_count_ready_pods(), 1, "{pool}");
     }
 }
 
@@ -140,7 +140,7 @@ fn two_claims_of_a_pod_need_two_free_volumes() {
     model.assert_unschedulable(&pod, "1 node(s) didn't find available persistent volumes to bind");
     assert_eq!(model.status(&Resource::Volume.id("", "v"))["phase"], "Available");
     model.add_free_volume("w");
-    assert_eq!(model.ready_when_settled(), 1);
+    assert_eq!(model.settle_and_count_ready_pods(), 1);
 }
 
 #[test]
@@ -173,13 +173,13 @@ fn a_pod_waits_for_its_group_and_the_rest_of_its_gang() {
     let group = |policy: Value| json!({ "spec": { "schedulingPolicy": policy } });
     let mut model = ClusterModel::new(0);
     model.add_pod("before-groups-are-served", member("other"));
-    assert_eq!(model.ready_when_settled(), 1);
+    assert_eq!(model.settle_and_count_ready_pods(), 1);
     model.put_reference(PodGroup, "pair", group(json!({ "gang": { "minCount": 2 } })));
     let waiting = [model.add_pod("a", member("pair")), model.add_pod("b", member("later"))];
-    assert_eq!(model.ready_when_settled(), 1);
+    assert_eq!(model.settle_and_count_ready_pods(), 1);
     assert!(waiting.iter().all(|pod| !model.status(pod).has("conditions")));
     model.put_reference(PodGroup, "later", group(json!({ "basic": {} })));
-    assert_eq!(model.ready_when_settled(), 2);
+    assert_eq!(model.settle_and_count_ready_pods(), 2);
     model.add_pod("c", member("pair"));
-    assert_eq!(model.ready_when_settled(), 4);
+    assert_eq!(model.settle_and_count_ready_pods(), 4);
 }

@@ -51,7 +51,7 @@ impl ClusterModel {
 }
 
 #[test]
-fn a_workload_comes_to_the_same_state_after_a_stop_at_any_write() {
+fn a_workload_converges_to_the_same_state_after_a_restart_at_any_write() {
     for resource in [Resource::StatefulSet, Resource::Deployment] {
         let mut model = ClusterModel::new(0);
         let id = resource.id("n", "a");

@@ -30,7 +30,7 @@ impl ClusterModel {
 }
 
 #[test]
-fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
+fn reconciling_a_workload_does_not_parse_its_pods() {
     let job = json!({ "parallelism": 12, "template": { "spec": { "restartPolicy": "Never" } } });
     for (resource, spec) in [
         (Resource::Deployment, json!({ "replicas": 12 })),
@@ -192,7 +192,7 @@ fn anti_affinity_of_existing_pods_blocks_a_zone_only_if_it_selects_the_new_pod()
 }
 
 #[test]
-fn selectors_that_share_a_label_are_indexed_by_another() {
+fn selectors_are_indexed_by_their_least_common_label() {
     for shared in ["app", "zone"] {
         let mut model = ClusterModel::new(0);
         for name in 0..20 {
@@ -222,7 +222,7 @@ fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
                 controller.plan(&model.cluster, id, model.now, None)
             });
         assert_eq!(binding.writes[0].verb, Verb::Bind);
-        assert_eq!(binding.writes[0].event.iter().count() + start.notes.len(), events);
+        assert_eq!(binding.writes[0].event.iter().count() + start.success_events.len(), events);
         assert_eq!([binding.omits_events, start.omits_events], [events == 0; 2]);
         let address = start.writes[0].object["status"].text("podIP");
         assert!(address.starts_with(prefix) && is_simulated_address(address.parse().unwrap()));
@@ -230,7 +230,7 @@ fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
 }
 
 #[test]
-fn an_owner_runs_again_if_its_new_pod_is_gone_before_it_is_seen() {
+fn an_owner_is_requeued_if_its_new_pod_is_deleted_before_it_is_cached() {
     let mut model = ClusterModel::new(0);
     let set = model.add_workload(Resource::ReplicaSet, json!({ "replicas": 2 }));
     model.settle(&|_| ());

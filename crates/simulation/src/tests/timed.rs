@@ -22,7 +22,7 @@ impl ClusterModel {
     }
 
     pub(super) fn wait(&mut self, duration: Millis) {
-        self.pass_time(duration, &|_| ());
+        self.run_for(duration, &|_| ());
     }
 
     /// The scheduled time of each Job, in minutes since the model's start.
@@ -33,7 +33,7 @@ impl ClusterModel {
 }
 
 #[test]
-fn schedules_have_the_times_that_kubernetes_gives_them() {
+fn cron_schedules_fire_at_the_same_times_as_in_kubernetes() {
     for line in include_str!("schedules.txt").lines().skip(1) {
         let parts: Vec<_> = line.split('|').collect();
         let times: Vec<_> =
@@ -74,7 +74,7 @@ fn a_cron_job_obeys_its_concurrency_policy_history_limit_and_active_job_limit() 
 }
 
 #[test]
-fn the_pods_of_a_cron_job_are_bounded_like_those_of_one_job() {
+fn all_jobs_of_a_cron_job_share_one_pod_limit() {
     for (outcome, pods, minutes) in [("exit 0", 60, vec![3, 4]), ("ready", 100, vec![1])] {
         let mut model = ClusterModel::new(1);
         let spec = json!({ "schedule": "* * * * *", "successfulJobsHistoryLimit": 1000 });
@@ -86,7 +86,7 @@ fn the_pods_of_a_cron_job_are_bounded_like_those_of_one_job() {
 }
 
 #[test]
-fn replaced_jobs_that_finalizers_keep_count_as_active() {
+fn replaced_jobs_count_as_active_while_finalizers_block_their_deletion() {
     let mut model = ClusterModel::new(1);
     model.admission = |request| {
         if (request.verb, request.resource) == (Verb::Create, Resource::Job) {
@@ -100,7 +100,7 @@ fn replaced_jobs_that_finalizers_keep_count_as_active() {
 }
 
 #[test]
-fn a_cron_job_leaves_out_the_runs_that_exceed_the_rate_of_creation() {
+fn a_cron_job_skips_runs_that_would_exceed_the_create_rate_limit() {
     for (last_run, minutes) in [(50_000, vec![1]), (55_000, vec![])] {
         let mut model = ClusterModel::new(1);
         let id = model.cron_job(json!({ "schedule": "* * * * *" }), "ready");
@@ -115,7 +115,7 @@ fn a_cron_job_leaves_out_the_runs_that_exceed_the_rate_of_creation() {
 }
 
 #[test]
-fn years_of_missed_runs_give_one_job_even_if_it_is_rejected_at_first() {
+fn missed_schedules_create_only_one_job_even_if_the_first_create_is_rejected() {
     let mut model = ClusterModel::new(2);
     let id = model.cron_job(json!({ "schedule": "* * * * *" }), "exit 0");
     model.now += 50_000_000 * MINUTE;
@@ -128,7 +128,7 @@ fn years_of_missed_runs_give_one_job_even_if_it_is_rejected_at_first() {
 }
 
 #[test]
-fn a_timed_state_outlasts_a_restart_and_its_crash_loop_slows_down() {
+fn a_timed_pod_state_survives_a_server_restart_and_its_crash_loop_backs_off() {
     let mut model = ClusterModel::new(3);
     model.cluster.rules = "shell-commands".parse().unwrap();
     let spec = json!({ "containers": [{ "name": "c", "command": ["sleep", "10"] }] });
@@ -214,7 +214,7 @@ fn an_autoscaler_orders_its_conditions_and_names_its_first_metric() {
 }
 
 #[test]
-fn a_slow_pod_stops_in_its_time_or_is_killed_after_its_grace_period() {
+fn a_deleted_pod_stops_after_its_configured_delay_or_its_grace_period() {
     for (takes, seconds, phase) in [("10s", 10, "Succeeded"), ("1h", 30, "Failed")] {
         let mut model = ClusterModel::new(3);
         model.cluster.rules = format!("default stops in {takes}").parse().unwrap();

@@ -103,7 +103,7 @@ fn a_read_write_many_claim_is_refused_and_its_pod_keeps_the_node_reserved_until_
 }
 
 #[test]
-fn a_released_volume_is_deleted_only_if_something_can_delete_it() {
+fn a_released_volume_is_deleted_only_if_its_type_supports_deletion() {
     for (source, path, provisioner, phase, why) in [
         ("nfs", "/tmp/x", "", Some("Failed"), "no deletable volume plugin matched"),
         ("local", "/tmp/x", "", Some("Failed"), "no volume plugin matched"),

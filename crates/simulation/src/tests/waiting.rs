@@ -29,7 +29,7 @@ fn pending_pods_are_scheduled_by_priority_and_then_by_age() {
 }
 
 #[test]
-fn joining_nodes_cause_few_writes_and_one_event_for_each_waiting_pod() {
+fn adding_nodes_causes_few_writes_and_one_event_per_pending_pod() {
     let mut model = ClusterModel::new(0);
     model.has_conflicts = false;
     let pods = ["a", "b", "c", "d", "e", "f"]

@@ -98,7 +98,7 @@ fn scaling_during_a_rollout_keeps_the_proportions_and_the_surge() {
 }
 
 #[test]
-fn recreate_never_runs_two_templates() {
+fn the_recreate_strategy_never_runs_old_and_new_pods_together() {
     for seed in 0..SEEDS {
         let mut model = ClusterModel::new(seed);
         let id = model.add_workload(
@@ -187,7 +187,7 @@ fn a_pod_that_is_down_counts_against_max_unavailable_of_a_stateful_set() {
 }
 
 #[test]
-fn before_1_37_max_unavailable_also_holds_back_pods_that_are_down() {
+fn before_1_37_max_unavailable_also_limits_replacing_unavailable_pods() {
     for (release, replaced) in [(Release::all().next().unwrap(), 0), (Release::LATEST, 2)] {
         let mut model = ClusterModel::new(0);
         model.cluster.features = Features::of(release).with(Gate::MaxUnavailableStatefulSet, true);
@@ -290,7 +290,7 @@ fn concurrent_bindings_never_overfill_a_node() {
 }
 
 #[test]
-fn each_index_gets_its_attempts_although_pods_are_deleted_and_the_server_restarts() {
+fn per_index_retry_counts_survive_pod_deletions_and_server_restarts() {
     for seed in 0..SEEDS {
         let mut model = ClusterModel::new(seed);
         model.cluster.rules =
