@@ -202,8 +202,8 @@ impl Controller {
             was_last_write_planned: false,
         };
         (self.sync)(&mut pass);
-        let Plan { writes, warnings, reports, .. } = &pass.plan;
-        if !writes.is_empty() || !warnings.is_empty() || !reports.is_empty() {
+        let Plan { writes, warnings, state_events, .. } = &pass.plan;
+        if !writes.is_empty() || !warnings.is_empty() || !state_events.is_empty() {
             pass.plan.subject = object.reference();
         }
         pass.plan
