@@ -77,7 +77,7 @@ pub struct Catalog {
     pub modes: ServerModes,
     /// Whether admission webhooks or policies may exist. It is false only while it is known that
     /// there are none.
-    pub(crate) may_review: AtomicBool,
+    pub(crate) may_have_webhooks_or_policies: AtomicBool,
     pub(crate) discovery: Option<Arc<dyn AggregatedKindLookup>>,
     pub(crate) crds_in_force: CrdsInForce,
     pub(crate) creates: RunningCreates,
@@ -111,7 +111,7 @@ impl Catalog {
             opener,
             about,
             modes: ServerModes::default(),
-            may_review: true.into(),
+            may_have_webhooks_or_policies: true.into(),
             discovery: None,
             crds_in_force: CrdsInForce::default(),
             creates: RunningCreates::default(),

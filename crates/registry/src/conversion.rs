@@ -35,7 +35,7 @@ pub fn is_needed(resource: &Resource, entries: &[ObjectEntry]) -> bool {
 
 /// Parses a custom resource in the version that it is stored in, and prunes and defaults it by that
 /// version's schema.
-pub(crate) fn decoded(resource: &Resource, object: &Object) -> Result<Value, Status> {
+pub(crate) fn decode_in_stored_version(resource: &Resource, object: &Object) -> Result<Value, Status> {
     let mut stored = object.as_stored();
     resource.crd_versions.decode(&mut stored).map_err(|error| Status::other(error.to_string()))?;
     Ok(stored)
@@ -61,12 +61,12 @@ async fn convert(
     }
     let mut served = entries
         .iter()
-        .map(|entry| decoded(resource, &entry.object))
+        .map(|entry| decode_in_stored_version(resource, &entry.object))
         .collect::<Result<Vec<_>, _>>()?;
     match &resource.reviewed {
         Some(webhook) => {
             let converted =
-                Box::pin(webhook.defaulted_to_served(&*registry.catalog, served, call_size)).await;
+                Box::pin(webhook.to_served_without_defaulting(&*registry.catalog, served, call_size)).await;
             served = converted.map_err(|error| Status::other(error.to_string()))?;
         }
         None => served

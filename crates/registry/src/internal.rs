@@ -105,7 +105,7 @@ pub mod parts {
 /// served.
 #[must_use]
 pub fn has_several_versions(resource: &Resource) -> bool {
-    resource.crd_versions.are_several()
+    resource.crd_versions.has_multiple_versions()
 }
 
 /// Sets the server that handles calls to webhooks behind the Service `default/kubernetes`.

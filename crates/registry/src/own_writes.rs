@@ -87,12 +87,12 @@ pub fn without_admission<F: Future>(future: F) -> impl Future<Output = F::Output
 /// Sets whether any admission webhook or policy may exist. With `false`, the checks in this module
 /// return early without asking the plugins.
 pub fn set_may_review(registry: &Registry, may_review: bool) {
-    registry.catalog.may_review.store(may_review, Ordering::Release);
+    registry.catalog.may_have_webhooks_or_policies.store(may_review, Ordering::Release);
 }
 
 /// Whether the rules of any webhook or policy match the request. Selectors are not evaluated.
 fn needs_admission(request: &Attributes<'_>) -> bool {
-    request.registry.catalog.may_review.load(Ordering::Acquire)
+    request.registry.catalog.may_have_webhooks_or_policies.load(Ordering::Acquire)
         && CURRENT.sync_scope(Some(&SERVER), || unstored::is_shown(request))
 }
 

@@ -29,10 +29,10 @@ pub struct RuntimeConfig {
     enabled: BTreeMap<String, bool>,
     /// Whether `--emulation-forward-compatible` is set. A resource that is served in beta then also
     /// gets its API versions that are newer than the emulated Kubernetes version.
-    later_of_beta: bool,
+    emulation_forward_compatible: bool,
     /// Whether `--runtime-config-emulation-forward-compatible` is set. `--runtime-config` may then
     /// explicitly enable API versions that are newer than the emulated Kubernetes version.
-    later_by_name: bool,
+    runtime_config_forward_compatible: bool,
 }
 
 impl RuntimeConfig {
@@ -118,8 +118,8 @@ impl RuntimeConfig {
     ) -> bool {
         let keys = [format!("{group}/{version}/{plural}"), format!("{group}/{version}")];
         let named = keys.iter().find_map(|key| self.enabled.get(key).copied());
-        (self.later_of_beta && has_beta && named != Some(false))
-            || (self.later_by_name && named == Some(true))
+        (self.emulation_forward_compatible && has_beta && named != Some(false))
+            || (self.runtime_config_forward_compatible && named == Some(true))
     }
 
     /// Returns a key that explicitly disables the core group or one of its resources. The server
@@ -162,7 +162,7 @@ impl RuntimeConfig {
 /// `--runtime-config-emulation-forward-compatible`.
 #[must_use]
 pub fn with_later_versions(config: RuntimeConfig, of_beta: bool, by_name: bool) -> RuntimeConfig {
-    RuntimeConfig { later_of_beta: of_beta, later_by_name: by_name, ..config }
+    RuntimeConfig { emulation_forward_compatible: of_beta, runtime_config_forward_compatible: by_name, ..config }
 }
 
 fn key_error(key: &str) -> Option<String> {

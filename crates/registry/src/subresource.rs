@@ -40,11 +40,11 @@ enum WrittenPart {
 enum WrittenMetadata {
     None,
     /// Only `generateName`.
-    Prefix,
+    GenerateName,
     /// The fields in the kind's [`Traits::metadata_with_status`].
-    OfKind,
+    KindSpecific,
     /// The fields in the kind's [`Traits::metadata_with_status`], and `generateName`.
-    OfKindAndPrefix,
+    KindSpecificAndGenerateName,
 }
 
 /// The fields that managedFields ignore. Upstream: `GetResetFields`.
@@ -65,35 +65,35 @@ impl Subresource {
     pub const STATUS: Self = Self {
         name: "status",
         takes: WrittenPart::Field(&["status"]),
-        metadata: WrittenMetadata::OfKindAndPrefix,
+        metadata: WrittenMetadata::KindSpecificAndGenerateName,
         reset: ResetFields::SpecAndOtherMetadata,
     };
     /// `finalize`: a Namespace's `spec.finalizers`.
     pub const FINALIZE: Self = Self {
         name: "finalize",
         takes: WrittenPart::Field(&["spec", "finalizers"]),
-        metadata: WrittenMetadata::OfKind,
+        metadata: WrittenMetadata::KindSpecific,
         reset: ResetFields::Fields(&["status"]),
     };
     /// `approval`: the conditions of a CertificateSigningRequest.
     pub const APPROVAL: Self = Self {
         name: "approval",
         takes: WrittenPart::Field(&["status", "conditions"]),
-        metadata: WrittenMetadata::OfKind,
+        metadata: WrittenMetadata::KindSpecific,
         reset: ResetFields::Fields(&["spec", "status.certificate"]),
     };
     /// `ephemeralcontainers`: the debug containers of a running pod.
     const EPHEMERAL_CONTAINERS: Self = Self {
         name: "ephemeralcontainers",
         takes: WrittenPart::Field(&["spec", "ephemeralContainers"]),
-        metadata: WrittenMetadata::Prefix,
+        metadata: WrittenMetadata::GenerateName,
         reset: ResetFields::Fields(&[]),
     };
     /// `resize`: the resources of a pod's containers.
     const RESIZE: Self = Self {
         name: "resize",
         takes: WrittenPart::Resources,
-        metadata: WrittenMetadata::Prefix,
+        metadata: WrittenMetadata::GenerateName,
         reset: ResetFields::Fields(&[]),
     };
     /// `scale`: the replica count.
@@ -183,8 +183,8 @@ impl Subresource {
     /// The metadata fields that this subresource also writes.
     fn metadata(self, traits: &Traits) -> &'static [&'static str] {
         match self.metadata {
-            WrittenMetadata::None | WrittenMetadata::Prefix => &[],
-            WrittenMetadata::OfKind | WrittenMetadata::OfKindAndPrefix => {
+            WrittenMetadata::None | WrittenMetadata::GenerateName => &[],
+            WrittenMetadata::KindSpecific | WrittenMetadata::KindSpecificAndGenerateName => {
                 traits.metadata_with_status
             }
         }
@@ -211,7 +211,7 @@ impl Subresource {
         const GRACE: &str = "deletionGracePeriodSeconds";
         let takes = |field| self.metadata(traits).contains(&field);
         let takes_prefix = traits.subresources_read_metadata
-            && matches!(self.metadata, WrittenMetadata::Prefix | WrittenMetadata::OfKindAndPrefix);
+            && matches!(self.metadata, WrittenMetadata::GenerateName | WrittenMetadata::KindSpecificAndGenerateName);
         let fields = [
             // A kubelet patches with the uid, so that it never writes to a recreated pod.
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),

@@ -15,12 +15,12 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 /// The maximum `CpuCost` of one poll on a thread that serves connections. It takes about 2 ms.
-const SHORT_MAX: Tunable = Tunable::new(24 * 1024);
+const MAX_INLINE_COST: Tunable = Tunable::new(24 * 1024);
 /// The maximum `CpuCost` of one CPU time slice. Beyond it, the request yields before it processes
 /// the next object, so that other requests can run.
-const TURN_MAX: Tunable = Tunable::new(256 * 1024);
+const MAX_COST_PER_SLICE: Tunable = Tunable::new(256 * 1024);
 /// After evaluating admission expressions for this long, a request yields before the next policy.
-const EVALUATING_MAX: Duration = Duration::from_millis(50);
+const MAX_EVALUATION_TIME_PER_SLICE: Duration = Duration::from_millis(50);
 /// Once a single poll has parsed this much stored JSON, the thread's other tasks move to another
 /// thread, even if the poll has no CPU time slice.
 const PARSED_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
@@ -34,7 +34,7 @@ impl CpuCost {
     /// No work worth counting.
     pub const NONE: Self = Self(0);
     /// A cost just above the limit for a connection's thread. Use it for work of unknown size.
-    pub const LONG: Self = Self(SHORT_MAX.usual() + 1);
+    pub const LONG: Self = Self(MAX_INLINE_COST.usual() + 1);
 
     /// The cost of parsing this many bytes into values and processing them.
     #[must_use]
@@ -58,7 +58,7 @@ impl CpuCost {
     /// Whether this work would block a thread that serves connections for too long.
     #[must_use]
     pub fn is_long(self) -> bool {
-        self.0 > SHORT_MAX.get()
+        self.0 > MAX_INLINE_COST.get()
     }
 }
 
@@ -159,7 +159,7 @@ pub async fn announce(cost: CpuCost) {
         step.needs_turns |= step.planned.is_long();
         match step.place {
             RunsOn::Connection => step.planned.is_long(),
-            RunsOn::Turn => has_worked && step.planned.0 > TURN_MAX.get(),
+            RunsOn::Turn => has_worked && step.planned.0 > MAX_COST_PER_SLICE.get(),
             RunsOn::Controller => false,
         }
     });
@@ -170,15 +170,15 @@ pub async fn announce(cost: CpuCost) {
 }
 
 /// Waits for a CPU time slice in which to evaluate expressions. A request that already has a slice
-/// keeps it for up to `EVALUATING_MAX`. Yielding sooner would use more memory, because more writes
-/// would hold a parsed object at the same time.
+/// keeps it for up to `MAX_EVALUATION_TIME_PER_SLICE`. Yielding sooner would use more memory,
+/// because more writes would hold a parsed object at the same time.
 pub(crate) async fn wait_for_cpu_slice() {
     if !has_cpu_slice() {
         announce(CpuCost::LONG).await;
     }
     let has_lasted_long = update_step_state(|step| {
         step.needs_turns = true;
-        step.evaluating_since.get_or_insert_with(Instant::now).elapsed() > EVALUATING_MAX
+        step.evaluating_since.get_or_insert_with(Instant::now).elapsed() > MAX_EVALUATION_TIME_PER_SLICE
     });
     if has_lasted_long == Some(true) {
         end_step().await;
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn short_work_stays_on_the_connections_thread() {
-        assert_eq!(where_each_poll_runs(announce(CpuCost(SHORT_MAX.get()))), [RunsOn::Connection]);
+        assert_eq!(where_each_poll_runs(announce(CpuCost(MAX_INLINE_COST.get()))), [RunsOn::Connection]);
         assert_eq!(
             where_each_poll_runs(announce(CpuCost::LONG)),
             [RunsOn::Connection, RunsOn::Turn]
@@ -281,10 +281,10 @@ mod tests {
     }
 
     #[test]
-    fn slow_policies_let_others_run_between_them() {
+    fn a_request_yields_between_slow_policies() {
         let write = async {
             for _ in 0..2 {
-                crate::blocking::evaluate(|| std::thread::sleep(2 * EVALUATING_MAX)).await;
+                crate::blocking::evaluate(|| std::thread::sleep(2 * MAX_EVALUATION_TIME_PER_SLICE)).await;
             }
         };
         assert_eq!(where_each_poll_runs(write), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn]);
@@ -318,7 +318,7 @@ mod tests {
     #[test]
     fn the_cost_of_a_body_adds_to_the_cost_announced_earlier() {
         let request = async {
-            announce(CpuCost(SHORT_MAX.get())).await;
+            announce(CpuCost(MAX_INLINE_COST.get())).await;
             without_turns(end_step()).await;
             announce(CpuCost::parsing(1)).await;
         };
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn a_controller_that_parses_much_blocks_no_other_task() {
+    async fn heavy_parsing_in_a_controller_does_not_block_other_tasks() {
         let controller = tokio::spawn(run_controller(async {
             let (sender, receiver) = oneshot::channel();
             tokio::spawn(async move { sender.send(7) });

@@ -130,7 +130,7 @@ impl<'a> Attributes<'a> {
     /// object must not change the request's name. If the client used `generateName`, the generated
     /// name is kept. The exception is a Namespace: there the name is cleared, so that the generated
     /// name does not become the request's namespace.
-    pub(crate) fn keep_sent_name(&mut self, sent_name: &'a str) {
+    pub(crate) fn restore_request_name(&mut self, sent_name: &'a str) {
         if !sent_name.is_empty() || self.group_kind() == ("", "Namespace") {
             self.name = sent_name;
         }
@@ -138,7 +138,7 @@ impl<'a> Attributes<'a> {
 
     /// Whether the object is a Node with `spec.configSource`. The strategy drops that field, so
     /// NodeRestriction has to run earlier than usual to see it.
-    pub(crate) fn has_dropped_restricted_field(&self, object: &Value) -> bool {
+    pub(crate) fn needs_early_node_restriction(&self, object: &Value) -> bool {
         self.group_kind() == ("", "Node") && !object["spec"]["configSource"].is_null()
     }
 

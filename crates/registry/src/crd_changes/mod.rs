@@ -23,7 +23,7 @@ use crate::resources::Resource;
 
 /// How many requests may wait for CRDs at once. Most of them hold no APF seats, so flow control
 /// does not limit them.
-const WAITING_MAX: usize = 1024;
+const MAX_WAITING_REQUESTS: usize = 1024;
 
 /// Identifies one definition of a custom resource. A write to the CRD's status or labels does not
 /// change this identity.
@@ -72,7 +72,7 @@ impl Default for CrdsInForce {
     fn default() -> Self {
         Self {
             states: watch::Sender::new(None),
-            waiting: Semaphore::new(WAITING_MAX),
+            waiting: Semaphore::new(MAX_WAITING_REQUESTS),
             stored_rules: Mutex::default(),
         }
     }

@@ -44,7 +44,7 @@ fn must_wait(catalog: &Catalog, plural: &str) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_requests_for_a_changed_crd_wait_until_it_is_in_force() {
+async fn a_pending_crd_change_delays_only_requests_for_that_crd() {
     let cluster = TestCluster::start().await;
     let catalog = &cluster.registry.catalog;
     set_in_force(catalog, BTreeMap::new());
@@ -78,7 +78,7 @@ async fn a_request_that_cannot_wait_any_longer_is_asked_to_retry() {
     let late = wait().await.unwrap_err();
     assert_eq!((late.code, late.retry_after_seconds()), (429, Some(1)));
 
-    let mut waiting: Vec<_> = (0..WAITING_MAX).map(|_| Box::pin(wait())).collect();
+    let mut waiting: Vec<_> = (0..MAX_WAITING_REQUESTS).map(|_| Box::pin(wait())).collect();
     assert!(waiting.iter_mut().all(|request| request.now_or_never().is_none()));
     assert_eq!(wait().now_or_never().unwrap().unwrap_err().code, 429);
 }
@@ -135,7 +135,7 @@ async fn a_create_that_began_before_its_crd_was_deleted_is_not_committed() {
 }
 
 #[tokio::test]
-async fn the_cleanup_of_a_crd_waits_for_its_own_creates_that_are_being_committed() {
+async fn crd_cleanup_waits_for_in_flight_creates_of_that_crd() {
     let TestCluster { registry, .. } = TestCluster::start().await;
     let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
     registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();

@@ -35,7 +35,7 @@ impl DiscoveryGroups {
     }
 
     #[cfg(test)]
-    pub(super) fn is_listed(&self) -> bool {
+    pub(super) fn is_built(&self) -> bool {
         self.listed.get().is_some()
     }
 }

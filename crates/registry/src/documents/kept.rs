@@ -54,7 +54,7 @@ pub async fn all_groups(documents: &Documents) -> &Aggregated {
 /// Calls [`OpenApi::find_v3`], after waiting for a CPU time slice if the list of documents is not
 /// built yet.
 pub async fn find_v3<'a>(openapi: &'a OpenApi, key: &str) -> Option<&'a V3Document> {
-    wait_for_cpu_unless(openapi.is_v3_listed()).await;
+    wait_for_cpu_unless(openapi.is_v3_list_built()).await;
     openapi.find_v3(key)
 }
 

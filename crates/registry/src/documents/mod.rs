@@ -195,7 +195,7 @@ mod tests {
         let unread = documents(&widgets, Some(&first));
         let third = documents(&widgets, Some(&unread));
         assert!(same(&third, WIDGETS));
-        assert!(!unread.groups.is_listed());
+        assert!(!unread.groups.is_built());
         let recompiled = documents(&compile(), Some(&third));
         assert!(same(&recompiled, "apis/apps/v1") && !same(&recompiled, WIDGETS));
     }

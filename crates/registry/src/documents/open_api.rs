@@ -82,7 +82,7 @@ impl OpenApi {
         Self { groups, v2: Default::default(), v3: OnceLock::new(), latest }
     }
 
-    pub(super) fn is_v3_listed(&self) -> bool {
+    pub(super) fn is_v3_list_built(&self) -> bool {
         self.v3.get().is_some()
     }
 

@@ -16,7 +16,7 @@ const BUILT_IN: [&str; 4] =
 
 /// The Kubernetes version that is assumed for a schema change when we only know that it happened
 /// between 1.34 and 1.37.
-const UNDATED: &str = "1.35";
+const ASSUMED_VERSION: &str = "1.35";
 
 /// Changes to `required`. Each row has the Kubernetes version of the change, the type, and the
 /// fields that were required before.
@@ -63,14 +63,15 @@ const REQUIRED_BEFORE: &[(&str, &str, &[&str])] = &[
 #[rustfmt::skip]
 const ADDED_KEYWORDS: &[(&str, &str, &str, &str)] = &[
     ("1.34", "autoscaling.v1.ScaleSpec", "replicas", "default"),
-    (UNDATED, "admissionregistration.v1.NamedRuleWithOperations", "scope", "enum"),
-    (UNDATED, "admissionregistration.v1.RuleWithOperations", "scope", "enum"),
-    (UNDATED, "resource.v1.DeviceAllocationConfiguration", "source", "enum"),
-    (UNDATED, "resource.v1.DeviceSubRequest", "allocationMode", "enum"),
-    (UNDATED, "resource.v1.ExactDeviceRequest", "allocationMode", "enum"),
+    (ASSUMED_VERSION, "admissionregistration.v1.NamedRuleWithOperations", "scope", "enum"),
+    (ASSUMED_VERSION, "admissionregistration.v1.RuleWithOperations", "scope", "enum"),
+    (ASSUMED_VERSION, "resource.v1.DeviceAllocationConfiguration", "source", "enum"),
+    (ASSUMED_VERSION, "resource.v1.DeviceSubRequest", "allocationMode", "enum"),
+    (ASSUMED_VERSION, "resource.v1.ExactDeviceRequest", "allocationMode", "enum"),
 ];
 
-/// Fields that are not lists, but were marked `x-kubernetes-list-type: atomic` before [`UNDATED`].
+/// Fields that are not lists, but were marked `x-kubernetes-list-type: atomic` before
+/// [`ASSUMED_VERSION`].
 const FORMERLY_ATOMIC: [(&str, &str, &str); 3] = [
     (KINDS, "certificates.v1.CertificateSigningRequestSpec", "request"),
     (KINDS, "certificates.v1.CertificateSigningRequestStatus", "certificate"),
@@ -86,7 +87,7 @@ pub(super) fn adapt_to_kubernetes_version(mut document: Value, release: Release)
     }
     if let Some(types) = document.pointer_mut("/components/schemas") {
         undo_newer_schema_changes(types, release);
-        if !release.includes(UNDATED) {
+        if !release.includes(ASSUMED_VERSION) {
             undo_newer_v3_schema_changes(types);
         }
     }
@@ -119,7 +120,7 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
             schema.take_member(keyword);
         }
     }
-    if !release.includes(UNDATED) {
+    if !release.includes(ASSUMED_VERSION) {
         for (package, name, field) in FORMERLY_ATOMIC {
             if let Some(schema) = property(types, package, name, field) {
                 schema.set("x-kubernetes-list-type", "atomic");
@@ -141,7 +142,8 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
     }
 }
 
-/// Before [`UNDATED`], the elements of lists and maps have Go's zero value as their default.
+/// Before [`ASSUMED_VERSION`], the elements of lists and maps have Go's zero value as their
+/// default.
 fn undo_newer_v3_schema_changes(types: &mut Value) {
     if let Some(http) = property(types, KINDS, "networking.v1.IngressRule", "http")
         && let Some(reference) = http.items("allOf").first().cloned()

@@ -47,7 +47,7 @@ const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
 const ALLOCATOR: &str = "ipallocator.k8s.io";
 /// The periodic repair ignores an IPAddress that is younger than this, because another replica may
 /// still be writing its Service.
-const CLAIM_GRACE_SECONDS: i64 = 60;
+const REPAIR_GRACE_SECONDS: i64 = 60;
 
 /// The ranges that Services are allocated from. Clones share one lock.
 #[derive(Debug, Clone, Default)]
@@ -65,21 +65,21 @@ struct AllocatorState {
     ports: NodePortCache,
     /// Addresses that are reserved in memory while their IPAddress object is written. That write
     /// runs without the lock, because it may wait for a webhook.
-    set_aside: BTreeMap<IpAddr, Weak<()>>,
+    reserved_addresses: BTreeMap<IpAddr, Weak<()>>,
 }
 
 impl AllocatorState {
     /// Reserves these addresses until the returned guard is dropped. Meanwhile other writes and the
     /// periodic repair leave them alone.
-    fn set_aside(&mut self, addresses: &[IpAddr]) -> Arc<()> {
+    fn reserve_addresses(&mut self, addresses: &[IpAddr]) -> Arc<()> {
         let guard = Arc::new(());
-        self.set_aside.retain(|_, guard| guard.strong_count() > 0);
-        self.set_aside.extend(addresses.iter().map(|address| (*address, Arc::downgrade(&guard))));
+        self.reserved_addresses.retain(|_, guard| guard.strong_count() > 0);
+        self.reserved_addresses.extend(addresses.iter().map(|address| (*address, Arc::downgrade(&guard))));
         guard
     }
 
-    fn is_set_aside(&self, address: IpAddr) -> bool {
-        self.set_aside.get(&address).is_some_and(|guard| guard.strong_count() > 0)
+    fn is_reserved(&self, address: IpAddr) -> bool {
+        self.reserved_addresses.get(&address).is_some_and(|guard| guard.strong_count() > 0)
     }
 }
 
@@ -184,7 +184,7 @@ impl ServiceNetwork {
         let name = metadata::text(object, "name").to_owned();
         let service = (write.namespace, &*name);
         if any_address_needs_admission(write.registry, &new) {
-            let _set_aside = lock.set_aside(&new);
+            let _reserved_addresses = lock.reserve_addresses(&new);
             drop(lock);
             create_ip_addresses(write.registry, &new, service).await?;
             match self.assign_ports_again(write, object, old, sent).await {
@@ -267,7 +267,7 @@ impl ServiceNetwork {
             let has_claim = claims.is_some_and(|store| {
                 store.cache.peek(&store.resource.key("", &address.to_string())).is_some()
             });
-            (has_claim || state.is_set_aside(address)) && !claimed.contains(&address)
+            (has_claim || state.is_reserved(address)) && !claimed.contains(&address)
         };
         let free = Free {
             networks: &networks,
@@ -316,15 +316,15 @@ impl ServiceNetwork {
         let mut lock = self.lock.lock().await;
         catch_up().await?;
         suspects.retain(|(_, address)| {
-            !address.parse().is_ok_and(|address| lock.is_set_aside(address))
+            !address.parse().is_ok_and(|address| lock.is_reserved(address))
         });
         let (services, claims) = reread_services_and_ip_addresses(&served, &suspects);
         let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
-        let set_aside =
-            any_address_needs_admission(registry, &suspected).then(|| lock.set_aside(&suspected));
-        let _lock = set_aside.is_none().then_some(lock);
+        let reserved_addresses =
+            any_address_needs_admission(registry, &suspected).then(|| lock.reserve_addresses(&suspected));
+        let _lock = reserved_addresses.is_none().then_some(lock);
         let held = addresses_in_use(&services);
-        let settled_before = registry.clock.timestamp().unix_seconds() - CLAIM_GRACE_SECONDS;
+        let settled_before = registry.clock.timestamp().unix_seconds() - REPAIR_GRACE_SECONDS;
         let is_settled = |claimed: &Value| {
             let created = metadata::text(claimed, "creationTimestamp").parse::<Timestamp>();
             !store.is_shared()

@@ -43,7 +43,7 @@ pub(super) struct UncachedWriteGuard<'a> {
 impl UncachedWrites {
     /// Registers a prepared entry, which the watch cache takes when it sees `value` stored at
     /// `key`.
-    pub(super) fn offer<'a>(
+    pub(super) fn register<'a>(
         &'a self,
         key: &'a str,
         value: Bytes,

@@ -53,7 +53,7 @@ pub struct Object {
     /// be a comma, and is replaced by `{` on output.
     json: Bytes,
     /// The offset at which to insert the resourceVersion, if `json` is a slice of the stored bytes.
-    version_at: Option<usize>,
+    resource_version_offset: Option<usize>,
     /// The selectable fields; set only for objects read from the store.
     fields: Option<FieldValues>,
     /// The original text of the object's `RawExtension` fields. It is kept only if serializing the
@@ -103,10 +103,10 @@ impl Object {
     /// given, becomes its resourceVersion.
     #[must_use]
     pub fn with_raw(value: Value, revision: Option<u64>, layout: Layout, raw: RawTexts) -> Self {
-        Self::encoded(value, revision, layout, raw, None)
+        Self::from_value(value, revision, layout, raw, None)
     }
 
-    fn encoded(
+    fn from_value(
         mut value: Value,
         revision: Option<u64>,
         layout: Layout,
@@ -150,7 +150,7 @@ impl Object {
             is_of_former_version: false,
             layout,
             json,
-            version_at: None,
+            resource_version_offset: None,
             fields: None,
             raw: None,
             message: OnceLock::new(),
@@ -224,7 +224,7 @@ impl Object {
     fn copy_at_revision(&self, revision: u64) -> Option<Self> {
         let mut metadata = self.metadata.at(revision.to_string());
         let mut json = self.json.clone();
-        if self.version_at.is_none() {
+        if self.resource_version_offset.is_none() {
             let offset = |part: &[u8]| part.as_ptr().addr() - self.json.as_ptr().addr();
             let members = Members::parse(str::from_utf8(&self.metadata.json).ok()?)?;
             let old = members.get("resourceVersion")?.as_bytes();
@@ -236,7 +236,7 @@ impl Object {
         }
         Some(Self {
             is_of_former_version: self.is_of_former_version,
-            version_at: self.version_at,
+            resource_version_offset: self.resource_version_offset,
             fields: self.fields.clone(),
             raw: self.raw.clone(),
             outdated: self.outdated.clone(),
@@ -282,7 +282,7 @@ impl Object {
     #[must_use]
     pub fn item_len(&self) -> usize {
         let version = VERSION_START.len() + self.metadata.resource_version.len() + 1;
-        self.json.len() + self.version_at.map_or(0, |_| version)
+        self.json.len() + self.resource_version_offset.map_or(0, |_| version)
     }
 
     /// Whether a text occurs in the object's JSON. The search is cheaper than parsing the object.
@@ -352,7 +352,7 @@ impl Object {
     /// Like [`Self::value`], but fields other than `metadata` may be missing.
     #[must_use]
     pub fn value_of_metadata(&self, resource: &Resource) -> Value {
-        if self.version_at.is_none() || !resource.is_stored_as_served() {
+        if self.resource_version_offset.is_none() || !resource.is_stored_as_served() {
             return self.value(resource);
         }
         let fields = parse(&self.metadata.json).unwrap_or_default();
@@ -382,7 +382,7 @@ impl Object {
     /// Appends the JSON from byte `start` on, with the resourceVersion inserted. `start` must lie
     /// before the metadata.
     fn push_from(&self, start: usize, out: &mut Vec<u8>) {
-        let Some(at) = self.version_at else { return out.extend_from_slice(&self.json[start..]) };
+        let Some(at) = self.resource_version_offset else { return out.extend_from_slice(&self.json[start..]) };
         let version = self.metadata.resource_version.as_bytes();
         for part in [&self.json[start..at], VERSION_START, version, b"\"", &self.json[at..]] {
             out.extend_from_slice(part);

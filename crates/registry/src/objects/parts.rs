@@ -112,7 +112,7 @@ impl Object {
     /// Appends the metadata's text, with the resourceVersion.
     fn push_stored_metadata(&self, out: &mut Vec<u8>) {
         let json = &self.metadata.json;
-        let Some(at) = self.version_at else { return out.extend_from_slice(json) };
+        let Some(at) = self.resource_version_offset else { return out.extend_from_slice(json) };
         let (before, after) = json.split_at(at - self.metadata_start());
         let version = self.metadata.resource_version.as_bytes();
         for part in [before, VERSION_START, version, b"\"", after] {
@@ -197,10 +197,10 @@ pub fn is_in_grace_period(object: &Object) -> bool {
 pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
     let mut text = object.json_with_prefix(object.json_prefix(resource));
     let members = str::from_utf8(&object.metadata.json).ok().and_then(Members::parse);
-    if let Some(version_at) = object.version_at
+    if let Some(resource_version_offset) = object.resource_version_offset
         && let Some(fields) = members.and_then(|members| members.get("managedFields"))
         && let offset = fields.as_ptr().addr() - object.json.as_ptr().addr()
-        && offset > version_at
+        && offset > resource_version_offset
     {
         // Compute the position from the end. `text` has the resourceVersion inserted, so only the
         // part after it lines up with the stored JSON.

@@ -17,7 +17,7 @@ use crate::work::{self, CpuCost};
 
 /// Limits the memory used for cached rows: the fields of a Table row are cached if the object's
 /// JSON is at least this many times larger than those fields.
-const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
+const MIN_OBJECT_TO_ROW_RATIO: Tunable = Tunable::new(7);
 /// Row fields up to this many bytes are always cached, even if they make up most of the object, as
 /// they do for an Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
@@ -53,7 +53,7 @@ pub struct TableRow {
 #[must_use]
 pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<TableRow> {
     let shown =
-        |cells: &[Cell]| TableRow { cells: PrinterColumns::shown(cells, now), conditions: None };
+        |cells: &[Cell]| TableRow { cells: PrinterColumns::format_cells(cells, now), conditions: None };
     if let Some(row) = object.with_cached_cells(resource, shown) {
         return Some(row);
     }
@@ -70,7 +70,7 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Table
         kept.retain(|version| {
             version.columns.strong_count() > 0 && version.columns.as_ptr() != Arc::as_ptr(columns)
         });
-        if bytes * KEPT_ROW_RATIO.get() <= object.json.len() {
+        if bytes * MIN_OBJECT_TO_ROW_RATIO.get() <= object.json.len() {
             kept.push(VersionCells { columns: Arc::downgrade(columns), cells });
         }
         return Some(row);
@@ -92,7 +92,7 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     }
     let json = projection.apply(&object.json_with_prefix("{"))?;
     let fields = work::parse_stored(json.len(), || parse(&json));
-    if json.len() <= SMALL_ROW_BYTES.get().max(object.json.len() / KEPT_ROW_RATIO.get()) {
+    if json.len() <= SMALL_ROW_BYTES.get().max(object.json.len() / MIN_OBJECT_TO_ROW_RATIO.get()) {
         let kept = CachedRow::Fields { projection: Arc::clone(projection), json: json.into() };
         object.row.get_or_init(|| Box::new(kept));
     }

@@ -117,7 +117,7 @@ impl ObjectStore {
             )),
             None => None,
         };
-        let offer = prepared.map(|prepared| self.in_flight.offer(key, value.clone(), prepared));
+        let offer = prepared.map(|prepared| self.in_flight.register(key, value.clone(), prepared));
         EncodedObject { value, _offer: offer }
     }
 

@@ -170,7 +170,7 @@ impl ObjectDecoder {
         let shared = if is_as_stored { sharing() } else { None };
         let mut object = shared.unwrap_or_else(|| {
             let fields = resource.fields.cached();
-            Object::encoded(value, Some(stored.modified.0), resource.layout, raw, Some(fields))
+            Object::from_value(value, Some(stored.modified.0), resource.layout, raw, Some(fields))
         });
         if former_fields.is_some() {
             object.fields = former_fields;

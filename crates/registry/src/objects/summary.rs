@@ -83,7 +83,7 @@ impl ObjectSummary {
         metadata.resource_version = stored.modified.0.to_string();
         let start = json_prefix(resource).len() - 1;
         let object = Object::of(metadata, resource.layout, stored.value.slice(start..));
-        Object { version_at: Some(offsets.version - start), fields, ..object }
+        Object { resource_version_offset: Some(offsets.version - start), fields, ..object }
     }
 }
 

@@ -21,7 +21,7 @@ use super::{ObjectEntry, ObjectStore};
 const POLL: Duration = Duration::from_millis(100);
 /// How long an undo is retried. By then clients have stopped retrying, and the controllers repair
 /// any remaining inconsistency.
-const OUTAGE_MAX: Duration = Duration::from_secs(300);
+const UNDO_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Counts the writes to one store that still have to be undone.
 #[derive(Debug, Clone)]
@@ -53,7 +53,7 @@ where
         }
     };
     tokio::spawn(async move {
-        let _in_time = tokio::time::timeout(OUTAGE_MAX, undoing).await;
+        let _in_time = tokio::time::timeout(UNDO_TIMEOUT, undoing).await;
         pending.send_modify(|count| *count -= 1);
     });
 }

@@ -40,7 +40,7 @@ pub(super) fn resource(
     let alias = ResourceHistory::of(group, &group_version.version, &described.plural);
     let deprecated =
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));
-    let mut resource = Resource::typed(group_version, described, table, Box::new(strategy))
+    let mut resource = Resource::new_built_in(group_version, described, table, Box::new(strategy))
         .with_table_projection();
     resource.deprecation = resource.deprecation.or(deprecated);
     resource.known_strategy = Some(KnownStrategy::BuiltIn);

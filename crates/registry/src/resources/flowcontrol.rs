@@ -43,7 +43,7 @@ pub(super) fn resource(
         conversion,
         release,
     });
-    Some(Resource::typed(group_version, described, table, strategy).with_table_projection())
+    Some(Resource::new_built_in(group_version, described, table, strategy).with_table_projection())
 }
 
 /// The strategy of FlowSchemas and PriorityLevelConfigurations. The two kinds differ only in

@@ -96,7 +96,7 @@ impl Resources {
                         || takes_effect_when_hidden(other, &features))
             })
             .collect();
-        let missing = missing::enabled(features.release(), config, &served);
+        let missing = missing::enabled_but_unimplemented(features.release(), config, &served);
         Self { unserved, disabled: Arc::new(disabled), missing, features, ..served }
     }
 

@@ -12,7 +12,7 @@ use crate::RuntimeConfig;
 
 /// Returns the resource versions that `config` would enable in kube-apiserver, but that this server
 /// does not implement.
-pub(super) fn enabled(
+pub(super) fn enabled_but_unimplemented(
     release: Release,
     config: &RuntimeConfig,
     served: &Resources,

@@ -132,10 +132,10 @@ impl Resource {
         strategy: Box<dyn Strategy>,
     ) -> Self {
         let choice = TableChoice::from_released(table).unwrap_or(TableChoice::Own(table));
-        Self::typed(group_version, described, choice, strategy)
+        Self::new_built_in(group_version, described, choice, strategy)
     }
 
-    fn typed(
+    fn new_built_in(
         group_version: &GroupVersion,
         described: Described,
         choice: TableChoice,

@@ -10,7 +10,7 @@ use super::WriteContext;
 
 /// The maximum number of webhook calls for one managedFields update. A few calls are needed for
 /// each other API version that a field manager has used.
-const ROUNDS_MAX: usize = 64;
+const MAX_WEBHOOK_CALLS: usize = 64;
 
 /// The conversion webhook's responses during one write.
 #[derive(Debug, Default)]
@@ -55,7 +55,7 @@ impl WriteContext<'_> {
     ) -> Result<T, Status> {
         let Conversions(state) = &self.options.conversions;
         *state.lock() = ConversionCache::default();
-        for _ in 0..ROUNDS_MAX {
+        for _ in 0..MAX_WEBHOOK_CALLS {
             let tracked = track_fields();
             let Some(request) = state.lock().missed.take() else { return Ok(tracked) };
             let response = Box::pin(self.call_webhook(&request)).await?;

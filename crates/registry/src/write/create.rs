@@ -161,7 +161,7 @@ impl WriteContext<'_> {
         // that subresource. But quota and the checks of the main resource must still apply.
         let mut request = Attributes { subresource: "", ..self.attributes(&name, None) };
         self.validate_new(&request, &name, &mut object, labels).await?;
-        request.keep_sent_name(sent_name);
+        request.restore_request_name(sent_name);
         let unallocated_spec = self.allocate_tentatively(&request, &mut object).await?;
         let unallocated_spec = unallocated_spec.as_ref();
         if self.subresource.is_status() {
@@ -216,7 +216,7 @@ impl WriteContext<'_> {
             let created = self.put_within_limit(stored, fields, put).await;
             // Commit or cancel the reservations now, because converting the response may wait for a
             // webhook.
-            reserved.settle(created.as_ref().err()).await;
+            reserved.commit_or_cancel(created.as_ref().err()).await;
             match (created, for_retry) {
                 // Another replica has allocated a port or counted quota since the reservations were
                 // made.
@@ -252,7 +252,7 @@ impl WriteContext<'_> {
                 recorder.warn(warning);
             }
         }
-        if request.has_dropped_restricted_field(object) {
+        if request.needs_early_node_restriction(object) {
             Box::pin(admission.restrict_async(request, object)).await?;
         }
         label_source::prepare_create(self.resource, object, labels);

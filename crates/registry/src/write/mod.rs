@@ -261,7 +261,7 @@ impl<'c> WriteContext<'c> {
     fn is_in_removed_version(&self, object: &Object) -> bool {
         self.resource.reviewed.is_none()
             && object.is_of_former_version
-            && conversion::decoded(self.resource, object).is_err()
+            && conversion::decode_in_stored_version(self.resource, object).is_err()
     }
 
     /// The stored object; `None` if there is none.

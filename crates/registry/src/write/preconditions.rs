@@ -33,7 +33,7 @@ impl WriteContext<'_> {
         actual: &str,
     ) -> Result<(), Status> {
         precondition_failure(field, wanted, actual).map_or(Ok(()), |failure| {
-            Err(storage_conflict(
+            Err(precondition_failed_error(
                 self.resource,
                 (self.namespace, self.name),
                 self.options.dry_run,
@@ -140,7 +140,7 @@ pub fn precondition_failure(field: &str, wanted: Option<&str>, actual: &str) -> 
 
 /// Builds the 409 Conflict that kube-apiserver's storage layer returns when a precondition fails.
 /// The message starts with `StorageError: invalid object` and includes the etcd key.
-pub(super) fn storage_conflict(
+pub(super) fn precondition_failed_error(
     resource: &Resource,
     (namespace, name): (&str, &str),
     is_dry_run: bool,

@@ -164,7 +164,7 @@ impl WriteReservations<'_> {
     }
 
     /// Commits the reservations if the write succeeded, and cancels them if it failed.
-    pub(super) async fn settle(self, failure: Option<&PutError>) {
+    pub(super) async fn commit_or_cancel(self, failure: Option<&PutError>) {
         match failure {
             // It is unknown whether the write was stored, so do not cancel the reservations. A
             // controller can repair a leaked address later, but not an address that was allocated

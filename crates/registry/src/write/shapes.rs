@@ -70,25 +70,25 @@ impl WriteContext<'_> {
         let mut shape = Vec::with_capacity(4096);
         push_text(&mut shape, &self.options.manager)?;
         push_text(&mut shape, self.resource.api_version())?;
-        push(&mut shape, object, false).map(|()| shape)
+        append_shape(&mut shape, object, false).map(|()| shape)
     }
 }
 
 /// Appends the parts of `value` that managedFields depend on to the cache key `shape`; `None` if
 /// that gets too long. Inside a list, strings are appended whole, because any of them may identify
 /// an item. Elsewhere it only matters whether a string is a zero value: `""` or the quantity `"0"`.
-fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
+fn append_shape(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
     match value {
         Value::Object(fields) => {
             shape.push(b'{');
             for (name, field) in fields {
                 push_text(shape, name)?;
-                push(shape, field, in_list)?;
+                append_shape(shape, field, in_list)?;
             }
         }
         Value::Array(items) => {
             shape.push(b'[');
-            items.iter().try_for_each(|item| push(shape, item, true))?;
+            items.iter().try_for_each(|item| append_shape(shape, item, true))?;
         }
         Value::String(text) if in_list || text.len() <= 1 => push_text(shape, text)?,
         Value::String(_) => shape.push(b's'),

@@ -129,7 +129,7 @@ async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_
 /// Checks that the write code has no special cases for a kind or plugin. They belong in a
 /// `Strategy`, `ResourceHook` or `Plugin`.
 #[tokio::test]
-async fn the_write_path_names_no_kind() {
+async fn the_write_module_has_no_hardcoded_kind_names() {
     let served = TestCluster::start().await.registry.served();
     let mut directories =
         vec![std::path::PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/src/write"))];
@@ -159,7 +159,7 @@ async fn the_write_path_names_no_kind() {
 /// The stored object is invalid under the current flags. If other flags would accept it, removing
 /// its finalizer is rejected, unless the object was created before a server upgrade.
 #[tokio::test]
-async fn finalizer_removal_fails_if_only_other_flags_allow_the_object_unless_it_predates_an_upgrade()
+async fn finalizer_removal_ignores_errors_only_for_pre_upgrade_or_always_invalid_objects()
  {
     let oci = json!({"ref": format!("example.com/a@sha256:{}", "0".repeat(64))});
     for (kind, upgraded_at, refusal) in [
@@ -196,7 +196,7 @@ async fn finalizer_removal_fails_if_only_other_flags_allow_the_object_unless_it_
 }
 
 #[tokio::test]
-async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_else() {
+async fn an_object_that_violates_a_newer_rule_accepts_only_finalizer_removal() {
     let cluster = TestCluster::start().await;
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1", "blockOwnerDeletion": true});
     // This pod is invalid: its annotation names a container that does not exist, and it lacks all

@@ -193,7 +193,7 @@ impl<'c> WriteContext<'c> {
         let is_apply =
             self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
         let steps = async {
-            let mut draft = self.track(updated?, existing, &live).await?;
+            let mut draft = self.check_preconditions_and_track_fields(updated?, existing, &live).await?;
             self.mutate(&mut draft, existing, &live).await?;
             self.prepare(&mut draft, existing, &live).await?;
             self.validate(&mut draft, existing, &live).await?;
@@ -227,7 +227,7 @@ impl<'c> WriteContext<'c> {
     /// Checks the uid and resourceVersion, and updates managedFields. managedFields must be
     /// computed from the object as it was sent, before later steps reset the fields that the client
     /// may not change.
-    async fn track(
+    async fn check_preconditions_and_track_fields(
         &self,
         updated: UpdatedObject,
         existing: &ObjectEntry,
@@ -283,7 +283,7 @@ impl<'c> WriteContext<'c> {
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
         // Run NodeRestriction early too, so that it sees the fields that later steps reset or drop.
-        if !self.subresource.is_none() || request.has_dropped_restricted_field(object) {
+        if !self.subresource.is_none() || request.needs_early_node_restriction(object) {
             self.restrict(object, live).await?;
         }
         // A mutating webhook or policy must see the object as it was sent, so keep a copy for it.
@@ -443,7 +443,7 @@ impl<'c> WriteContext<'c> {
     fn is_converted_on_read(&self, existing: &Object) -> bool {
         let has_conversion_webhook = self.resource.reviewed.is_some();
         has_conversion_webhook
-            || self.resource.crd_versions.are_several()
+            || self.resource.crd_versions.has_multiple_versions()
             || self.resource.is_lossy()
             || existing.is_outdated()
     }
@@ -478,7 +478,7 @@ impl<'c> WriteContext<'c> {
                 let put =
                     PutRequest { key, raw: &raw, expected: Some(expected), conditions, is_apply };
                 let updated = self.put_within_limit(stored, None, put).await;
-                reserved.settle(updated.as_ref().err()).await;
+                reserved.commit_or_cancel(updated.as_ref().err()).await;
                 Ok(self.stored_result(updated?).await?)
             }
         }

@@ -90,7 +90,7 @@ fn cached_selectable_fields_match_the_fully_parsed_object() {
 }
 
 #[test]
-fn bytes_that_another_tool_wrote_are_encoded_anew() {
+fn json_stored_by_another_tool_is_reencoded() {
     let pods = built_in("pods");
     let mut reordered = pod();
     reordered.sort_all_objects();
@@ -113,7 +113,7 @@ fn bytes_that_another_tool_wrote_are_encoded_anew() {
 }
 
 #[test]
-fn damaged_bytes_are_listed_without_content() {
+fn a_corrupt_value_is_decoded_as_an_empty_object() {
     let pods = built_in("pods");
     let bytes = stored_bytes(&pods, &pod());
     let object = decode(&pods, &bytes.slice(..bytes.len() - 2));
@@ -172,12 +172,12 @@ fn an_object_that_is_changed_on_read_gets_no_summary() {
 }
 
 #[test]
-fn a_prepared_cache_entry_needs_identical_bytes_and_a_running_write() {
+fn a_prepared_cache_entry_is_used_only_for_the_bytes_of_an_in_flight_write() {
     let pods = built_in("pods");
     let in_flight = UncachedWrites::default();
     let offer = || {
         let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
-        in_flight.offer("/k", bytes, PreparedCacheEntry::Summary(summary.unwrap()))
+        in_flight.register("/k", bytes, PreparedCacheEntry::Summary(summary.unwrap()))
     };
     let is_taken =
         |value: &Value| in_flight.take(&key_value(&stored_bytes(&pods, value))).is_some();

@@ -7,12 +7,12 @@ use crate::resources::Convert;
 
 /// Converts between the storage version and another version of a CRD. It changes `apiVersion`, and
 /// prunes the fields that are not in the target version's schema.
-pub(super) struct OtherVersion {
+pub(super) struct PruningConversion {
     pub(super) served: VersionSchema,
     pub(super) stored: VersionSchema,
 }
 
-impl Convert for OtherVersion {
+impl Convert for PruningConversion {
     fn to_stored(&self, object: Value) -> Value {
         to_version(object, &self.stored)
     }

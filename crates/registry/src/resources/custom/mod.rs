@@ -29,7 +29,7 @@ use serde_json::Value;
 use super::{Convert, GroupVersionKind, KnownStrategy, Layout, Parts, Resource, SelectableFields};
 use crate::catalog::CustomResource;
 use crate::crd_changes::WriteRules;
-use convert::OtherVersion;
+use convert::PruningConversion;
 use printer::PrinterColumns;
 use published::PublishedSchema;
 use review::{ConversionWebhook, VersionSchema};
@@ -253,7 +253,7 @@ impl ResourceBuilder<'_> {
         (without_webhook && !version.storage).then(|| {
             let served = version_schema(&self.shared.crd, version);
             let stored = version_schema(&self.shared.crd, self.storage);
-            Box::new(OtherVersion { served, stored }) as _
+            Box::new(PruningConversion { served, stored }) as _
         })
     }
 
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_preferred_version_lists_very_many_categories() {
+    fn a_huge_category_list_appears_only_in_the_preferred_version() {
         let listed = |count: usize| {
             let mut crd = definition();
             crd["status"]["acceptedNames"]["categories"] = json!(vec!["all"; count]);

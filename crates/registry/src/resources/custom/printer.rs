@@ -33,7 +33,7 @@ impl PrinterColumns {
     }
 
     /// Converts cells to JSON values, and turns timestamps into ages relative to `now`.
-    pub(crate) fn shown(cells: &[Cell], now: Timestamp) -> Vec<Value> {
+    pub(crate) fn format_cells(cells: &[Cell], now: Timestamp) -> Vec<Value> {
         let show = |cell: &Cell| match cell {
             Cell::Value(value) => value.clone(),
             Cell::Since(then) => age(now.unix_seconds() - then.unix_seconds()).into(),
@@ -65,6 +65,6 @@ impl Printer for Arc<PrinterColumns> {
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        PrinterColumns::shown(&self.evaluate(object), now)
+        PrinterColumns::format_cells(&self.evaluate(object), now)
     }
 }

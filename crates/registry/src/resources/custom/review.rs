@@ -137,11 +137,11 @@ impl Reviewed {
                 own.schema.apply_defaults(object);
             }
         }
-        self.defaulted_to_served(services, objects, &mut BatchSize::new()).await
+        self.to_served_without_defaulting(services, objects, &mut BatchSize::new()).await
     }
 
     /// Like [`Self::to_served`], for objects whose defaults have already been applied.
-    pub(crate) async fn defaulted_to_served(
+    pub(crate) async fn to_served_without_defaulting(
         &self,
         services: &dyn Services,
         objects: Vec<Value>,
@@ -517,7 +517,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn any_failure_of_a_batch_leads_to_smaller_ones() {
+    async fn a_failed_batch_is_retried_in_smaller_batches() {
         let statuses = ["403 Forbidden", "502 Bad Gateway", "504 Gateway Timeout", "200 OK"];
         let responses = statuses.map(|status| response(status, "no"));
         for raw in responses.into_iter().chain(["no HTTP\r\n\r\n".to_owned()]) {

@@ -29,7 +29,7 @@ impl CrdVersions {
         self.0.is_empty()
     }
 
-    pub(crate) fn are_several(&self) -> bool {
+    pub(crate) fn has_multiple_versions(&self) -> bool {
         self.0.len() > 1
     }
 

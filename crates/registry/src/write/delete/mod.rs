@@ -18,7 +18,7 @@ use storage::cache::Freshness;
 
 use self::grace::current_grace_period;
 use super::committing::UncancellableWrite;
-use super::preconditions::{precondition_failure, storage_conflict};
+use super::preconditions::{precondition_failure, precondition_failed_error};
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
 use crate::internal::CONFLICT_TRIES;
@@ -153,7 +153,7 @@ impl Deletion<'_> {
                 served.or_else(|failure| self.check_crd_unchanged().and(Err(failure)))?;
             }
             let conflict =
-                |why: &str| storage_conflict(self.resource, (namespace, name), false, why);
+                |why: &str| precondition_failed_error(self.resource, (namespace, name), false, why);
             // `ignoreStoreReadErrorWithClusterBreakingPotential` is only for objects that cannot be
             // read. Any object in the cache counts as readable, even the placeholder for a corrupt
             // value.
@@ -289,7 +289,7 @@ impl Deletion<'_> {
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", finalizers);
         self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
-        if !options.dry_run && self.is_served_as_written(&raw) {
+        if !options.dry_run && self.can_respond_with_cached_object(&raw) {
             let written =
                 self.store.write(key, object, (&raw, None), Some(entry.modified), (None, None));
             return Ok(Deleted::Waiting(Box::new(written.await?.object.clone())));
@@ -372,7 +372,7 @@ impl Deletion<'_> {
                 }
             }
             if let Some(last) = last
-                && self.is_served_as_written(&raw)
+                && self.can_respond_with_cached_object(&raw)
             {
                 return Ok(Deleted::Gone(Box::new(last.object.at(revision.0, self.resource))));
             }
@@ -384,7 +384,7 @@ impl Deletion<'_> {
     }
 
     /// Whether the cached object can be the response, which saves encoding it again.
-    fn is_served_as_written(&self, raw: &RawTexts) -> bool {
+    fn can_respond_with_cached_object(&self, raw: &RawTexts) -> bool {
         self.resource.is_typed()
             && self.resource.is_stored_as_served()
             && !self.resource.strategy.traits().changes_on_read

@@ -158,7 +158,7 @@ async fn create_and_update_run_the_same_steps_in_the_same_order() {
 }
 
 #[tokio::test]
-async fn delete_is_restricted_before_the_object_is_looked_up() {
+async fn delete_runs_the_restrict_phase_before_looking_up_the_object() {
     let (cluster, calls) = cluster_with_logging_plugins().await;
     assert!(cluster.delete(&config_map("a"), &DeleteOptions::default()).await.is_err());
     assert_eq!(calls(), "a.restrict b.restrict");

@@ -11,7 +11,7 @@ const OBJECTS_MAX: usize = 256;
 /// The maximum factor by which a batch grows from one call to the next.
 const GROWTH_MAX: usize = 16;
 /// The target duration of a call. It is used only to choose batch sizes, and is not a timeout.
-const CALL_AIM: Duration = Duration::from_secs(super::TIMEOUT.as_secs() / 2);
+const TARGET_CALL_DURATION: Duration = Duration::from_secs(super::TIMEOUT.as_secs() / 2);
 
 /// The number of objects to send to a conversion webhook at once, adapted to its responses during
 /// one request.
@@ -33,22 +33,22 @@ impl BatchSize {
     }
 
     /// Records a successful call, and picks the largest next batch that is expected to finish
-    /// within [`CALL_AIM`].
+    /// within [`TARGET_CALL_DURATION`].
     pub(super) fn record_success(&mut self, objects: usize, took: Duration) {
         // Ignore a partial batch: its duration says little about a full one.
         if objects < self.next {
             return;
         }
-        let if_proportional = objects.saturating_mul(divide_durations(CALL_AIM, took));
+        let if_proportional = objects.saturating_mul(divide_durations(TARGET_CALL_DURATION, took));
         let if_partly_fixed = match self.last {
             Some((fewer, before)) if fewer < objects => {
-                let steps = divide_durations(CALL_AIM.saturating_sub(took), took.abs_diff(before));
+                let steps = divide_durations(TARGET_CALL_DURATION.saturating_sub(took), took.abs_diff(before));
                 objects.saturating_add(steps.saturating_mul(objects - fewer))
             }
             // Estimating the constant overhead per call needs timings for two different batch
             // sizes, so double the size. That is safe, because twice this duration is still within
             // the timeout.
-            None if took < CALL_AIM => objects * 2,
+            None if took < TARGET_CALL_DURATION => objects * 2,
             _ => objects,
         };
         let most = (objects * GROWTH_MAX).min(self.ceiling);
@@ -60,7 +60,7 @@ impl BatchSize {
     /// works at all.
     pub(super) fn record_failure(&mut self, objects: usize, took: Duration) {
         // After a slow failure, lower the ceiling sharply. Repeated halving would take too long.
-        let divisor = if took > CALL_AIM { GROWTH_MAX } else { 2 };
+        let divisor = if took > TARGET_CALL_DURATION { GROWTH_MAX } else { 2 };
         *self = Self { next: 1, ceiling: (objects / divisor).max(1), last: None };
     }
 }
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_grow_only_as_far_as_the_webhook_is_fast_enough() {
+    fn webhook_latency_limits_the_batch_size() {
         assert_eq!(sizes(Duration::ZERO, 999), [1, 16, 256, 256, 256, 256, 256, 256]);
         assert_eq!(sizes(Duration::from_millis(200), 999), [1, 16, 64, 64, 64, 64, 64, 64]);
         assert_eq!(sizes(Duration::from_secs(20), 999), [1; 8]);
