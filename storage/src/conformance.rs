@@ -24,7 +24,7 @@ pub(crate) async fn run(mut open: impl AsyncFnMut() -> Arc<dyn Backend>) {
     watches_resume_from_any_kept_revision(&*open().await).await;
     watches_may_start_in_the_future(&*open().await).await;
     deletions_have_revisions_of_their_own(&*open().await).await;
-    compactions_keep_what_is_current(&*open().await).await;
+    compaction_keeps_current_values(&*open().await).await;
     unread_watches_end_without_blocking_others(open().await).await;
     watches_end_when_the_store_is_dropped(open().await).await;
     concurrent_writers_never_lose_a_change(open().await).await;
@@ -161,7 +161,7 @@ async fn deletions_have_revisions_of_their_own(store: &dyn Backend) {
     assert_eq!((read.created, read.modified), (again.revision, again.revision));
 }
 
-async fn compactions_keep_what_is_current(store: &dyn Backend) {
+async fn compaction_keeps_current_values(store: &dyn Backend) {
     let kept = store.commit(create("/kept", "1")).await.unwrap().revision;
     let gone = store.commit(create("/gone", "1")).await.unwrap().revision;
     let deleted = store.commit(delete("/gone", gone)).await.unwrap().revision;

@@ -382,7 +382,7 @@ impl StoreEngine {
 /// Returns how many keys or changes to read before unlocking the index. The number is lower if old
 /// versions are stored as diffs, because rebuilding them takes time.
 fn reads_per_lock(index: &Index) -> usize {
-    if index.packs_history { STEP.get().div_ceil(8) } else { STEP.get() }
+    if index.stores_diffs { STEP.get().div_ceil(8) } else { STEP.get() }
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ impl Memory {
     }
 
     pub(crate) fn from_index(mut index: Index, options: Options) -> Self {
-        index.packs_history = true;
+        index.stores_diffs = true;
         Self { engine: Arc::new(StoreEngine::new(index, options)), writing: Mutex::new(()) }
     }
 

@@ -36,7 +36,7 @@ struct LoggedChange {
     revision: Revision,
     key: Key,
     /// Whether the change is an update or deletion, so that compacting it frees an old version.
-    frees: bool,
+    frees_version: bool,
 }
 
 /// All keys with their retained versions, and the order of the changes.
@@ -56,7 +56,7 @@ pub struct Index {
     /// The part of `bytes` that overwritten versions and deletions take.
     history_bytes: u64,
     /// Whether overwritten versions are kept as diffs against the next version.
-    pub(crate) packs_history: bool,
+    pub(crate) stores_diffs: bool,
 }
 
 impl Default for Index {
@@ -77,7 +77,7 @@ impl Index {
             live_keys: 0,
             bytes: 0,
             history_bytes: 0,
-            packs_history: false,
+            stores_diffs: false,
         };
         for KeyValue { key, value, created, modified } in entries {
             index.live_keys += 1;
@@ -152,7 +152,7 @@ impl Index {
     /// The errors of [`Self::check`]; the index is then unchanged.
     pub fn apply(&mut self, change: &Change) -> Result<(Committed, Event), Error> {
         let previous = self.check(change)?;
-        Ok(self.record(
+        Ok(self.append_version(
             self.revision.next(),
             change.key().clone(),
             change.value().cloned(),
@@ -168,10 +168,10 @@ impl Index {
         value: Option<Bytes>,
     ) -> Event {
         let previous = self.latest(&key);
-        self.record(revision, key, value, previous).1
+        self.append_version(revision, key, value, previous).1
     }
 
-    fn record(
+    fn append_version(
         &mut self,
         revision: Revision,
         key: Key,
@@ -194,14 +194,14 @@ impl Index {
         // Reuse the stored key, so that all versions here and in the caches share one allocation.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
-        if self.packs_history
+        if self.stores_diffs
             && let Some(next) = &version.value
             && let Some(KeyVersion { value: Some(last), .. }) = versions.back()
         {
             last.replace_with_diff(next);
         }
         versions.push_back(version);
-        self.log.push_back(LoggedChange { revision, key: key.clone(), frees: outdated > 0 });
+        self.log.push_back(LoggedChange { revision, key: key.clone(), frees_version: outdated > 0 });
 
         let kind = if value.is_some() { EventKind::Put } else { EventKind::Delete };
         let last_value = value.or_else(|| previous.as_ref().map(|previous| previous.value.clone()));
@@ -218,7 +218,7 @@ impl Index {
     /// [`Error::Compacted`], [`Error::FutureRevision`].
     pub fn get(&self, key: &Key, at: At) -> Result<Snapshot<Option<KeyValue>>, Error> {
         let revision = self.resolve(at)?;
-        let value = self.keys.get(key).and_then(|versions| live_at(key, versions, revision));
+        let value = self.keys.get(key).and_then(|versions| entry_at_revision(key, versions, revision));
         Ok(Snapshot { revision, value })
     }
 
@@ -258,7 +258,7 @@ impl Index {
             if visited == keys_max {
                 return Ok(Some(Page { from: Some(key.as_str().to_owned()), limit: page.limit }));
             }
-            read.value.extend(live_at(key, versions, revision));
+            read.value.extend(entry_at_revision(key, versions, revision));
         }
         Ok(None)
     }
@@ -357,9 +357,9 @@ impl Index {
     /// Compacts the oldest change: drops the version that it replaced and, for a deletion, the
     /// tombstone too.
     fn compact_oldest_change(&mut self) {
-        let Some(LoggedChange { revision, key, frees }) = self.log.pop_front() else { return };
+        let Some(LoggedChange { revision, key, frees_version }) = self.log.pop_front() else { return };
         self.compacted = revision;
-        if !frees {
+        if !frees_version {
             return;
         }
         let Some(versions) = self.keys.get_mut(&key) else { return };
@@ -379,7 +379,7 @@ impl Index {
     }
 
     fn latest(&self, key: &Key) -> Option<KeyValue> {
-        self.keys.get(key).and_then(|versions| live_at(key, versions, self.revision))
+        self.keys.get(key).and_then(|versions| entry_at_revision(key, versions, self.revision))
     }
 
     pub(crate) fn resolve(&self, at: At) -> Result<Revision, Error> {
@@ -414,7 +414,7 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
     key.as_str().len() as u64 + value.map_or(0, |value| value.len() as u64) + OVERHEAD_BYTES
 }
 
-fn live_at(key: &Key, versions: &VecDeque<KeyVersion>, revision: Revision) -> Option<KeyValue> {
+fn entry_at_revision(key: &Key, versions: &VecDeque<KeyVersion>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
     versions[at].to_key_value(key)
 }

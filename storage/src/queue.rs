@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 
 /// Smaller events do not count towards the byte limit, because the channel's capacity bounds them
 /// well enough.
-const WEIGHED_BYTES_MIN: usize = 8 << 10;
+const LARGE_EVENT_BYTES_MIN: usize = 8 << 10;
 
 #[derive(Debug)]
 pub(crate) struct EventSender<T> {
@@ -29,8 +29,8 @@ impl<T> EventSender<T> {
     /// Sends an event, unless the channel is full or closed. An empty channel accepts an event of
     /// any size.
     pub(crate) fn try_send(&mut self, event: T, bytes: usize) -> bool {
-        if bytes >= WEIGHED_BYTES_MIN {
-            self.discount_received_events();
+        if bytes >= LARGE_EVENT_BYTES_MIN {
+            self.forget_received_events();
             if self.large_bytes >= self.bytes_max {
                 return false;
             }
@@ -52,7 +52,7 @@ impl<T> EventSender<T> {
     /// Returns how full the channel is, from 0 to 1, relative to its event limit or its byte limit,
     /// whichever is closer.
     pub(crate) fn fullness(&mut self) -> f64 {
-        self.discount_received_events();
+        self.forget_received_events();
         self.fraction_of_capacity(self.unread(), self.large_bytes)
     }
 
@@ -63,7 +63,7 @@ impl<T> EventSender<T> {
         by_events.max(bytes as f64 / self.bytes_max as f64).min(1.0)
     }
 
-    fn discount_received_events(&mut self) {
+    fn forget_received_events(&mut self) {
         let received = self.sent - self.unread();
         while let Some((_, bytes)) = self.large.pop_front_if(|(number, _)| *number < received) {
             self.large_bytes -= bytes;

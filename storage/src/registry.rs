@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn every_backend_opens_by_its_name_and_keeps_its_bounds() {
+    async fn every_backend_opens_by_name_and_enforces_its_size_limits() {
         let directory = tempfile::tempdir().unwrap();
         for kind in BackendKind::ALL {
             let name = kind.name();
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_store_at_its_limit_takes_only_changes_that_may_use_the_reserve() {
+    async fn a_full_store_accepts_only_writes_that_may_use_the_reserved_space() {
         let directory = tempfile::tempdir().unwrap();
         for kind in BackendKind::ALL {
             let options = Options { total_bytes_max: 0, ..Options::default() };

@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_watch_skips_nothing_and_ends_as_the_inner_one_does() {
+    async fn a_watch_forwards_every_event_and_the_end_reason_of_the_inner_watch() {
         let store =
             Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
         let mut slow = store.watch("", Revision::FIRST).unwrap();

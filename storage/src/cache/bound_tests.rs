@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 
-use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES};
+use super::shares::{ALL_HISTORY_BYTES_MAX, CHECK_INTERVAL_BYTES};
 use super::watchers::WATCHER_BYTES_MAX;
 use super::*;
 use crate::backend::{At, Backend, Change};
@@ -37,7 +37,7 @@ struct CachedStore {
 }
 
 impl CachedStore {
-    async fn with(resources: usize) -> Self {
+    async fn with_caches(resources: usize) -> Self {
         let store = Arc::new(Memory::new());
         let decoder = RefCountDecoder::default();
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
@@ -66,13 +66,13 @@ impl CachedStore {
         let live: usize = self.caches.iter().map(|cache| cache.size().0).sum();
         // Allow one extra object per cache: the oldest event also holds the version it replaced.
         let past = decoded.saturating_sub(live + self.caches.len()) * MEGABYTE;
-        assert!(past as u64 <= ALL_HISTORY_BYTES_MAX + CHECKED_BYTES, "{past}");
+        assert!(past as u64 <= ALL_HISTORY_BYTES_MAX + CHECK_INTERVAL_BYTES, "{past}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn busy_resources_share_one_history_limit_and_a_quiet_resource_keeps_its_history() {
-    let cached = CachedStore::with(11).await;
+    let cached = CachedStore::with_caches(11).await;
     let quiet = &cached.caches[0];
     let hot = &cached.caches[1];
     let first = cached.put("/0/a").await;
@@ -96,7 +96,7 @@ async fn busy_resources_share_one_history_limit_and_a_quiet_resource_keeps_its_h
 
 #[tokio::test(start_paused = true)]
 async fn list_snapshots_stay_within_the_memory_limit_when_all_objects_are_overwritten() {
-    let cached = CachedStore::with(1).await;
+    let cached = CachedStore::with_caches(1).await;
     for _ in 0..9 {
         for object in 0..100 {
             cached.put(&format!("/0/{object}")).await;
@@ -108,7 +108,7 @@ async fn list_snapshots_stay_within_the_memory_limit_when_all_objects_are_overwr
 
 #[tokio::test(start_paused = true)]
 async fn a_paged_list_stays_readable_after_many_updates_of_one_object() {
-    let cached = CachedStore::with(1).await;
+    let cached = CachedStore::with_caches(1).await;
     let listed = cached.put("/0/a").await;
     assert_eq!(cached.caches[0].peek_list().revision, listed);
     for _ in 0..600 {
@@ -119,7 +119,7 @@ async fn a_paged_list_stays_readable_after_many_updates_of_one_object() {
 
 #[tokio::test]
 async fn a_watcher_that_does_not_read_holds_a_bounded_number_of_bytes() {
-    let cached = CachedStore::with(1).await;
+    let cached = CachedStore::with_caches(1).await;
     let stalled = cached.caches[0].subscribe_with_state();
     for _ in 0..200 {
         cached.put("/0/a").await;

@@ -16,14 +16,14 @@ use tuning::Tunable;
 
 use super::fill::{decode_all, read_all};
 use super::routes::CachesByPrefix;
-use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES, EVENT_OVERHEAD_BYTES, history_size_cap};
+use super::shares::{ALL_HISTORY_BYTES_MAX, CHECK_INTERVAL_BYTES, EVENT_OVERHEAD_BYTES, history_size_cap};
 use super::state::CacheState;
 use super::timeline::RevisionTimeline;
 use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
 
 /// The capacity of the channel through which new caches register with the `Feed` task.
-const JOINS_MAX: Tunable = Tunable::new(16);
+const PENDING_CACHES_MAX: Tunable = Tunable::new(16);
 /// The maximum number of waiting changes that are applied together.
 const GROUP_MAX: Tunable = Tunable::new(32);
 /// The size limit for one batch of changes. After a batch of this size, the `Feed` task yields to
@@ -67,7 +67,7 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // sees it counted, and a counted change has already been sent to all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
-        let batch = state.history.next_batch_to_pack();
+        let batch = state.history.next_batch_to_store_as_diffs();
         drop(state);
         if let Some(batch) = batch {
             self.replace_events_with_diffs(&batch);
@@ -190,7 +190,7 @@ impl CacheSet {
     /// Returns the [`Feed`], whose `run` must be spawned, and a handle for adding caches later.
     #[must_use]
     pub fn feed(self) -> (Feed, Caches) {
-        let (sender, joins) = mpsc::channel(JOINS_MAX.get());
+        let (sender, joins) = mpsc::channel(PENDING_CACHES_MAX.get());
         let caches = Caches {
             backend: Arc::downgrade(&self.backend),
             joins: sender,
@@ -212,7 +212,7 @@ impl CacheSet {
 }
 
 /// Asks the running `Feed` task to start sending changes to a new cache.
-struct JoinRequest {
+struct AddCacheRequest {
     cache: Arc<dyn AnyCache>,
     /// The feed replies here with its current revision. The cache receives every later change.
     joined: oneshot::Sender<Revision>,
@@ -221,7 +221,7 @@ struct JoinRequest {
 /// Adds caches to a running [`Feed`].
 pub struct Caches {
     backend: Weak<dyn Backend>,
-    joins: mpsc::Sender<JoinRequest>,
+    joins: mpsc::Sender<AddCacheRequest>,
     progress: watch::Receiver<Revision>,
     timeline: Arc<Mutex<RevisionTimeline>>,
 }
@@ -254,7 +254,7 @@ impl Caches {
             timeline: Arc::clone(&self.timeline),
         });
         let (joined, revision) = oneshot::channel();
-        let join = JoinRequest { cache: Arc::clone(&cache) as _, joined };
+        let join = AddCacheRequest { cache: Arc::clone(&cache) as _, joined };
         self.joins.send(join).await.map_err(|_| Error::Closed)?;
         cache.fill(revision.await.map_err(|_| Error::Closed)?).await?;
         Ok(cache)
@@ -275,7 +275,7 @@ pub struct Feed {
     timeline: Arc<Mutex<RevisionTimeline>>,
     /// The watch on the backend. It is `None` while the caches must be filled again.
     changes: Option<Watch>,
-    joins: mpsc::Receiver<JoinRequest>,
+    joins: mpsc::Receiver<AddCacheRequest>,
     /// The revision up to which all caches have pruned their history.
     pruned: Revision,
     /// The bytes of changes applied since the total size of all histories was last checked.
@@ -336,7 +336,7 @@ impl Feed {
         self.caches.all().for_each(|cache| cache.close());
     }
 
-    fn join(&mut self, JoinRequest { cache, joined }: JoinRequest) {
+    fn join(&mut self, AddCacheRequest { cache, joined }: AddCacheRequest) {
         self.caches.add(cache.prefix(), &cache);
         // Ignore a failed send: the caller may have stopped waiting.
         let _gone = joined.send(*self.progress.borrow());
@@ -374,7 +374,7 @@ impl Feed {
             caches.have_same_caches(a.current.key.as_str(), b.current.key.as_str())
         });
         for run in runs {
-            caches.of(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
+            caches.caches_for_key(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
             self.publish_progress(run[run.len() - 1].revision());
         }
         // Prune only when the cutoff for old events (`fresh_since`) has advanced. That happens at
@@ -384,11 +384,11 @@ impl Feed {
         }
     }
 
-    /// After every `CHECKED_BYTES` of new changes, shrinks the caches' histories to fit their
-    /// shared memory limit.
+    /// After every `CHECK_INTERVAL_BYTES` of new changes, shrinks the caches' histories to fit
+    /// their shared memory limit.
     fn enforce_history_memory_limit(&mut self, added_bytes: u64) {
         self.unchecked_bytes += added_bytes;
-        if self.unchecked_bytes < CHECKED_BYTES {
+        if self.unchecked_bytes < CHECK_INTERVAL_BYTES {
             return;
         }
         self.unchecked_bytes = 0;

@@ -15,14 +15,14 @@ use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
 
 /// Decoding more bytes than this runs as blocking work, so that it does not delay other tasks.
-pub(super) const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
+pub(super) const INLINE_DECODE_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 pub(super) type SharedEntry<D> = Arc<Entry<<D as Decoder>::Object>>;
 
 pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<SharedEntry<D>> {
     let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
     let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
-    run_blocking(bytes > SHORT_BYTES_MAX.get(), decode)
+    run_blocking(bytes > INLINE_DECODE_BYTES_MAX.get(), decode)
 }
 
 pub(super) async fn read_all(
@@ -59,7 +59,7 @@ impl<D: Decoder> Cache<D> {
                 Some(last) => self.decoder.decode_deleted(stored, &last.object),
                 None => self.decoder.decode(stored),
             };
-            (event.kind, Entry::of(stored, object))
+            (event.kind, Entry::with_object(stored, object))
         };
         events.iter().enumerate().map(decode).collect()
     }
@@ -80,7 +80,7 @@ impl<D: Decoder> Cache<D> {
         };
         delay_in_tests().await;
         let state = CacheState::new(decode_all(&self.decoder, &stored), revision);
-        self.run_unless_refilled(|| *self.state.lock() = state);
+        self.run_unless_reloaded(|| *self.state.lock() = state);
         while let Some(mut events) = self.take_deferred_changes() {
             events.retain(|event| event.revision() > revision);
             run_blocking(true, || {
@@ -88,7 +88,7 @@ impl<D: Decoder> Cache<D> {
                     self.events.fetch_add(1, Ordering::Relaxed);
                     let changes = self.decode_changes(event);
                     let fresh_since = self.fresh_since();
-                    self.run_unless_refilled(|| self.state.lock().apply(changes, fresh_since));
+                    self.run_unless_reloaded(|| self.state.lock().apply(changes, fresh_since));
                 }
             });
         }
@@ -97,7 +97,7 @@ impl<D: Decoder> Cache<D> {
 
     /// Runs one step (`change`) of the initial load. Skips it if the `Feed` task has reloaded the
     /// cache in the meantime, because the cache then has newer contents.
-    fn run_unless_refilled(&self, change: impl FnOnce()) {
+    fn run_unless_reloaded(&self, change: impl FnOnce()) {
         let deferred = self.deferred.lock();
         if deferred.is_some() {
             change();

@@ -49,13 +49,13 @@ pub(super) struct EventHistory<T> {
     /// The changes, oldest first.
     records: VecDeque<HistoryEntry<T>>,
     bytes: u64,
-    /// The revision of the last change that [`Self::next_batch_to_pack`] has returned.
-    offered: Revision,
+    /// The revision of the last change that [`Self::next_batch_to_store_as_diffs`] has returned.
+    batched_up_to: Revision,
 }
 
 impl<T> Default for EventHistory<T> {
     fn default() -> Self {
-        Self { records: VecDeque::new(), bytes: 0, offered: Revision::default() }
+        Self { records: VecDeque::new(), bytes: 0, batched_up_to: Revision::default() }
     }
 }
 
@@ -77,11 +77,11 @@ impl<T> EventHistory<T> {
         self.records.push_back(HistoryEntry { revision, bytes, form: EventForm::Decoded(event) });
     }
 
-    pub(super) fn first(&self) -> Option<Revision> {
+    pub(super) fn oldest_revision(&self) -> Option<Revision> {
         self.records.front().map(|record| record.revision)
     }
 
-    pub(super) fn pop_first(&mut self) -> Option<Revision> {
+    pub(super) fn pop_oldest(&mut self) -> Option<Revision> {
         let record = self.records.pop_front()?;
         self.bytes -= record.bytes;
         Some(record.revision)
@@ -113,14 +113,14 @@ impl<T> EventHistory<T> {
 
     /// Returns the next batch of changes that are old enough to drop their decoded form. Each
     /// change is returned only once.
-    pub(super) fn next_batch_to_pack(&mut self) -> Option<Vec<Arc<Event<T>>>> {
-        let waiting = self.after(self.offered);
+    pub(super) fn next_batch_to_store_as_diffs(&mut self) -> Option<Vec<Arc<Event<T>>>> {
+        let waiting = self.after(self.batched_up_to);
         if waiting.len() < DECODED_MIN.get() + BATCH.get() {
             return None;
         }
         let batch: Vec<_> =
             waiting.take(BATCH.get()).filter_map(HistoryEntry::decoded).cloned().collect();
-        self.offered = batch.last()?.revision();
+        self.batched_up_to = batch.last()?.revision();
         Some(batch)
     }
 

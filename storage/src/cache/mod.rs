@@ -69,10 +69,10 @@ pub struct Entry<T> {
 
 impl<T> Entry<T> {
     fn decoded(decoder: &impl Decoder<Object = T>, stored: &KeyValue) -> Arc<Self> {
-        Self::of(stored, decoder.decode(stored))
+        Self::with_object(stored, decoder.decode(stored))
     }
 
-    fn of(stored: &KeyValue, object: T) -> Arc<Self> {
+    fn with_object(stored: &KeyValue, object: T) -> Arc<Self> {
         Arc::new(Self {
             key: stored.key.clone(),
             modified: stored.modified,

@@ -10,12 +10,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Deletions are not delayed while at most this fraction of the watcher's buffer is in use.
-const UNPACED: f64 = 0.25;
+const THROTTLE_THRESHOLD: f64 = 0.25;
 /// Sets the strongest throttling: one full watch buffer of delete events per this duration.
 const SLOWEST_FILL: Duration = Duration::from_secs(30);
 /// The maximum total delay that one watcher can cause. The total is reset when the watcher has
 /// emptied its buffer.
-const PAUSES_MAX: Duration = Duration::from_secs(30);
+const TOTAL_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// Schedules deletions at a rate that one watcher can keep up with. All deleting requests share the
 /// schedule, so concurrency does not raise the rate.
@@ -38,10 +38,10 @@ impl DeletionPacer {
         if fullness == 0.0 {
             *self = Self::default();
         }
-        if fullness <= UNPACED || self.paused >= PAUSES_MAX {
+        if fullness <= THROTTLE_THRESHOLD || self.paused >= TOTAL_DELAY_MAX {
             return None;
         }
-        let urgency = (fullness - UNPACED) / (1.0 - UNPACED);
+        let urgency = (fullness - THROTTLE_THRESHOLD) / (1.0 - THROTTLE_THRESHOLD);
         let pause = SLOWEST_FILL.mul_f64(share * urgency * urgency);
         self.paused += pause;
         self.last_slot = Some(self.last_slot.map_or(now, |last| last.max(now)) + pause);

@@ -2,7 +2,7 @@
 
 use tasks::run_blocking;
 
-use super::fill::{SHORT_BYTES_MAX, SharedEntry, read_page};
+use super::fill::{INLINE_DECODE_BYTES_MAX, SharedEntry, read_page};
 use super::{Cache, Decoder, Entry, List, ReadError};
 use crate::backend::{Error, KeyValue, Page, Revision};
 
@@ -36,7 +36,7 @@ impl<D: Decoder> StoredList<'_, D> {
             _ => Entry::decoded(&self.cache.decoder, stored),
         };
         let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
-        Ok(run_blocking(bytes > SHORT_BYTES_MAX.get(), || stored.iter().map(entry).collect()))
+        Ok(run_blocking(bytes > INLINE_DECODE_BYTES_MAX.get(), || stored.iter().map(entry).collect()))
     }
 
     /// Counts the objects below `prefix`, beginning at the key `from`.

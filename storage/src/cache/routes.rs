@@ -28,7 +28,7 @@ impl<C: ?Sized> CachesByPrefix<C> {
     }
 
     /// Returns every cache whose prefix matches `key`.
-    pub(super) fn of(&self, key: &str) -> impl Iterator<Item = Arc<C>> {
+    pub(super) fn caches_for_key(&self, key: &str) -> impl Iterator<Item = Arc<C>> {
         let prefixes =
             std::iter::successors(self.longest_matching_prefix(key.as_bytes()), |(prefix, _)| {
                 self.longest_matching_prefix(prefix.split_last()?.1)
@@ -64,14 +64,14 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn a_key_has_exactly_the_caches_whose_prefix_it_begins_with(
+        fn lookup_returns_exactly_the_caches_whose_prefix_matches_the_key(
             prefixes in proptest::collection::vec("[ab/]{0,4}", 0..12),
             key in "[ab/]{0,6}",
         ) {
             let caches: Vec<_> = prefixes.into_iter().map(Arc::new).collect();
             let mut routes = CachesByPrefix::default();
             caches.iter().for_each(|cache| routes.add(cache, cache));
-            let mut found: Vec<_> = routes.of(&key).collect();
+            let mut found: Vec<_> = routes.caches_for_key(&key).collect();
             let mut expected = caches.clone();
             expected.retain(|prefix| key.starts_with(prefix.as_str()));
             found.sort();

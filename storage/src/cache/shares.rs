@@ -9,7 +9,7 @@
 pub(super) const ALL_HISTORY_BYTES_MAX: u64 = 192 << 20;
 
 /// The total size of the histories is checked after this many bytes of changes.
-pub(super) const CHECKED_BYTES: u64 = 4 << 20;
+pub(super) const CHECK_INTERVAL_BYTES: u64 = 4 << 20;
 
 /// The estimated memory of one change in a history, besides its object's stored bytes.
 pub(super) const EVENT_OVERHEAD_BYTES: u64 = 1 << 10;

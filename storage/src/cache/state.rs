@@ -173,7 +173,7 @@ impl<T> CacheState<T> {
     }
 
     fn drop_expired(&mut self, fresh_since: Revision) {
-        while let Some(first) = self.history.first() {
+        while let Some(first) = self.history.oldest_revision() {
             let old = first <= fresh_since;
             let kept = if old { HISTORY_EVENTS_KEPT } else { HISTORY_EVENTS_MAX };
             let fits = self.history.bytes() <= HISTORY_BYTES_MAX || self.history.len() == 1;
@@ -186,7 +186,7 @@ impl<T> CacheState<T> {
     }
 
     fn drop_oldest_event(&mut self) {
-        self.oldest = self.history.pop_first().unwrap_or(self.oldest);
+        self.oldest = self.history.pop_oldest().unwrap_or(self.oldest);
     }
 
     /// About how much memory the history and the snapshots hold.

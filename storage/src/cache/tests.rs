@@ -72,7 +72,7 @@ async fn a_future_revision_is_awaited_and_then_rejected() {
 }
 
 #[tokio::test]
-async fn a_watch_from_a_revision_has_exactly_what_came_after_it() {
+async fn a_watch_delivers_exactly_the_events_after_its_start_revision() {
     let (store, cache) = store_with_cache().await;
     let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
     let third = store.commit(update("/x/b", "3", second)).await.unwrap().revision;
@@ -94,7 +94,7 @@ async fn a_watch_from_before_the_history_is_too_old() {
 }
 
 #[tokio::test]
-async fn a_watcher_that_does_not_read_is_ended_and_others_go_on() {
+async fn a_stalled_watcher_is_dropped_without_affecting_other_watchers() {
     let (store, cache) = store_with_cache().await;
     let mut slow = cache.subscribe_with_state();
     let mut revision = Revision(2);
@@ -159,7 +159,7 @@ async fn an_unchanged_list_expires_too_once_its_revision_is_compacted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_compaction_the_past_stays_readable_however_old() {
+async fn old_revisions_stay_readable_until_they_are_compacted() {
     let (store, cache) = store_with_cache().await;
     let second = store.commit(create("/x/b", "2")).await.unwrap().revision;
     store.commit(delete("/x/b", second)).await.unwrap();
@@ -204,7 +204,7 @@ async fn current_and_historical_lists_reuse_decoded_objects() {
 }
 
 #[tokio::test]
-async fn a_page_from_before_the_history_decodes_only_its_own_changed_objects() {
+async fn a_list_page_read_from_the_backend_decodes_only_changed_objects() {
     let store = Arc::new(Memory::new());
     let mut created = Vec::new();
     for number in 0..100 {
@@ -272,7 +272,7 @@ async fn cache_after_watch_overflow(
 }
 
 #[tokio::test]
-async fn a_feed_that_is_too_slow_goes_on_from_the_history_of_the_store() {
+async fn caches_resume_from_store_history_after_the_backend_watch_overflows() {
     let (_store, cache, mut watch) = cache_after_watch_overflow(false).await;
     let list = cache.list(Freshness::Consistent).await.unwrap();
     assert_eq!(listed_values(&list), ["new"]);
@@ -281,7 +281,7 @@ async fn a_feed_that_is_too_slow_goes_on_from_the_history_of_the_store() {
 }
 
 #[tokio::test]
-async fn a_feed_that_lost_changes_refills_and_ends_the_watches() {
+async fn caches_reload_and_end_their_watches_after_missing_changes() {
     let (store, cache, mut watch) = cache_after_watch_overflow(true).await;
     let list = cache.list(Freshness::Consistent).await.unwrap();
     assert_eq!(listed_values(&list), ["new"]);
@@ -358,7 +358,7 @@ async fn end_watches_delivers_buffered_events_first() {
 }
 
 #[tokio::test]
-async fn no_cache_joins_a_feed_that_ended() {
+async fn adding_a_cache_fails_after_the_feed_task_has_stopped() {
     let store = Arc::new(Memory::new());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();

@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revision_is_fresh_for_75_seconds_after_the_next_one_came() {
+    fn a_revision_counts_as_recent_for_75_seconds_after_it_is_superseded() {
         let start = start();
         let mut timeline = RevisionTimeline::new(Revision(1));
         timeline.record_revision(start, Revision(2));

@@ -26,7 +26,7 @@ pub(super) struct WatcherIndex<T> {
     /// filter.
     by_attribute: BTreeMap<Attribute, WatchersByValue<T>>,
     /// Counts down with each added watcher. At zero, closed watchers are removed.
-    until_sweep: usize,
+    adds_until_cleanup: usize,
     pub(super) slow: SlowClients,
 }
 
@@ -66,12 +66,12 @@ struct CacheWatcher<T> {
 
 impl<T> CacheWatcher<T> {
     fn deletion_slot(&mut self, entry: &Entry<T>, now: Instant) -> Option<Instant> {
-        let is_clients_concern = match &self.wanted {
+        let is_watched_by_client = match &self.wanted {
             EventFilter::Internal => false,
             EventFilter::All => true,
             EventFilter::Matching(filter, read) => filter.matches(entry, *read),
         };
-        if !is_clients_concern || self.events.is_closed() {
+        if !is_watched_by_client || self.events.is_closed() {
             return None;
         }
         self.pace.next_deletion_time(
@@ -105,7 +105,7 @@ impl<T> Default for WatcherIndex<T> {
         Self {
             general: Vec::new(),
             by_attribute: BTreeMap::new(),
-            until_sweep: 0,
+            adds_until_cleanup: 0,
             slow: SlowClients::default(),
         }
     }
@@ -114,8 +114,8 @@ impl<T> Default for WatcherIndex<T> {
 impl<T> WatcherIndex<T> {
     pub(super) fn add(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
         // Removing closed watchers visits all n watchers, so do it only once per n additions.
-        self.until_sweep =
-            self.until_sweep.checked_sub(1).unwrap_or_else(|| self.remove_closed_watchers());
+        self.adds_until_cleanup =
+            self.adds_until_cleanup.checked_sub(1).unwrap_or_else(|| self.remove_closed_watchers());
         let peers = match &wanted {
             EventFilter::Matching(Filter { values, .. }, read) if !values.is_empty() => {
                 let (attribute, value) = values[0].clone();
@@ -135,10 +135,10 @@ impl<T> WatcherIndex<T> {
     /// Sends events to the matching watchers, and drops those whose buffer is full.
     pub(super) fn send(&mut self, events: &[Arc<Event<T>>]) {
         send_or_drop_watchers(&mut self.general, events, &mut self.slow);
-        events.iter().for_each(|event| self.send_by_value(event));
+        events.iter().for_each(|event| self.send_to_indexed_watchers(event));
     }
 
-    fn send_by_value(&mut self, event: &Arc<Event<T>>) {
+    fn send_to_indexed_watchers(&mut self, event: &Arc<Event<T>>) {
         for (attribute, WatchersByValue { read, watchers }) in &mut self.by_attribute {
             let after = read(&event.current.object, attribute);
             let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
@@ -198,9 +198,9 @@ fn send_or_drop_watchers<T>(
         let has_lagged =
             wanted.peek().is_some() && watcher.events.unread() > WATCHER_EVENTS_MAX / 4;
         let is_kept = wanted.all(|event| watcher.events.try_send(Arc::clone(event), event.bytes()));
-        let is_clients = !matches!(watcher.wanted, EventFilter::Internal);
-        slow.dropped += u64::from(!is_kept && is_clients && !watcher.events.is_closed());
-        if is_clients && has_lagged {
+        let is_client_watch = !matches!(watcher.wanted, EventFilter::Internal);
+        slow.dropped += u64::from(!is_kept && is_client_watch && !watcher.events.is_closed());
+        if is_client_watch && has_lagged {
             slow.warnings = SlowClients::WARNINGS;
         }
         is_kept

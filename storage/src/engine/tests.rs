@@ -71,7 +71,7 @@ fn an_open_watch_survives_trimming_but_its_backlog_is_bounded_on_etcd() {
 }
 
 #[tokio::test]
-async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
+async fn ranges_watches_and_compactions_are_complete_when_split_into_batches() {
     let engine = engine();
     let value = Bytes::from_static(b"1");
     let count = 4 * STEP.get() + 1;

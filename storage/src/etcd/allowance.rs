@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn waits_share_one_budget_and_run_and_deduct_time_never_times_out() {
+    async fn waits_share_one_timeout_budget_and_deduct_only_waits_may_exceed_it() {
         let mut allowance = TimeoutBudget(SECOND);
         for _ in 0..9 {
             assert_eq!(allowance.run_within_budget(sleep(SECOND / 10)).await, Some(()));

@@ -32,13 +32,13 @@ use crate::backend::Error;
 
 /// The shortest idle timeout, after which the next etcd member is tried. It is about as long as a
 /// leader election.
-pub(super) const SILENCE_MIN: Duration = Duration::from_secs(2);
+pub(super) const IDLE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 /// The longest idle timeout. It applies on a slow network, and while etcd reads a page of keys.
-pub(super) const SILENCE_MAX: Duration = Duration::from_secs(60);
+pub(super) const IDLE_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// The idle timeout for writes. It exceeds the 7 seconds after which etcd itself gives up a write.
-const WRITE_SILENCE: Duration = Duration::from_secs(10);
+const WRITE_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a failed call or connection attempt is retried on other etcd members.
-pub(super) const RETRIES: Duration = Duration::from_secs(4);
+pub(super) const RETRY_TIMEOUT: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
@@ -46,7 +46,7 @@ pub(super) struct EtcdClient {
     members: Vec<EtcdMember>,
     tls: Arc<rustls::ClientConfig>,
     /// A round-robin counter for choosing the next member.
-    turn: AtomicUsize,
+    next_member: AtomicUsize,
     /// How many attempts in a row have timed out.
     timeouts: AtomicUsize,
 }
@@ -63,7 +63,7 @@ impl EtcdClient {
             tls: Arc::new(tls),
             // Start from the process ID, so that replicas with the same member list spread across
             // the members.
-            turn: AtomicUsize::new(std::process::id() as usize),
+            next_member: AtomicUsize::new(std::process::id() as usize),
             timeouts: AtomicUsize::new(0),
         })
     }
@@ -71,18 +71,18 @@ impl EtcdClient {
     /// Connects to the next member that serves a linearizable read of `key`. This skips learners
     /// (non-voting members) and members without a leader.
     pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<EtcdConnection>, CallError> {
-        let end = Instant::now() + RETRIES;
+        let end = Instant::now() + RETRY_TIMEOUT;
         let count = self.members.len();
         let mut tried = 0;
         loop {
-            let member = &self.members[self.turn.fetch_add(1, Ordering::Relaxed) % count];
+            let member = &self.members[self.next_member.fetch_add(1, Ordering::Relaxed) % count];
             // If every member has timed out, the network is probably slow. Double the timeout after
             // each full pass over the members.
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
             let connected = async {
-                let patience = SILENCE_MIN * (1 << rounds.min(3));
-                let connection = EtcdConnection::open(member, &self.tls, patience).await?;
-                connection.read(RangeRequest::of(key.to_vec())).await?;
+                let idle_timeout = IDLE_TIMEOUT_MIN * (1 << rounds.min(3));
+                let connection = EtcdConnection::open(member, &self.tls, idle_timeout).await?;
+                connection.read(RangeRequest::for_key(key.to_vec())).await?;
                 Ok::<_, CallError>(Arc::new(connection))
             };
             let connected = connected.await;
@@ -107,9 +107,9 @@ pub(super) struct EtcdConnection {
     member: EtcdMember,
     transport: GrpcTransport,
     /// When bytes last arrived.
-    heard: Arc<Mutex<Instant>>,
+    last_received: Arc<Mutex<Instant>>,
     /// The idle timeout for small reads: twice the duration of the previous read, within limits.
-    patience: Mutex<Duration>,
+    idle_timeout: Mutex<Duration>,
     /// The failure that made the connection unusable, if any.
     abandoned: watch::Sender<Option<CallError>>,
 }
@@ -118,23 +118,23 @@ impl EtcdConnection {
     async fn open(
         member: &EtcdMember,
         tls: &Arc<rustls::ClientConfig>,
-        patience: Duration,
+        idle_timeout: Duration,
     ) -> Result<Self, CallError> {
-        let heard = Arc::new(Mutex::new(Instant::now()));
+        let last_received = Arc::new(Mutex::new(Instant::now()));
         let opened =
-            async { GrpcTransport::open(member.dial(tls, Arc::clone(&heard)).await?).await };
-        let transport = match TimeoutBudget(patience).run_within_budget(Box::pin(opened)).await {
+            async { GrpcTransport::open(member.dial(tls, Arc::clone(&last_received)).await?).await };
+        let transport = match TimeoutBudget(idle_timeout).run_within_budget(Box::pin(opened)).await {
             Some(Ok(opened)) => opened,
             Some(Err(error)) => {
                 return Err(CallError::new(member, Status::unavailable(error.to_string())));
             }
-            None => return Err(CallError::new(member, no_response(patience))),
+            None => return Err(CallError::new(member, timeout_status(idle_timeout))),
         };
         Ok(Self {
             member: member.clone(),
             transport,
-            heard,
-            patience: Mutex::new(patience),
+            last_received,
+            idle_timeout: Mutex::new(idle_timeout),
             abandoned: watch::Sender::new(None),
         })
     }
@@ -147,24 +147,24 @@ impl EtcdConnection {
     /// Reads a few small keys.
     pub(super) async fn read(&self, request: RangeRequest) -> Result<RangeResponse, CallError> {
         let begin = Instant::now();
-        let patience = *self.patience.lock();
-        let response = self.call(wire::RANGE, request, patience, usize::MAX).await?;
-        *self.patience.lock() = (begin.elapsed() * 2).clamp(SILENCE_MIN, SILENCE_MAX);
+        let idle_timeout = *self.idle_timeout.lock();
+        let response = self.call(wire::RANGE, request, idle_timeout, usize::MAX).await?;
+        *self.idle_timeout.lock() = (begin.elapsed() * 2).clamp(IDLE_TIMEOUT_MIN, IDLE_TIMEOUT_MAX);
         Ok(response)
     }
 
     /// Reads a page of keys. Fails without decoding the response if it exceeds `bytes_max`.
-    pub(super) async fn page(
+    pub(super) async fn read_page(
         &self,
         request: RangeRequest,
         bytes_max: usize,
     ) -> Result<RangeResponse, CallError> {
-        self.call(wire::RANGE, request, SILENCE_MAX, bytes_max).await
+        self.call(wire::RANGE, request, IDLE_TIMEOUT_MAX, bytes_max).await
     }
 
     pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, WriteError> {
-        let patience = WRITE_SILENCE.max(*self.patience.lock());
-        self.call(wire::TXN, request, patience, usize::MAX)
+        let idle_timeout = WRITE_IDLE_TIMEOUT.max(*self.idle_timeout.lock());
+        self.call(wire::TXN, request, idle_timeout, usize::MAX)
             .await
             .map_err(CallError::into_write_error)
     }
@@ -172,25 +172,25 @@ impl EtcdConnection {
     /// Deletes a key. Returns the revision of the deletion, or `None` if the key did not exist.
     pub(super) async fn delete(&self, key: Vec<u8>) -> Result<Option<u64>, Error> {
         let deleted =
-            self.call(wire::DELETE_RANGE, DeleteRangeRequest { key }, WRITE_SILENCE, usize::MAX);
+            self.call(wire::DELETE_RANGE, DeleteRangeRequest { key }, WRITE_IDLE_TIMEOUT, usize::MAX);
         let DeleteRangeResponse { header, deleted } =
             deleted.await.map_err(CallError::into_write_error)?;
         Ok((deleted > 0).then_some(header.revision))
     }
 
     pub(super) async fn compact(&self, revision: u64) -> Result<(), CallError> {
-        self.call(wire::COMPACT, CompactionRequest { revision }, WRITE_SILENCE, usize::MAX).await
+        self.call(wire::COMPACT, CompactionRequest { revision }, WRITE_IDLE_TIMEOUT, usize::MAX).await
     }
 
     pub(super) async fn status(&self) -> Result<wire::StatusResponse, CallError> {
-        self.call(wire::STATUS, (), SILENCE_MIN, usize::MAX).await
+        self.call(wire::STATUS, (), IDLE_TIMEOUT_MIN, usize::MAX).await
     }
 
     async fn call<Out: Message + Default + 'static>(
         &self,
         method: &'static str,
         message: impl Message + 'static,
-        patience: Duration,
+        idle_timeout: Duration,
         bytes_max: usize,
     ) -> Result<Out, CallError> {
         let mut grpc = self.grpc(bytes_max);
@@ -198,7 +198,7 @@ impl EtcdConnection {
         let response = tokio::select! {
             biased;
             response = grpc.unary(require_leader(message), path, ProstCodec::default()) => response,
-            status = self.wait_for_idle_timeout(patience) => Err(status),
+            status = self.wait_for_idle_timeout(idle_timeout) => Err(status),
         };
         response.map(tonic::Response::into_inner).map_err(|status| self.handle_call_failure(status))
     }
@@ -219,17 +219,17 @@ impl EtcdConnection {
             .max_decoding_message_size(bytes_max)
     }
 
-    /// Completes with a timeout status once no data has arrived for `patience`. Like
+    /// Completes with a timeout status once no data has arrived for `idle_timeout`. Like
     /// [`TimeoutBudget`], it counts short sleeps instead of wall-clock time, so that a stall of
     /// this server is not mistaken for an etcd timeout.
-    pub(super) async fn wait_for_idle_timeout(&self, patience: Duration) -> Status {
+    pub(super) async fn wait_for_idle_timeout(&self, idle_timeout: Duration) -> Status {
         let mut silence = Duration::ZERO;
-        while silence < patience {
+        while silence < idle_timeout {
             let begin = Instant::now();
             sleep(STEP).await;
-            silence = if *self.heard.lock() > begin { Duration::ZERO } else { silence + STEP };
+            silence = if *self.last_received.lock() > begin { Duration::ZERO } else { silence + STEP };
         }
-        no_response(patience)
+        timeout_status(idle_timeout)
     }
 
     /// Converts `status` to a `CallError`. If another etcd member might succeed, also marks this
@@ -246,18 +246,18 @@ impl EtcdConnection {
         self.abandoned.borrow().is_some()
     }
 
-    pub(super) fn why_abandoned(&self) -> Option<String> {
+    pub(super) fn abandon_reason(&self) -> Option<String> {
         self.abandoned.borrow().as_ref().map(CallError::cause)
     }
 
-    pub(super) async fn abandoned(&self) -> CallError {
+    pub(super) async fn wait_until_abandoned(&self) -> CallError {
         let mut abandoned = self.abandoned.subscribe();
         let why = abandoned.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
         why.unwrap_or_else(|| CallError::new(&self.member, Status::cancelled("closed")))
     }
 }
 
-fn no_response(patience: Duration) -> Status {
+fn timeout_status(patience: Duration) -> Status {
     Status::deadline_exceeded(format!("no response in {patience:.0?}"))
 }
 

@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_future_revision_is_not_a_compacted_one() {
+    fn a_future_revision_error_is_not_classified_as_compacted() {
         assert!(
             call_error("etcdserver: mvcc: required revision has been compacted").is_compacted()
         );

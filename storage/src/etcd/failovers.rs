@@ -13,7 +13,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct FailoverLog {
     unlogged: Mutex<UnloggedFailovers>,
-    has_news: Notify,
+    has_unlogged: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -31,19 +31,19 @@ impl FailoverLog {
         *last_cause = why;
         *times += 1;
         unlogged.in_use = in_use;
-        self.has_news.notify_one();
+        self.has_unlogged.notify_one();
     }
 
-    pub(super) async fn keep_logging(&self) {
-        self.keep_reporting(|member, why, times, now_using| {
+    pub(super) async fn log_periodically(&self) {
+        self.report_periodically(|member, why, times, now_using| {
             tracing::warn!(member, why, times, now_using, "the server left a member of etcd");
         })
         .await;
     }
 
-    async fn keep_reporting(&self, mut report: impl FnMut(&str, &str, u64, &str)) {
+    async fn report_periodically(&self, mut report: impl FnMut(&str, &str, u64, &str)) {
         loop {
-            self.has_news.notified().await;
+            self.has_unlogged.notified().await;
             let UnloggedFailovers { left, in_use } = std::mem::take(&mut *self.unlogged.lock());
             left.iter().for_each(|(member, (why, times))| report(member, why, *times, &in_use));
             tokio::time::sleep(LOG_INTERVAL).await;
@@ -62,7 +62,7 @@ mod tests {
         let failovers = FailoverLog::default();
         let begin = Instant::now();
         let mut lines = Vec::new();
-        let logging = failovers.keep_reporting(|member, why, times, in_use| {
+        let logging = failovers.report_periodically(|member, why, times, in_use| {
             lines.push(format!("{:?}: {member} {why} {times} {in_use}", begin.elapsed()));
         });
         let flapping = async {

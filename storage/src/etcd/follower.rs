@@ -33,7 +33,7 @@ const UNUSABLE_PAUSE: Duration = Duration::from_secs(1);
 /// The amount added to all revisions after etcd is restored from a backup. Other replicas may have
 /// seen higher revisions before the restore than this one, and a large jump saves them from adding
 /// a second offset.
-const RAISED_BY: u64 = 1_000_000_000;
+const RESTORE_REVISION_BUMP: u64 = 1_000_000_000;
 const EMPTIED: &str = "was emptied: restore etcd, import a store or restart a server";
 
 /// Whether etcd's history still matches the in-memory copy. Variants are ordered from best to
@@ -49,19 +49,19 @@ enum HistoryMatch {
 }
 
 /// The task that watches etcd and applies its changes to the in-memory copy.
-pub(super) struct EtcdFollower<'a> {
+pub(super) struct MirrorUpdater<'a> {
     mirror: &'a EtcdMirror,
     /// The worst result of comparing etcd's history with the in-memory copy since the copy was
     /// loaded. Anything but `Same` causes a reload.
     history: HistoryMatch,
     /// The etcd member whose connection failed last, and the error. It is kept to log the failover
     /// after reconnecting.
-    left: Option<(String, String)>,
+    failed_member: Option<(String, String)>,
 }
 
-impl<'a> EtcdFollower<'a> {
+impl<'a> MirrorUpdater<'a> {
     pub(super) fn new(mirror: &'a EtcdMirror) -> Self {
-        Self { mirror, history: HistoryMatch::Same, left: None }
+        Self { mirror, history: HistoryMatch::Same, failed_member: None }
     }
 
     /// Keeps the in-memory copy current forever, reconnecting after each failure. `loaded_on` is
@@ -95,8 +95,8 @@ impl<'a> EtcdFollower<'a> {
         let call = self.mirror.calls.begin("connect", None);
         let etcd = call.end(self.mirror.prefix.connect().await)?;
         let found = self.compare_histories(&etcd).await?;
-        if let Some((left, why)) = self.left.take() {
-            self.mirror.failovers.record_failover(left, why, etcd.member());
+        if let Some((failed_member, why)) = self.failed_member.take() {
+            self.mirror.failovers.record_failover(failed_member, why, etcd.member());
         }
         self.record_history_match(found);
         Ok(etcd)
@@ -119,14 +119,14 @@ impl<'a> EtcdFollower<'a> {
     async fn compare_histories(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
         let prefix = &self.mirror.prefix;
         let known = self.position();
-        let now = prefix.head(etcd, 0).await?;
+        let now = prefix.read_head(etcd, 0).await?;
         if now.header.cluster_id != known.cluster_id
             || now.header.revision < known.revision
             || !now.head.equals_or_may_follow(known.head)
         {
             return Ok(HistoryMatch::Other);
         }
-        match prefix.head(etcd, known.revision).await {
+        match prefix.read_head(etcd, known.revision).await {
             Ok(then) if then.head != known.head => Ok(HistoryMatch::Other),
             // The last known change may be a deletion made while etcd was full. Such a deletion
             // does not update `head`, so comparing `head` cannot confirm it.
@@ -146,7 +146,7 @@ impl<'a> EtcdFollower<'a> {
     /// fails.
     async fn serve(&mut self, etcd: Arc<EtcdConnection>) -> Error {
         let ended = self.serve_until_failure(&etcd).await;
-        self.left = etcd.why_abandoned().map(|why| (etcd.member(), why));
+        self.failed_member = etcd.abandon_reason().map(|why| (etcd.member(), why));
         ended
     }
 
@@ -158,11 +158,11 @@ impl<'a> EtcdFollower<'a> {
                 return error;
             }
             let link =
-                VerifiedConnection { etcd: Arc::clone(etcd), numbering: self.position().numbering };
+                VerifiedConnection { etcd: Arc::clone(etcd), mapping: self.position().mapping };
             drop(self.mirror.link.send_replace(Ok(link)));
             let found = tokio::select! {
                 found = self.watch_until_diverged(etcd) => found,
-                failed = etcd.abandoned() => Err(failed),
+                failed = etcd.wait_until_abandoned() => Err(failed),
             };
             match found {
                 Ok(found) => self.record_history_match(found),
@@ -221,16 +221,16 @@ impl<'a> EtcdFollower<'a> {
         let layout = &self.mirror.prefix.layout;
         let mut position = self.position();
         let find = |key: Vec<u8>| events.iter().find(|event| event.kv.key == key);
-        let head = find(layout.head());
-        if find(layout.format()).is_some() || head.is_some_and(|head| head.is_delete) {
+        let head = find(layout.head_key());
+        if find(layout.format_key()).is_some() || head.is_some_and(|head| head.is_delete) {
             return HistoryMatch::Other;
         }
         let head = head.map(|event| HeadState::from(&event.kv));
-        position.is_whole =
-            find(layout.head_whole_key()).map_or(position.is_whole, |event| !event.is_delete);
+        position.is_head_current =
+            find(layout.head_whole_key()).map_or(position.is_head_current, |event| !event.is_delete);
         position.revision = events[0].kv.mod_revision;
         let mut data =
-            events.iter_mut().filter_map(|event| Some((layout.stored_key(&event.kv.key)?, event)));
+            events.iter_mut().filter_map(|event| Some((layout.parse_data_key(&event.kv.key)?, event)));
         // Every write also updates the etcd key `head`. If that key's version has grown by more
         // than one, a write was missed.
         let is_next = |event: &Event| {
@@ -244,7 +244,7 @@ impl<'a> EtcdFollower<'a> {
                 position.changed = position.revision;
                 let value = (!event.is_delete).then(|| std::mem::take(&mut event.kv.value).into());
                 self.mirror.engine.apply_at_revision(
-                    position.numbering.to_store(position.revision),
+                    position.mapping.to_store(position.revision),
                     key,
                     value,
                 );
@@ -266,16 +266,16 @@ impl<'a> EtcdFollower<'a> {
         let (position, new_index) = loop {
             let read = prefix.read_revision_mapping(etcd, EMPTIED).await;
             if !matches!(&read, Err(Error::ReadOnly(_)))
-                && !read.as_ref().is_ok_and(|(numbering, _)| *numbering == known.numbering)
+                && !read.as_ref().is_ok_and(|(mapping, _)| *mapping == known.mapping)
             {
                 self.record_history_match(HistoryMatch::Other);
             }
-            let (numbering, header) = read?;
-            let is_raised = numbering.starts_above(reached);
+            let (mapping, header) = read?;
+            let is_raised = mapping.starts_above(reached);
             if self.history == HistoryMatch::Other && !is_raised {
-                let base = Revision(reached.max(numbering.to_store(header.revision)).0 + RAISED_BY);
+                let base = Revision(reached.max(mapping.to_store(header.revision)).0 + RESTORE_REVISION_BUMP);
                 tracing::warn!(%base, "etcd was restored: all resourceVersions are raised");
-                prefix.format(etcd, numbering.formatted, format_value(base, false)).await?;
+                prefix.write_format_if_unchanged(etcd, mapping.format_revision, format_value(base, false)).await?;
                 continue;
             }
             delay_in_tests().await;
@@ -283,7 +283,7 @@ impl<'a> EtcdFollower<'a> {
             let loaded = call.end(prefix.load(etcd).await)?;
             let (position, contents) =
                 loaded.ok_or_else(|| prefix.layout.unusable_prefix_error(EMPTIED))?;
-            if position.numbering != numbering {
+            if position.mapping != mapping {
                 continue;
             }
             let continues = position.head.equals_or_may_follow(known.head)
@@ -296,7 +296,7 @@ impl<'a> EtcdFollower<'a> {
             }
             // Fall back to etcd's own revision, because deleting keys directly in etcd does not
             // advance `contents.revision`.
-            let revisions = [contents.revision, numbering.to_store(position.revision)];
+            let revisions = [contents.revision, mapping.to_store(position.revision)];
             match revisions.into_iter().find(|revision| *revision > reached) {
                 Some(revision) if is_raised || continues => {
                     let index = run_blocking(true, || Index::restore(revision, contents.entries));

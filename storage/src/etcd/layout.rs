@@ -36,11 +36,11 @@ impl KeyLayout {
         [&self.0, kind, name].concat().into_bytes()
     }
 
-    pub(super) fn format(&self) -> Vec<u8> {
+    pub(super) fn format_key(&self) -> Vec<u8> {
         self.key("format", "")
     }
 
-    pub(super) fn head(&self) -> Vec<u8> {
+    pub(super) fn head_key(&self) -> Vec<u8> {
         self.key("head", "")
     }
 
@@ -51,18 +51,18 @@ impl KeyLayout {
 
     /// Returns the key range that covers the two bookkeeping keys `head` and `head:whole`.
     pub(super) fn head_bounds(&self) -> (Vec<u8>, Vec<u8>) {
-        (self.head(), self.key("head:", "whole\0"))
+        (self.head_key(), self.key("head:", "whole\0"))
     }
 
     pub(super) fn data_bounds(&self) -> (Vec<u8>, Vec<u8>) {
         (self.key("data:", ""), self.key("data;", ""))
     }
 
-    pub(super) fn data(&self, key: &Key) -> Vec<u8> {
+    pub(super) fn data_key(&self, key: &Key) -> Vec<u8> {
         self.key("data:", key.as_str())
     }
 
-    pub(super) fn fence(&self, name: &str) -> Vec<u8> {
+    pub(super) fn fence_key(&self, name: &str) -> Vec<u8> {
         self.key("fence:", name)
     }
 
@@ -72,7 +72,7 @@ impl KeyLayout {
     }
 
     /// The store's key for an etcd key; `None` unless it is a `data:` key.
-    pub(super) fn stored_key(&self, key: &[u8]) -> Option<Key> {
+    pub(super) fn parse_data_key(&self, key: &[u8]) -> Option<Key> {
         let key = std::str::from_utf8(key).ok()?;
         key.strip_prefix(&self.0)?.strip_prefix("data:").map(Key::new)
     }
@@ -99,7 +99,7 @@ impl KeyLayout {
         let base = base.ok_or_else(|| {
             self.unusable_prefix_error("holds a format that this version does not know")
         })?;
-        Ok(RevisionMapping { origin: format.create_revision, base, formatted: format.mod_revision })
+        Ok(RevisionMapping { origin: format.create_revision, base, format_revision: format.mod_revision })
     }
 }
 
@@ -114,7 +114,7 @@ pub(super) struct RevisionMapping {
     origin: u64,
     base: u64,
     /// The `mod_revision` of the etcd key `format`, which stores this mapping.
-    pub(super) formatted: u64,
+    pub(super) format_revision: u64,
 }
 
 impl RevisionMapping {
@@ -134,7 +134,7 @@ impl RevisionMapping {
         ours.0.saturating_add(self.origin).saturating_sub(self.base).max(1)
     }
 
-    pub(super) fn entry(self, key: Key, stored: wire::KeyValue) -> KeyValue {
+    pub(super) fn to_store_entry(self, key: Key, stored: wire::KeyValue) -> KeyValue {
         let created = self.to_store(stored.create_revision);
         let modified = self.to_store(stored.mod_revision);
         KeyValue { key, value: stored.value.into(), created, modified }

@@ -52,12 +52,12 @@ impl EtcdMember {
         }
     }
 
-    /// Opens a socket to the member. The socket stores the current time in `heard` whenever bytes
-    /// arrive.
+    /// Opens a socket to the member. The socket stores the current time in `last_received`
+    /// whenever bytes arrive.
     pub(super) async fn dial(
         &self,
         tls: &Arc<rustls::ClientConfig>,
-        heard: Arc<Mutex<Instant>>,
+        last_received: Arc<Mutex<Instant>>,
     ) -> io::Result<Box<dyn Socket>> {
         let is_tls = matches!(self.0.scheme_str(), Some("https" | "unixs"));
         let (socket, name): (Box<dyn Socket>, _) = if let Some(path) = self.socket_path() {
@@ -71,7 +71,7 @@ impl EtcdMember {
             socket.set_nodelay(true)?;
             (Box::new(socket), host.to_owned())
         };
-        let socket = TimedSocket { socket, heard };
+        let socket = IdleTrackingSocket { socket, last_received };
         if !is_tls {
             return Ok(Box::new(socket));
         }
@@ -90,12 +90,12 @@ impl std::fmt::Display for EtcdMember {
 }
 
 /// A socket that records when data last arrived, for the idle timeout.
-struct TimedSocket {
+struct IdleTrackingSocket {
     socket: Box<dyn Socket>,
-    heard: Arc<Mutex<Instant>>,
+    last_received: Arc<Mutex<Instant>>,
 }
 
-impl AsyncRead for TimedSocket {
+impl AsyncRead for IdleTrackingSocket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -103,13 +103,13 @@ impl AsyncRead for TimedSocket {
     ) -> Poll<io::Result<()>> {
         let read = Pin::new(&mut self.socket).poll_read(context, buffer);
         if read.is_ready() {
-            *self.heard.lock() = Instant::now();
+            *self.last_received.lock() = Instant::now();
         }
         read
     }
 }
 
-impl AsyncWrite for TimedSocket {
+impl AsyncWrite for IdleTrackingSocket {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

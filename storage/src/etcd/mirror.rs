@@ -16,7 +16,7 @@ use tonic::Status;
 
 use super::allowance::TimeoutBudget;
 use super::calls::EtcdCalls;
-use super::client::{EtcdConnection, RETRIES, SILENCE_MAX, SILENCE_MIN};
+use super::client::{EtcdConnection, RETRY_TIMEOUT, IDLE_TIMEOUT_MAX, IDLE_TIMEOUT_MIN};
 use super::failed::CallError;
 use super::failovers::FailoverLog;
 use super::layout::RevisionMapping;
@@ -43,13 +43,13 @@ const OUTAGE_POLL: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone)]
 pub(super) struct VerifiedConnection {
     pub(super) etcd: Arc<EtcdConnection>,
-    pub(super) numbering: RevisionMapping,
+    pub(super) mapping: RevisionMapping,
 }
 
 /// The state that the in-memory copy must reach for a consistent read, in etcd's revisions.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct CatchUpTarget {
-    numbering: RevisionMapping,
+    mapping: RevisionMapping,
     revision: u64,
     /// When etcd is out of space, deletions cannot update the key `head`, so `revision` may not
     /// cover them. In that case this holds etcd's current revision and the number of keys at that
@@ -58,8 +58,8 @@ pub(super) struct CatchUpTarget {
 }
 
 impl CatchUpTarget {
-    pub(super) fn change(numbering: RevisionMapping, revision: u64) -> Self {
-        Self { numbering, revision, deletions: None }
+    pub(super) fn at_revision(mapping: RevisionMapping, revision: u64) -> Self {
+        Self { mapping, revision, deletions: None }
     }
 
     fn is_reached(&self, position: &MirrorPosition) -> bool {
@@ -110,7 +110,7 @@ impl EtcdMirror {
 
     /// Returns the connection to etcd, waiting long enough for a failover to another member.
     pub(super) async fn verified_connection(&self) -> Result<VerifiedConnection, Error> {
-        self.verified_connection_within(&mut TimeoutBudget(RETRIES)).await
+        self.verified_connection_within(&mut TimeoutBudget(RETRY_TIMEOUT)).await
     }
 
     async fn verified_connection_within(
@@ -156,11 +156,11 @@ impl EtcdMirror {
     async fn catch_up_once(&self) -> Result<(), Error> {
         self.check_available()?;
         let asked = Instant::now();
-        let numbering = self.position.borrow().numbering;
+        let mapping = self.position.borrow().mapping;
         let target =
             TimeoutBudget(2 * LAG_MAX).run_within_budget(self.request_catch_up_target()).await;
-        let target = target.ok_or_else(|| self.timeout_cause())??;
-        if target.numbering != numbering {
+        let target = target.ok_or_else(|| self.catch_up_timeout_error())??;
+        if target.mapping != mapping {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
         }
         self.catch_up_to(target, asked).await
@@ -184,7 +184,7 @@ impl EtcdMirror {
     }
 
     async fn wait_until_reached(&self, target: CatchUpTarget) -> Result<(), Error> {
-        let is_same = |position: &MirrorPosition| position.numbering == target.numbering;
+        let is_same = |position: &MirrorPosition| position.mapping == target.mapping;
         let mut position = self.position.subscribe();
         match position.wait_for(|now| !is_same(now) || target.is_reached(now)).await {
             Ok(now) if is_same(&now) => Ok(()),
@@ -207,13 +207,13 @@ impl EtcdMirror {
         loop {
             self.read_wanted.notified().await;
             let number = self.reads_begun.fetch_add(1, Ordering::SeqCst) + 1;
-            let mut retries = TimeoutBudget(RETRIES);
+            let mut retries = TimeoutBudget(RETRY_TIMEOUT);
             let read = async {
                 loop {
                     let link = self.verified_connection_within(&mut retries).await?;
                     let call = self.calls.begin("getCurrentResourceVersion", None);
                     match call
-                        .end(retries.run_and_deduct_time(Box::pin(self.read_target(&link))).await)
+                        .end(retries.run_and_deduct_time(Box::pin(self.read_catch_up_target(&link))).await)
                     {
                         Err(failed) if failed.is_member_specific() && !retries.is_used_up() => {}
                         read => return Ok(read?),
@@ -227,20 +227,20 @@ impl EtcdMirror {
     // Reads from etcd the state that the in-memory copy must reach. Keys must be counted at the
     // revision of the first read, not at etcd's latest. No test covers this, because it would have
     // to delay the second read.
-    async fn read_target(
+    async fn read_catch_up_target(
         &self,
-        VerifiedConnection { etcd, numbering }: &VerifiedConnection,
+        VerifiedConnection { etcd, mapping }: &VerifiedConnection,
     ) -> Result<CatchUpTarget, CallError> {
         let known = *self.position.borrow();
-        let read = self.prefix.head(etcd, 0).await?;
+        let read = self.prefix.read_head(etcd, 0).await?;
         // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
         // connection.
         if !read.head.equals_or_may_follow(known.head) || read.header.cluster_id != known.cluster_id
         {
             return Err(abandon_as_diverged(etcd));
         }
-        let mut target = CatchUpTarget::change(*numbering, read.head.revision);
-        if !read.is_whole && read.header.revision > read.head.revision.max(known.revision) {
+        let mut target = CatchUpTarget::at_revision(*mapping, read.head.revision);
+        if !read.is_head_current && read.header.revision > read.head.revision.max(known.revision) {
             let revision = read.header.revision;
             let data = self.prefix.layout.data_bounds();
             let count = RangeRequest { revision, count_only: true, ..RangeRequest::between(data) };
@@ -258,15 +258,15 @@ impl EtcdMirror {
     /// Monitors etcd's availability, so that requests and `/readyz` can fail without waiting. A
     /// request that has reached etcd serves as a check.
     pub(super) async fn monitor_availability(&self) {
-        let mut patience = SILENCE_MIN;
+        let mut idle_timeout = IDLE_TIMEOUT_MIN;
         loop {
-            self.until_check_is_due().await;
-            let mut check = pin!(self.check(&mut patience));
+            self.sleep_until_health_check().await;
+            let mut check = pin!(self.check_health(&mut idle_timeout));
             // Use a plain timeout instead of a `TimeoutBudget`: stale data must not be served even
             // if this server caused the delay.
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
-                Err(_) => (Err(self.timeout_cause()), true),
+                Err(_) => (Err(self.catch_up_timeout_error()), true),
             };
             match (checked, self.engine.failure()) {
                 (Ok(()), Some(_)) if self.engine.check_not_suspended().is_ok() => {
@@ -284,11 +284,11 @@ impl EtcdMirror {
 
     /// Returns the error to report when catching up with etcd times out. Prefers the connection's
     /// error, if any, because the caller may only have been queued behind another read that failed.
-    fn timeout_cause(&self) -> Error {
+    fn catch_up_timeout_error(&self) -> Error {
         self.link.borrow().as_ref().err().cloned().map_or_else(lag_timeout_error, Error::ReadOnly)
     }
 
-    async fn until_check_is_due(&self) {
+    async fn sleep_until_health_check(&self) {
         let mut due = Instant::now() + CHECK_INTERVAL;
         while due > Instant::now() {
             sleep_until(due).await;
@@ -297,9 +297,9 @@ impl EtcdMirror {
     }
 
     /// Checks etcd's health by waiting, without a deadline, for the in-memory copy to catch up. If
-    /// no data arrives for `patience`, switches to a new connection and doubles that timeout,
+    /// no data arrives for `idle_timeout`, switches to a new connection and doubles that timeout,
     /// because etcd can be slow to collect a large backlog of events.
-    async fn check(&self, patience: &mut Duration) -> Result<(), Error> {
+    async fn check_health(&self, idle_timeout: &mut Duration) -> Result<(), Error> {
         let target = self.request_catch_up_target().await?;
         loop {
             let VerifiedConnection { etcd, .. } = self.verified_connection().await?;
@@ -307,12 +307,12 @@ impl EtcdMirror {
                 biased;
                 // Ignore the error: it means that the copy was reloaded, so it is current too.
                 _ = self.wait_until_reached(target) => {
-                    *patience = SILENCE_MIN;
+                    *idle_timeout = IDLE_TIMEOUT_MIN;
                     return Ok(());
                 }
-                _ = etcd.abandoned() => tokio::task::yield_now().await,
-                status = etcd.wait_for_idle_timeout(*patience) => {
-                    *patience = SILENCE_MAX.min(*patience * 2);
+                _ = etcd.wait_until_abandoned() => tokio::task::yield_now().await,
+                status = etcd.wait_for_idle_timeout(*idle_timeout) => {
+                    *idle_timeout = IDLE_TIMEOUT_MAX.min(*idle_timeout * 2);
                     etcd.handle_call_failure(status);
                 }
             }
@@ -325,7 +325,7 @@ impl EtcdMirror {
         loop {
             let reached = self.engine.revision();
             sleep(TRIM_INTERVAL).await;
-            if let Err(error) = self.trim(reached).await {
+            if let Err(error) = self.compact_to_match_etcd(reached).await {
                 tracing::debug!(%error, "etcd's compacted revision is unknown");
             }
         }
@@ -333,15 +333,15 @@ impl EtcdMirror {
 
     /// Finds the revision up to which etcd is compacted, and compacts the in-memory copy to match,
     /// but no further than `at_most`.
-    pub(super) async fn trim(&self, at_most: Revision) -> Result<(), Error> {
-        let VerifiedConnection { etcd, numbering } = self.verified_connection().await?;
+    pub(super) async fn compact_to_match_etcd(&self, at_most: Revision) -> Result<(), Error> {
+        let VerifiedConnection { etcd, mapping } = self.verified_connection().await?;
         let mut oldest = self.engine.status().compacted;
         let mut newest = at_most;
         // etcd reports only whether a given revision is compacted, so use binary search. Try the
         // oldest revision first, because usually nothing new has been compacted.
         let mut tried = oldest;
         while oldest < newest {
-            match self.prefix.head(&etcd, numbering.to_etcd(tried)).await {
+            match self.prefix.read_head(&etcd, mapping.to_etcd(tried)).await {
                 Ok(_) => newest = tried,
                 Err(failed) if failed.is_compacted() => oldest = tried.next(),
                 Err(failed) => return Err(failed.into()),

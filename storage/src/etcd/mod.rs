@@ -35,7 +35,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use self::calls::EtcdCalls;
 use self::failed::WriteError;
-use self::follower::EtcdFollower;
+use self::follower::MirrorUpdater;
 pub use self::member::socket_member;
 use self::mirror::{EtcdMirror, VerifiedConnection};
 use self::open_error::{ForeignData, OpenError};
@@ -101,19 +101,19 @@ impl Etcd {
         let mirror = Arc::new(EtcdMirror::new(prefix, position, contents));
         let followed = Arc::clone(&mirror);
         let follower = tokio::spawn(async move {
-            let following = EtcdFollower::new(&followed).run(etcd);
+            let following = MirrorUpdater::new(&followed).run(etcd);
             tokio::join!(
                 following,
                 followed.serve_catch_up_reads(),
                 followed.monitor_availability(),
                 followed.trim_history_periodically(),
-                followed.failovers.keep_logging()
+                followed.failovers.log_periodically()
             );
         });
         let mut store = Self { mirror, follower, runtime: Handle::current() };
         if position.revision > position.head.revision && position.keys > 0 {
             let _waiting = store.wait_out_outages();
-            store.skip_foreign_revisions().await?;
+            store.advance_to_etcd_revision().await?;
         }
         Ok(store)
     }
@@ -121,7 +121,7 @@ impl Etcd {
     /// Makes a dummy write, so that the store's revision catches up with etcd's cluster-wide
     /// revision. If etcd was restored from a backup, clients may still hold resourceVersions from
     /// the skipped range, and their watches must fail as too old.
-    async fn skip_foreign_revisions(&self) -> Result<(), Error> {
+    async fn advance_to_etcd_revision(&self) -> Result<(), Error> {
         match crate::compaction::write_compaction_mark(self, self.status().compacted).await {
             Err(error @ Error::ReadOnly(_)) => Err(error),
             // Other errors are harmless: another replica has made the same write, or etcd is full.
@@ -248,9 +248,9 @@ impl Backend for Etcd {
         Box::pin(async move {
             self.mirror.engine.compact(up_to).await?;
             let compacted = async {
-                let VerifiedConnection { etcd, numbering } =
+                let VerifiedConnection { etcd, mapping } =
                     self.mirror.verified_connection().await?;
-                match etcd.compact(numbering.to_etcd(up_to)).await {
+                match etcd.compact(mapping.to_etcd(up_to)).await {
                     Err(failed) if !failed.is_compacted() => Err(Error::from(failed)),
                     _ => Ok(()),
                 }

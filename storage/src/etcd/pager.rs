@@ -11,7 +11,7 @@ use super::wire::{RangeRequest, RangeResponse};
 
 /// The target size of a page. etcd limits pages only by key count, so the count is derived from the
 /// sizes of the values in the previous page.
-const BYTES_WANTED: u64 = 4 << 20;
+const PAGE_BYTES_TARGET: u64 = 4 << 20;
 /// The size limit for a response. A larger page is discarded and requested again with fewer keys.
 pub(super) const BYTES_MAX: usize = 16 << 20;
 const KEYS_FIRST: u64 = 8;
@@ -99,7 +99,7 @@ impl RangePager {
         if let Some(largest) =
             page.kvs.iter().map(|entry| entry.key.len() + entry.value.len()).max()
         {
-            self.limit = (BYTES_WANTED / largest as u64)
+            self.limit = (PAGE_BYTES_TARGET / largest as u64)
                 .clamp(1, (KEYS_MAX.get() as u64).min(self.limit * 2));
         }
         self.from.clone()

@@ -17,16 +17,16 @@ use crate::compressed::{compress, decompress_all};
 use crate::sled::tools::Contents;
 
 /// The number of concurrent writes of an import, so that they share a disk sync in etcd.
-const IMPORTED_TOGETHER: Tunable = Tunable::new(64);
+const IMPORT_CONCURRENCY: Tunable = Tunable::new(64);
 
 /// The point in etcd's history that the in-memory copy has reached. All revisions here are etcd's.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MirrorPosition {
     pub(super) cluster_id: u64,
-    pub(super) numbering: RevisionMapping,
+    pub(super) mapping: RevisionMapping,
     pub(super) head: HeadState,
     /// Whether the etcd key `head:whole` exists, which means that `head` reflects every change.
-    pub(super) is_whole: bool,
+    pub(super) is_head_current: bool,
     /// All changes up to this revision are known.
     pub(super) revision: u64,
     /// An upper bound on the revision of the store's last change. It can exceed `head.revision`,
@@ -41,7 +41,7 @@ pub(super) struct MirrorPosition {
 pub(super) struct HeadRead {
     /// The state of the key `head`, or `HeadState::default()` if the key is missing.
     pub(super) head: HeadState,
-    pub(super) is_whole: bool,
+    pub(super) is_head_current: bool,
     pub(super) header: ResponseHeader,
 }
 
@@ -58,11 +58,11 @@ impl EtcdPrefix {
     }
 
     pub(super) async fn connect(&self) -> Result<Arc<EtcdConnection>, CallError> {
-        self.client.connect(&self.layout.format()).await
+        self.client.connect(&self.layout.format_key()).await
     }
 
     /// Reads the key `head` at `revision`. Revision 0 means the newest.
-    pub(super) async fn head(
+    pub(super) async fn read_head(
         &self,
         etcd: &EtcdConnection,
         revision: u64,
@@ -71,8 +71,8 @@ impl EtcdPrefix {
         let read = etcd.read(request).await?;
         let find = |key: Vec<u8>| read.kvs.iter().find(|found| found.key == key);
         Ok(HeadRead {
-            head: find(self.layout.head()).map(HeadState::from).unwrap_or_default(),
-            is_whole: find(self.layout.head_whole_key()).is_some(),
+            head: find(self.layout.head_key()).map(HeadState::from).unwrap_or_default(),
+            is_head_current: find(self.layout.head_whole_key()).is_some(),
             header: read.header,
         })
     }
@@ -84,7 +84,7 @@ impl EtcdPrefix {
         etcd: &EtcdConnection,
         absent: &str,
     ) -> Result<(RevisionMapping, ResponseHeader), Error> {
-        let read = etcd.read(RangeRequest::of(self.layout.format())).await?;
+        let read = etcd.read(RangeRequest::for_key(self.layout.format_key())).await?;
         let format = read.kvs.first().ok_or_else(|| self.layout.unusable_prefix_error(absent))?;
         Ok((self.layout.read_revision_mapping(format)?, read.header))
     }
@@ -92,11 +92,11 @@ impl EtcdPrefix {
     async fn is_empty(&self, etcd: &EtcdConnection) -> Result<bool, Error> {
         // Look for the key `format` first. That is cheap, whereas the read below makes etcd count
         // all keys.
-        if !etcd.read(RangeRequest::of(self.layout.format())).await?.kvs.is_empty() {
+        if !etcd.read(RangeRequest::for_key(self.layout.format_key())).await?.kvs.is_empty() {
             return Ok(false);
         }
         let all = RangeRequest { count_only: true, ..RangeRequest::between(self.layout.bounds()) };
-        Ok(etcd.page(all, usize::MAX).await?.count == 0)
+        Ok(etcd.read_page(all, usize::MAX).await?.count == 0)
     }
 
     /// Initializes an empty prefix, and returns whether it did. If several servers try at once,
@@ -106,20 +106,20 @@ impl EtcdPrefix {
         etcd: &EtcdConnection,
         format: Bytes,
     ) -> Result<bool, Error> {
-        Ok(self.is_empty(etcd).await? && self.format(etcd, 0, format).await?)
+        Ok(self.is_empty(etcd).await? && self.write_format_if_unchanged(etcd, 0, format).await?)
     }
 
     /// Writes the bookkeeping keys `format`, `head` and `head:whole`, provided that the
     /// `mod_revision` of `format` is `expected` (0 if it must not exist). Returns whether they were
     /// written.
-    pub(super) async fn format(
+    pub(super) async fn write_format_if_unchanged(
         &self,
         etcd: &EtcdConnection,
         expected: u64,
         format: Bytes,
     ) -> Result<bool, Error> {
         let request = TxnRequest {
-            compare: vec![Compare::modified_at(self.layout.format(), expected)],
+            compare: vec![Compare::modified_at(self.layout.format_key(), expected)],
             success: self.initialization_ops(format),
             failure: Vec::new(),
         };
@@ -128,8 +128,8 @@ impl EtcdPrefix {
 
     fn initialization_ops(&self, format: Bytes) -> Vec<RequestOp> {
         vec![
-            RequestOp::put(self.layout.format(), format),
-            RequestOp::put(self.layout.head(), HeadState::new_token()),
+            RequestOp::put(self.layout.format_key(), format),
+            RequestOp::put(self.layout.head_key(), HeadState::new_token()),
             RequestOp::put(self.layout.head_whole_key(), Bytes::new()),
         ]
     }
@@ -142,7 +142,7 @@ impl EtcdPrefix {
         let layout = &self.layout;
         // Check the format first, to avoid loading data written by another program or by a newer
         // version.
-        let read = etcd.read(RangeRequest::of(layout.format())).await?;
+        let read = etcd.read(RangeRequest::for_key(layout.format_key())).await?;
         let Some(format) = read.kvs.first() else { return Ok(None) };
         layout.read_revision_mapping(format)?;
         let header = read.header;
@@ -150,23 +150,23 @@ impl EtcdPrefix {
         let find = |key: Vec<u8>| {
             stored.binary_search_by(|found| found.key.cmp(&key)).ok().map(|at| &stored[at])
         };
-        let Some(format) = find(layout.format()) else { return Ok(None) };
-        let numbering = layout.read_revision_mapping(format)?;
-        let Some(head) = find(layout.head()).map(HeadState::from) else { return Ok(None) };
-        let is_whole = find(layout.head_whole_key()).is_some();
+        let Some(format) = find(layout.format_key()) else { return Ok(None) };
+        let mapping = layout.read_revision_mapping(format)?;
+        let Some(head) = find(layout.head_key()).map(HeadState::from) else { return Ok(None) };
+        let is_head_current = find(layout.head_whole_key()).is_some();
         let entries: Vec<_> = stored
             .into_iter()
-            .filter_map(|found| Some(numbering.entry(layout.stored_key(&found.key)?, found)))
+            .filter_map(|found| Some(mapping.to_store_entry(layout.parse_data_key(&found.key)?, found)))
             .collect();
         // Use the revision of the store's last write (`head`) if it is reliable. The cluster-wide
         // `revision` also counts writes to other prefixes, so other replicas may never reach it.
-        let last = numbering.to_store(if is_whole { head.revision } else { revision });
+        let last = mapping.to_store(if is_head_current { head.revision } else { revision });
         let last = entries.iter().map(|entry| entry.modified).fold(last, Revision::max);
         let cluster_id = header.cluster_id;
-        let changed = numbering.to_etcd(last);
+        let changed = mapping.to_etcd(last);
         let keys = entries.len() as u64;
         let position =
-            MirrorPosition { cluster_id, numbering, head, is_whole, revision, changed, keys };
+            MirrorPosition { cluster_id, mapping, head, is_head_current, revision, changed, keys };
         Ok(Some((position, Contents { revision: last, entries })))
     }
 
@@ -218,19 +218,19 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     }
     // One key per transaction, because a store has one change per revision.
     let put = |KeyValue { key, value, .. }: KeyValue| async move {
-        import_value(etcd, prefix.layout.data(&key), value).await.map_err(|why| {
+        import_value(etcd, prefix.layout.data_key(&key), value).await.map_err(|why| {
             prefix
                 .layout
                 .unusable_prefix_error(&format!("is left incomplete at {}: {why}", key.as_str()))
         })
     };
     let puts = stream::iter(contents.entries.iter().cloned()).map(put);
-    puts.buffer_unordered(IMPORTED_TOGETHER.get()).try_collect::<()>().await?;
+    puts.buffer_unordered(IMPORT_CONCURRENCY.get()).try_collect::<()>().await?;
     let success = prefix.initialization_ops(format_value(contents.revision, false));
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
-    let (numbering, _) =
+    let (mapping, _) =
         prefix.read_revision_mapping(etcd, "was deleted during the import").await?;
-    Ok(numbering.to_store(completed.header.revision))
+    Ok(mapping.to_store(completed.header.revision))
 }
 
 /// Puts a value, in compressed form if etcd rejects it as too large.

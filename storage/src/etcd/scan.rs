@@ -44,7 +44,7 @@ pub(super) async fn scan(
         match outcome {
             Ok(again) => queue.extend(again.map(ScanStep::Read)),
             Err(failed) if failed.is_compacted() => {
-                let newest = connection.read(RangeRequest::of(bounds.0.clone())).await?;
+                let newest = connection.read(RangeRequest::for_key(bounds.0.clone())).await?;
                 scan.revision = newest.header.revision;
                 queue.push_front(work);
                 queue.extend(scan.done.drain(..).map(ScanStep::Refresh));
@@ -70,7 +70,7 @@ impl RangeScan<'_> {
             let is_single = request.limit == 1;
             let bytes_max = if is_single { usize::MAX } else { BYTES_MAX };
             let response =
-                match self.connection.page(self.at_scan_revision(request), bytes_max).await {
+                match self.connection.read_page(self.at_scan_revision(request), bytes_max).await {
                     Err(failed) if failed.is_too_large() && !is_single => {
                         pager.reduce_page_size();
                         continue;
@@ -98,7 +98,7 @@ impl RangeScan<'_> {
         let all = RangeRequest::between(page.bounds.clone());
         let changed =
             self.at_scan_revision(RangeRequest { min_mod_revision: page.revision + 1, ..all });
-        let changed = match self.connection.page(changed, BYTES_MAX).await {
+        let changed = match self.connection.read_page(changed, BYTES_MAX).await {
             Err(failed) if failed.is_too_large() => {
                 return Ok(Some(RangePager::new(page.bounds.clone())));
             }

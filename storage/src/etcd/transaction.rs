@@ -25,7 +25,7 @@ impl ConditionalChange {
         }
     }
 
-    fn expected(&self) -> Option<Revision> {
+    fn expected_revision(&self) -> Option<Revision> {
         match &self.change {
             Change::Create { .. } => None,
             Change::Update { expected, .. } | Change::Delete { expected, .. } => Some(*expected),
@@ -40,23 +40,23 @@ impl ConditionalChange {
         known: &MirrorPosition,
         may_put: bool,
     ) -> TxnRequest {
-        let key = layout.data(self.change.key());
-        let numbering = known.numbering;
+        let key = layout.data_key(self.change.key());
+        let mapping = known.mapping;
         let mut compare = vec![
             Compare::modified_at(
                 key.clone(),
-                self.expected().map_or(0, |revision| numbering.to_etcd(revision)),
+                self.expected_revision().map_or(0, |revision| mapping.to_etcd(revision)),
             ),
-            Compare::modified_at(layout.format(), numbering.formatted),
-            Compare::version_at_least(layout.head(), known.head.version),
+            Compare::modified_at(layout.format_key(), mapping.format_revision),
+            Compare::version_at_least(layout.head_key(), known.head.version),
         ];
-        let fence = self.fence.map(|fence| (layout.fence(fence.name), fence.seen));
-        let guard = self.guard.as_ref().map(|guard| (layout.data(&guard.key), guard.seen));
+        let fence = self.fence.map(|fence| (layout.fence_key(fence.name), fence.seen));
+        let guard = self.guard.as_ref().map(|guard| (layout.data_key(&guard.key), guard.seen));
         for (key, seen) in fence.iter().cloned().chain(guard) {
             // Also require that the key `format` is unchanged since `seen`. It is rewritten after a
             // restore of etcd, so this rejects writes based on data from before the restore.
-            let unmodified = |key| Compare::unmodified_since(key, numbering.to_etcd(seen));
-            compare.extend([key, layout.format()].map(unmodified));
+            let unmodified = |key| Compare::unmodified_since(key, mapping.to_etcd(seen));
+            compare.extend([key, layout.format_key()].map(unmodified));
         }
         let mut success = vec![match self.change.value() {
             Some(value) => RequestOp::put(key.clone(), value.clone()),
@@ -64,14 +64,14 @@ impl ConditionalChange {
         }];
         success.extend(fence.map(|(key, _)| RequestOp::put(key, Bytes::new())));
         if may_put {
-            success.push(RequestOp::put(layout.head(), HeadState::new_token()));
-            if !known.is_whole {
+            success.push(RequestOp::put(layout.head_key(), HeadState::new_token()));
+            if !known.is_head_current {
                 success.push(RequestOp::put(layout.head_whole_key(), Bytes::new()));
             }
         } else {
             success.push(RequestOp::delete(layout.head_whole_key()));
         }
-        let failure = [key, layout.format(), layout.head()].map(RequestOp::get).into();
+        let failure = [key, layout.format_key(), layout.head_key()].map(RequestOp::get).into();
         TxnRequest { compare, success, failure }
     }
 
@@ -87,13 +87,13 @@ impl ConditionalChange {
         let format = reads.next()??;
         let head = reads.next()??;
         let key = self.change.key().clone();
-        let numbering = known.numbering;
-        if format.mod_revision != numbering.formatted || head.version < known.head.version {
+        let mapping = known.mapping;
+        if format.mod_revision != mapping.format_revision || head.version < known.head.version {
             return None;
         }
-        let stored = stored.map(|stored| Box::new(numbering.entry(key.clone(), stored)));
-        let conflict = |key| Error::Conflict(Box::new(numbering.entry(key, Default::default())));
-        Some(match (self.expected(), stored, &self.guard) {
+        let stored = stored.map(|stored| Box::new(mapping.to_store_entry(key.clone(), stored)));
+        let conflict = |key| Error::Conflict(Box::new(mapping.to_store_entry(key, Default::default())));
+        Some(match (self.expected_revision(), stored, &self.guard) {
             (None, Some(stored), _) => Error::KeyExists(stored),
             (Some(_), None, _) => Error::KeyNotFound,
             (Some(expected), Some(stored), _) if stored.modified != expected => {
@@ -109,10 +109,10 @@ impl ConditionalChange {
 
 /// Builds a transaction of size `bytes` that has no effect, because its comparisons contradict each
 /// other. It contains a put, because etcd does not check the size of read-only transactions.
-pub(super) fn padded_no_op(layout: &KeyLayout, bytes: usize) -> TxnRequest {
+pub(super) fn no_op_txn_of_size(layout: &KeyLayout, bytes: usize) -> TxnRequest {
     let padded = |padding: usize| TxnRequest {
-        compare: [0, 1].map(|revision| Compare::modified_at(layout.head(), revision)).into(),
-        success: vec![RequestOp::put(layout.fence("size"), vec![0; padding].into())],
+        compare: [0, 1].map(|revision| Compare::modified_at(layout.head_key(), revision)).into(),
+        success: vec![RequestOp::put(layout.fence_key("size"), vec![0; padding].into())],
         failure: Vec::new(),
     };
     let overhead = padded(bytes).encoded_len() - bytes;

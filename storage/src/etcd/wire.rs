@@ -203,7 +203,7 @@ pub(super) struct Event {
 }
 
 impl RangeRequest {
-    pub(super) fn of(key: Vec<u8>) -> Self {
+    pub(super) fn for_key(key: Vec<u8>) -> Self {
         Self { key, ..Self::default() }
     }
 
@@ -214,7 +214,7 @@ impl RangeRequest {
 
 impl RequestOp {
     pub(super) fn get(key: Vec<u8>) -> Self {
-        Self { range: Some(RangeRequest::of(key)), ..Self::default() }
+        Self { range: Some(RangeRequest::for_key(key)), ..Self::default() }
     }
 
     pub(super) fn put(key: Vec<u8>, value: Bytes) -> Self {

@@ -3,10 +3,10 @@
 use tokio::time::Instant;
 
 use super::allowance::TimeoutBudget;
-use super::client::RETRIES;
+use super::client::RETRY_TIMEOUT;
 use super::failed::{NOT_MADE, WriteError};
 use super::mirror::{CatchUpTarget, EtcdMirror, VerifiedConnection, abandon_as_diverged};
-use super::transaction::{ConditionalChange, padded_no_op};
+use super::transaction::{ConditionalChange, no_op_txn_of_size};
 use super::wire;
 use crate::backend::{At, Change, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::RELOADING;
@@ -61,7 +61,7 @@ impl EtcdMirror {
             let sent = async {
                 self.check_available()?;
                 let link = self.verified_connection().await?;
-                link.etcd.txn(padded_no_op(&self.prefix.layout, bytes)).await
+                link.etcd.txn(no_op_txn_of_size(&self.prefix.layout, bytes)).await
             };
             let outcome = match Box::pin(sent).await {
                 Ok(_) => Ok(true),
@@ -85,12 +85,12 @@ impl EtcdMirror {
     async fn send(&self, write: &ConditionalChange, may_put: bool) -> Result<Revision, WriteError> {
         self.check_available()?;
         let asked = Instant::now();
-        let decided_on = self.position.borrow().numbering;
-        let mut retries = TimeoutBudget(RETRIES);
-        let (VerifiedConnection { etcd, numbering }, known, response) = loop {
+        let decided_on = self.position.borrow().mapping;
+        let mut retries = TimeoutBudget(RETRY_TIMEOUT);
+        let (VerifiedConnection { etcd, mapping }, known, response) = loop {
             let link = retries.run_and_deduct_time(self.verified_connection()).await?;
             let known = *self.position.borrow();
-            if known.numbering != link.numbering || decided_on != link.numbering {
+            if known.mapping != link.mapping || decided_on != link.mapping {
                 return Err(Error::ReadOnly(RELOADING.to_owned()).into());
             }
             let call = self.calls.begin(write.operation(), Some(write.change.key()));
@@ -113,10 +113,10 @@ impl EtcdMirror {
         // Ignore a timeout: the change is committed even if the in-memory copy has not received it
         // yet.
         drop(
-            self.catch_up_to(CatchUpTarget::change(numbering, response.header.revision), asked)
+            self.catch_up_to(CatchUpTarget::at_revision(mapping, response.header.revision), asked)
                 .await,
         );
-        Ok(numbering.to_store(response.header.revision))
+        Ok(mapping.to_store(response.header.revision))
     }
 
     /// Deletes a key from a full etcd with a plain read and delete. Before 3.4.20 and 3.5.7, etcd
@@ -127,18 +127,18 @@ impl EtcdMirror {
         key: &Key,
         expected: Revision,
     ) -> Result<Revision, Error> {
-        let VerifiedConnection { etcd, numbering } = self.verified_connection().await?;
+        let VerifiedConnection { etcd, mapping } = self.verified_connection().await?;
         let layout = &self.prefix.layout;
         let asked = Instant::now();
         etcd.delete(layout.head_whole_key()).await?;
-        let stored = etcd.read(wire::RangeRequest::of(layout.data(key))).await?.kvs.pop();
-        let stored = numbering.entry(key.clone(), stored.ok_or(Error::KeyNotFound)?);
+        let stored = etcd.read(wire::RangeRequest::for_key(layout.data_key(key))).await?.kvs.pop();
+        let stored = mapping.to_store_entry(key.clone(), stored.ok_or(Error::KeyNotFound)?);
         if stored.modified != expected {
             return Err(Error::Conflict(Box::new(stored)));
         }
         let call = self.calls.begin("delete", Some(key));
-        let revision = call.end(etcd.delete(layout.data(key)).await)?.ok_or(Error::KeyNotFound)?;
-        drop(self.catch_up_to(CatchUpTarget::change(numbering, revision), asked).await);
-        Ok(numbering.to_store(revision))
+        let revision = call.end(etcd.delete(layout.data_key(key)).await)?.ok_or(Error::KeyNotFound)?;
+        drop(self.catch_up_to(CatchUpTarget::at_revision(mapping, revision), asked).await);
+        Ok(mapping.to_store(revision))
     }
 }

@@ -96,7 +96,7 @@ fn step() -> impl Strategy<Value = ModelStep> {
 
 proptest! {
     #[test]
-    fn every_revision_that_is_kept_reads_as_in_a_plain_model(steps in proptest::collection::vec(step(), 1..60)) {
+    fn reads_at_every_retained_revision_match_the_reference_model(steps in proptest::collection::vec(step(), 1..60)) {
         let mut index = Index::default();
         // `states[n]` is the expected state at revision `n + 1`.
         let mut model = HistoryModel { states: vec![BTreeMap::new()] };
@@ -185,7 +185,7 @@ fn put_similar(index: &mut Index, key: u8, seed: u8) {
 
 #[test]
 fn most_overwritten_versions_are_stored_as_small_diffs() {
-    let mut index = Index { packs_history: true, ..Index::default() };
+    let mut index = Index { stores_diffs: true, ..Index::default() };
     (100..111).for_each(|seed| put_similar(&mut index, 0, seed));
     let is_small = |version: &KeyVersion| {
         let content = version.value.as_ref().unwrap();
@@ -198,7 +198,7 @@ fn most_overwritten_versions_are_stored_as_small_diffs() {
 
 #[test]
 fn the_limit_on_a_chain_of_diffs_holds_across_compactions() {
-    let mut index = Index { packs_history: true, ..Index::default() };
+    let mut index = Index { stores_diffs: true, ..Index::default() };
     let mut held = Vec::new();
     for seed in 100..111 {
         put_similar(&mut index, 0, seed);
@@ -212,8 +212,8 @@ fn the_limit_on_a_chain_of_diffs_holds_across_compactions() {
 proptest! {
     #[test]
     fn storing_history_as_diffs_does_not_affect_reads_events_or_sizes(steps in proptest::collection::vec(step(), 1..40)) {
-        let [plain, packed] = [false, true].map(|packs_history| {
-            let mut index = Index { packs_history, ..Index::default() };
+        let [plain, packed] = [false, true].map(|stores_diffs| {
+            let mut index = Index { stores_diffs, ..Index::default() };
             for step in &steps {
                 match *step {
                     ModelStep::Put(key, seed) => put_similar(&mut index, key % 2, seed),

@@ -44,7 +44,7 @@ fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
 }
 
 #[test]
-fn the_leftovers_of_another_copy_do_not_replace_the_log() {
+fn stale_files_from_an_overwritten_store_do_not_replace_the_log() {
     let folder = tempdir().unwrap();
     let target = tempdir().unwrap();
     drop(TestStore::filled(target.path()));
@@ -132,7 +132,7 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
 }
 
 #[test]
-fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
+fn a_torn_write_counts_as_corruption_only_if_it_was_acknowledged() {
     // With these sizes sled writes a single message, a batch, and a batch that spans segments.
     for bytes in [100, 100_000, SEGMENT_BYTES] {
         let folder = tempdir().unwrap();

@@ -90,7 +90,7 @@ impl DiskJournal {
         self.log.as_mut().ok_or_else(|| io::Error::other("the log is not open"))
     }
 
-    fn is_rewrite_due(&self, upkeep: MaintenanceCause) -> bool {
+    fn is_rewrite_due(&self, cause: MaintenanceCause) -> bool {
         let Some(log) = &self.log else { return false };
         if self.failed.is_some_and(|(at, pause)| at.elapsed() < pause) {
             return false;
@@ -105,10 +105,10 @@ impl DiskJournal {
             return false;
         }
         let disk = self.directory.space();
-        let is_wanted = upkeep == MaintenanceCause::MakeRoom
+        let is_wanted = cause == MaintenanceCause::MakeRoom
             || log.has_blobs()
-            || usage.is_too_large(upkeep == MaintenanceCause::Compacted)
-            || usage.is_short_of_room(disk);
+            || usage.is_too_large(cause == MaintenanceCause::Compacted)
+            || usage.is_low_on_space(disk);
         // If the last rewrite ran out of disk space, wait for 25% more spare space before retrying.
         // Otherwise it would fail again.
         let bytes_for_a_retry = self.insufficient_bytes + self.insufficient_bytes / 4;
@@ -205,11 +205,11 @@ impl Journal for DiskJournal {
         self.directory.durability
     }
 
-    fn maintain(&mut self, upkeep: MaintenanceCause) -> io::Result<bool> {
-        if upkeep == MaintenanceCause::MakeRoom {
+    fn maintain(&mut self, cause: MaintenanceCause) -> io::Result<bool> {
+        if cause == MaintenanceCause::MakeRoom {
             self.wait_for_old_log_to_close();
         }
-        if self.rewrite.is_none() && !self.is_rewrite_due(upkeep) {
+        if self.rewrite.is_none() && !self.is_rewrite_due(cause) {
             return Ok(false);
         }
         self.try_rewrite_step()?;

@@ -31,7 +31,7 @@ struct ScriptedDisk {
 }
 
 impl ScriptedDisk {
-    fn act(&self, operation: AppendedRevisions) -> io::Result<()> {
+    fn wait_for_outcome(&self, operation: AppendedRevisions) -> io::Result<()> {
         self.operations.lock().push(operation);
         match self.acts.recv() {
             Ok(DiskOutcome::Work) | Err(_) => Ok(()),
@@ -43,7 +43,7 @@ impl ScriptedDisk {
 
 impl Journal for ScriptedDisk {
     fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
-        self.act(records.iter().map(|record| record.revision.0).collect())
+        self.wait_for_outcome(records.iter().map(|record| record.revision.0).collect())
     }
 
     fn room(&self, _room: SpaceClass) -> u64 {
@@ -69,7 +69,7 @@ fn start_on_scripted_disk(options: Options) -> (DiskControl, Sled) {
 }
 
 impl DiskControl {
-    fn act(&self, act: DiskOutcome) {
+    fn push_outcome(&self, act: DiskOutcome) {
         self.acts.send(act).unwrap();
     }
 
@@ -100,7 +100,7 @@ async fn nothing_is_visible_before_it_is_on_disk() {
     disk.wait_for(1).await;
     assert_eq!(read(&store, "/a").await, None);
     assert_eq!(store.status().revision, Revision::FIRST);
-    disk.act(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
     assert_eq!(commit.await.unwrap().revision, Revision(2));
     assert_eq!(read(&store, "/a").await.unwrap().value, "1");
     assert_eq!(watch.next().await.unwrap().revision(), Revision(2));
@@ -113,8 +113,8 @@ async fn queued_changes_are_written_in_one_append_with_consecutive_revisions() {
     disk.wait_for(1).await;
     let waiting: Vec<_> =
         (0..10).map(|number| enqueue_commit(&store, create(&format!("/{number}"), "1"))).collect();
-    disk.act(DiskOutcome::Work);
-    disk.act(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
     first.await.unwrap();
     for (number, commit) in (3..).zip(waiting) {
         assert_eq!(commit.await.unwrap().revision, Revision(number));
@@ -165,9 +165,9 @@ async fn a_cancelled_change_is_still_committed() {
 #[tokio::test]
 async fn a_disk_that_fails_makes_the_store_read_only() {
     let (disk, store) = start_on_scripted_disk(Options::default());
-    disk.act(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
     store.commit(create("/a", "1")).await.unwrap();
-    disk.act(DiskOutcome::Fail);
+    disk.push_outcome(DiskOutcome::Fail);
     let read_only = Error::ReadOnly("the disk is on fire".to_owned());
     assert_eq!(store.commit(create("/b", "1")).await, Err(read_only.clone()));
     assert_eq!(store.commit(delete("/a", Revision(2))).await, Err(read_only));
@@ -181,12 +181,12 @@ async fn a_disk_that_fails_makes_the_store_read_only() {
 #[tokio::test]
 async fn a_writer_panic_makes_the_store_read_only_and_fails_waiting_changes() {
     let (disk, store) = start_on_scripted_disk(Options::default());
-    disk.act(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
     store.commit(create("/a", "1")).await.unwrap();
     let broken = enqueue_commit(&store, create("/b", "1"));
     disk.wait_for(2).await;
     let behind = enqueue_commit(&store, create("/c", "1"));
-    disk.act(DiskOutcome::Panic);
+    disk.push_outcome(DiskOutcome::Panic);
     assert!(matches!(broken.await, Err(Error::ReadOnly(_))));
     assert!(matches!(behind.await, Err(Error::ReadOnly(_))));
     let after = store.commit(create("/d", "1")).await;
@@ -205,7 +205,7 @@ async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
         _ = &mut dropped => panic!("the change is not on disk yet"),
         event = watch.next() => assert!(event.is_err()),
     }
-    disk.act(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
     dropped.await.unwrap();
     assert_eq!(*disk.operations.lock(), [vec![2]]);
 }
@@ -223,11 +223,11 @@ async fn a_disk_that_never_responds_is_a_failure_but_a_slow_or_idle_one_is_not()
         disk.wait_for(number).await;
         let next = enqueue_commit(&store, create(&format!("/{number}"), "1"));
         assert_eq!(failure_after(STALLED_TICKS / 2), None, "writes always wait, but they end");
-        disk.act(DiskOutcome::Work);
+        disk.push_outcome(DiskOutcome::Work);
         std::mem::replace(&mut commit, next).await.unwrap();
     }
     let failure = failure_after(STALLED_TICKS);
-    disk.act(DiskOutcome::Work);
+    disk.push_outcome(DiskOutcome::Work);
     commit.await.unwrap();
     assert!(failure.unwrap().starts_with("writes are waiting"));
     assert_eq!(store.status().failure, None);

@@ -38,8 +38,8 @@ impl<J: Journal> Journal for FaultyJournal<J> {
         }
     }
 
-    fn maintain(&mut self, upkeep: MaintenanceCause) -> io::Result<bool> {
-        self.journal.maintain(upkeep)
+    fn maintain(&mut self, cause: MaintenanceCause) -> io::Result<bool> {
+        self.journal.maintain(cause)
     }
 
     fn room(&self, room: SpaceClass) -> u64 {

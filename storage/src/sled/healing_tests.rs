@@ -135,7 +135,7 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
 }
 
 #[tokio::test]
-async fn a_full_disk_takes_deletions_and_loses_nothing() {
+async fn a_full_disk_accepts_deletions_and_loses_no_data() {
     let directory = tempfile::tempdir().unwrap();
     let faults = Faults::default();
     let store = open(directory.path(), &faults);

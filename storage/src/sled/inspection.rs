@@ -50,7 +50,7 @@ pub fn check(directory: &Path) -> Result<Checked, Error> {
 fn inspect(directory: &Path, name: &Path) -> Result<StoreInspection, Error> {
     let mut log = SledLog::open_without_reading_records(directory, name, Durability::Synced)?;
     let mut inspection = StoreInspection::default();
-    inspection.check_names(&log);
+    inspection.check_tree_and_metadata_names(&log);
     for read in log.records() {
         match read {
             Ok(record) => inspection.check_record(record),
@@ -79,7 +79,7 @@ struct StoreInspection {
 }
 
 impl StoreInspection {
-    fn check_names(&mut self, log: &SledLog) {
+    fn check_tree_and_metadata_names(&mut self, log: &SledLog) {
         let trees = [RECORDS_TREE, META_TREE, PROBE_TREE, SLED_TREE];
         for tree in log.db.tree_names() {
             if !trees.iter().any(|known| known.as_bytes() == &*tree) {
@@ -104,7 +104,7 @@ impl StoreInspection {
     fn check_record(&mut self, record: LogRecord) {
         self.records += 1;
         self.revision = self.revision.max(record.revision);
-        if let Some(why) = self.inconsistency(&record) {
+        if let Some(why) = self.find_inconsistency(&record) {
             let revision = record.revision;
             let key = record.key.as_str();
             self.broken.push(format!("the record of revision {revision}, {key}: {why}"));
@@ -112,7 +112,7 @@ impl StoreInspection {
         self.newest.insert(record.key.clone(), record);
     }
 
-    fn inconsistency(&self, record: &LogRecord) -> Option<&'static str> {
+    fn find_inconsistency(&self, record: &LogRecord) -> Option<&'static str> {
         if record.revision <= Revision::FIRST || record.created <= Revision::FIRST {
             return Some("there is no such revision");
         }

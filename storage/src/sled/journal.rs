@@ -47,7 +47,7 @@ pub(super) trait Journal: Send + 'static {
     /// # Errors
     ///
     /// I/O errors after which the journal must be reopened.
-    fn maintain(&mut self, _upkeep: MaintenanceCause) -> io::Result<bool> {
+    fn maintain(&mut self, _cause: MaintenanceCause) -> io::Result<bool> {
         Ok(false)
     }
 

@@ -46,7 +46,7 @@ impl LogRecord {
         let checksum = crc32fast::hash(&bytes);
         bytes.extend(checksum.to_be_bytes());
         let encoded = IVec::from(bytes);
-        let value = value.map(|value| value_in(&encoded, value.len()));
+        let value = value.map(|value| slice_value(&encoded, value.len()));
         Self { revision, created, key, value, encoded }
     }
 
@@ -76,7 +76,7 @@ impl LogRecord {
         let length = u32::from_be_bytes(*length) as usize;
         let (key, value) = rest.split_at_checked(length).ok_or_else(damaged)?;
         let key = Key::new(std::str::from_utf8(key).map_err(|_| damaged())?);
-        let value = (*kind == 1).then(|| value_in(&encoded, value.len()));
+        let value = (*kind == 1).then(|| slice_value(&encoded, value.len()));
         let created = Revision(u64::from_be_bytes(*created));
         Ok(Self { revision, created, key, value, encoded })
     }
@@ -84,7 +84,7 @@ impl LogRecord {
 
 /// Returns the value inside an encoded record without copying: the `length` bytes before the
 /// checksum.
-fn value_in(encoded: &IVec, length: usize) -> Bytes {
+fn slice_value(encoded: &IVec, length: usize) -> Bytes {
     let end = encoded.len() - size_of::<u32>();
     Bytes::from_owner(encoded.clone()).slice(end - length..end)
 }

@@ -140,7 +140,7 @@ impl SledLog {
         Ok(log)
     }
 
-    /// A new log in an empty directory, for [`Self::fill`].
+    /// A new log in an empty directory, for [`Self::bulk_load`].
     pub(super) fn create(directory: &Path, durability: Durability) -> io::Result<Self> {
         let log = Self::open_files(directory, directory, durability)?;
         log.meta.insert(FORMAT_KEY, FORMAT)?;
@@ -234,7 +234,7 @@ impl SledLog {
                     return Some(revision_of(&last_read).map(|revision| (revision, chunk)));
                 }
                 Some(Err(error)) => Err(Error::Corrupt(error.to_string())),
-                None => self.check_ends_at(&last_read),
+                None => self.check_no_keys_after(&last_read),
             };
             entries = None;
             end.err().map(Err)
@@ -246,7 +246,7 @@ impl SledLog {
     /// sled silently skips the rest of a damaged log segment. If that part recorded the split of a
     /// B-tree leaf, iteration stops at that leaf. `TipFile::check` misses this loss in a rewritten
     /// log, whose revision comes from `floor` and not from the lost records.
-    fn check_ends_at(&self, last_read: &sled::IVec) -> Result<(), Error> {
+    fn check_no_keys_after(&self, last_read: &sled::IVec) -> Result<(), Error> {
         let last = self.records.last().map_err(|error| Error::Corrupt(error.to_string()))?;
         if last.is_some_and(|(key, _)| key > *last_read) {
             return Err(Error::Corrupt("the log is damaged, and records are missing".into()));
@@ -264,7 +264,7 @@ impl SledLog {
 
     /// Bulk-loads records into a new log that is not in use yet. This is not crash-safe: the log is
     /// valid only after [`Self::store_revision_and_sync`].
-    pub(super) fn fill(&mut self, records: &[LogRecord]) -> io::Result<()> {
+    pub(super) fn bulk_load(&mut self, records: &[LogRecord]) -> io::Result<()> {
         for (key, chunk) in records.iter().flat_map(LogRecord::chunks) {
             self.record_bytes += chunk.len() as u64;
             self.records.insert(key, chunk)?;

@@ -124,7 +124,7 @@ impl Sled {
     fn start(journal: impl Journal, recovered: Contents, options: Options) -> Result<Self, Error> {
         let no_thread = |error| Error::Corrupt(format!("no thread for the store: {error}"));
         let mut index = Index::restore(recovered.revision, recovered.entries);
-        index.packs_history = true;
+        index.stores_diffs = true;
         let engine = Arc::new(StoreEngine::new(index, options));
         let progress = Arc::<StallDetector>::default();
         let _observer = Arc::clone(&progress).spawn_tick_thread().map_err(no_thread)?;
@@ -150,9 +150,9 @@ impl Sled {
         room: SpaceClass,
         change: Change,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        let is_of_start =
+        let is_startup_write =
             self.starting.upgrade().is_some_and(|starting| starting.try_charge(&change));
-        let room = if is_of_start { SpaceClass::Reserve } else { room };
+        let room = if is_startup_write { SpaceClass::Reserve } else { room };
         Box::pin(self.submit(move |reply| WriterRequest::Commit { change, room, reply }))
     }
 

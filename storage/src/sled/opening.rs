@@ -29,18 +29,18 @@ pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords),
 }
 
 /// Calls `read` on a temporary copy of the store. If no disk has room for a copy and the store is
-/// undamaged, reads it in place. If `read` fails or `is_whole` rejects its result, the other
+/// undamaged, reads it in place. If `read` fails or `is_valid` rejects its result, the other
 /// recovery sources are tried. The store stays locked meanwhile.
 pub(super) fn with_copy<T>(
     path: &Path,
     read: impl Fn(&Path) -> Result<T, Error>,
-    is_whole: fn(&T) -> bool,
+    is_valid: fn(&T) -> bool,
 ) -> Result<T, Error> {
     require_store(path)?;
     let directory =
         StoreDirectory::lock(path).map_err(|error| unusable_store_error(path, &error))?;
     let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
-    match try_sources(&directory, &elsewhere, &read, is_whole)? {
+    match try_sources(&directory, &elsewhere, &read, is_valid)? {
         (_, Some(result)) => Ok(result),
         (source, None) => read_in_place(&directory, &source, read).map_err(|error| {
             Error::Corrupt(format!(
@@ -69,14 +69,14 @@ fn read_in_place<T>(
 /// Finds a set of files (`RecoverySource`) from which the store can be read, by calling `read` on a
 /// temporary copy of each candidate.
 ///
-/// Returns the first source whose result passes `is_whole`. If none passes, returns the result or
+/// Returns the first source whose result passes `is_valid`. If none passes, returns the result or
 /// error of the first candidate. If no copy can be made, returns the first candidate with `None`,
 /// or an error if the store may be damaged.
 fn try_sources<T>(
     directory: &StoreDirectory,
     elsewhere: &[PathBuf],
     read: impl Fn(&Path) -> Result<T, Error>,
-    is_whole: fn(&T) -> bool,
+    is_valid: fn(&T) -> bool,
 ) -> Result<(RecoverySource, Option<T>), Error> {
     let failed = |error| unusable_store_error(&directory.name, &error);
     let log = directory.lock_log().map_err(failed)?;
@@ -87,13 +87,13 @@ fn try_sources<T>(
     let spare_bytes = if is_certain { RESERVE_BYTES } else { OPENING_BYTES as u64 };
     let needed_bytes = directory.bytes().map_err(failed)? + spare_bytes;
     let read_copy = |source: &RecoverySource| {
-        let copy = PrivateCopy::make(directory, source, elsewhere, needed_bytes).map_err(failed)?;
+        let copy = TempStoreCopy::create(directory, source, elsewhere, needed_bytes).map_err(failed)?;
         copy.map(|copy| catch_panic_as_corruption(&directory.name, || read(&copy.0))).transpose()
     };
     let first = read_copy(&likeliest);
-    if !first.as_ref().is_ok_and(|result| result.as_ref().is_none_or(is_whole)) {
+    if !first.as_ref().is_ok_and(|result| result.as_ref().is_none_or(is_valid)) {
         for source in others {
-            if let Some(result) = read_copy(&source).ok().flatten().filter(is_whole) {
+            if let Some(result) = read_copy(&source).ok().flatten().filter(is_valid) {
                 return Ok((source, Some(result)));
             }
         }
@@ -113,12 +113,12 @@ fn try_sources<T>(
 }
 
 /// A temporary copy of the store's files. Its directory is removed on drop.
-struct PrivateCopy(PathBuf);
+struct TempStoreCopy(PathBuf);
 
-impl PrivateCopy {
+impl TempStoreCopy {
     /// Copies the store to a directory beside the log, or failing that, under one of `elsewhere`.
     /// Returns `None` if there is nothing to copy, or no place has room.
-    fn make(
+    fn create(
         directory: &StoreDirectory,
         source: &RecoverySource,
         elsewhere: &[PathBuf],
@@ -129,9 +129,9 @@ impl PrivateCopy {
             return Ok(None);
         }
         let beside = std::iter::once(directory.create_workspace(Workspace::Trial));
-        let folders = beside.chain(elsewhere.iter().map(|place| private_folder_in(place)));
+        let folders = beside.chain(elsewhere.iter().map(|place| create_private_temp_dir(place)));
         for copy in folders.flatten().map(Self) {
-            match copy.fill(directory, source, needed_bytes) {
+            match copy.copy_files(directory, source, needed_bytes) {
                 Err(error)
                     if matches!(error.kind(), FileTooLarge | QuotaExceeded | StorageFull) => {}
                 filled => return filled.map(|()| Some(copy)),
@@ -140,7 +140,7 @@ impl PrivateCopy {
         Ok(None)
     }
 
-    fn fill(
+    fn copy_files(
         &self,
         directory: &StoreDirectory,
         source: &RecoverySource,
@@ -156,13 +156,13 @@ impl PrivateCopy {
     }
 }
 
-impl Drop for PrivateCopy {
+impl Drop for TempStoreCopy {
     fn drop(&mut self) {
         drop(fs::remove_dir_all(&self.0));
     }
 }
 
-fn private_folder_in(place: &Path) -> io::Result<PathBuf> {
+fn create_private_temp_dir(place: &Path) -> io::Result<PathBuf> {
     let mut builder = tempfile::Builder::new();
     builder.prefix("apiserver-store-").permissions(Permissions::from_mode(0o700));
     Ok(builder.tempdir_in(place)?.keep())

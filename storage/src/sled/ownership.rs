@@ -12,7 +12,7 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
         return String::new();
     }
     let user = crate::os::user_id();
-    let owner = blocking_owner(directory, user)
+    let owner = find_denied_path_and_owner(directory, user)
         .map(|(path, owner)| format!(", and {} belongs to user id {owner}", path.display()));
     format!("; the server runs as user id {user}{}", owner.unwrap_or_default())
 }
@@ -20,7 +20,7 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
 /// Returns the path that probably caused a permission error, and its owner. This is the directory
 /// itself, or its nearest accessible ancestor. If `user` owns the directory, prefers a file in it
 /// that another user owns, for example after the server was once run with `sudo`.
-fn blocking_owner(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
+fn find_denied_path_and_owner(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
     let with_owner = |path: PathBuf| Some((path.clone(), path.metadata().ok()?.uid()));
     let directory = std::path::absolute(directory).ok()?;
     let nearest = directory.ancestors().find_map(|path| with_owner(path.to_owned()))?;

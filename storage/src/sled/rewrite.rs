@@ -75,7 +75,7 @@ impl LogRewrite {
         if GROWTH_FACTOR * bytes > free_bytes {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        self.log.fill(&records)?;
+        self.log.bulk_load(&records)?;
         let is_complete = live.after(self.copied).next().is_none();
         if is_complete {
             self.log.store_revision_and_sync(live.revision)?;

@@ -125,7 +125,7 @@ proptest! {
 }
 
 #[test]
-fn a_rewrite_ends_however_much_is_written_between_its_steps() {
+fn a_log_rewrite_finishes_at_any_write_rate() {
     let folder = tempdir().unwrap();
     let mut subject = TestStore::filled(folder.path());
     assert!(!subject.disk.rewrite_step().unwrap());
@@ -145,7 +145,7 @@ fn a_rewrite_drops_deleted_values_and_keeps_the_revision() {
 }
 
 #[test]
-fn an_interrupted_swap_of_an_earlier_version_is_completed_only_if_the_old_log_is_unusable() {
+fn a_legacy_rewritten_log_is_used_only_if_the_main_log_is_unusable() {
     let folder = tempdir().unwrap();
     let mut subject = TestStore::filled(folder.path());
     let with_snapshot = copy_of(folder.path());
@@ -256,7 +256,7 @@ fn a_rewrite_keeps_links_permissions_other_files_and_the_lock() {
 }
 
 #[test]
-fn a_rewrite_leaves_another_store_at_its_path_alone() {
+fn a_log_rewrite_does_not_modify_a_store_that_replaced_its_directory() {
     let folder = tempdir().unwrap();
     let [store, moved] = ["store", "moved"].map(|name| folder.path().join(name));
     let mut subject = TestStore::filled(&store);
@@ -307,7 +307,7 @@ fn a_new_store_opens_despite_a_half_written_settings_file() {
 }
 
 #[test]
-fn a_store_that_an_earlier_version_uses_is_left_alone() {
+fn a_store_locked_by_an_older_server_is_not_modified() {
     let folder = tempdir().unwrap();
     let _in_use = log::open_db(folder.path()).unwrap();
     fs::write(folder.path().join(UNFINISHED_SNAPSHOT), "").unwrap();

@@ -36,7 +36,7 @@ pub(super) struct RecoverySources {
 
 impl RecoverySources {
     pub(super) fn find(directory: &StoreDirectory, log: Option<&File>) -> io::Result<Self> {
-        let tip = TipFile::read_in(&directory.path);
+        let tip = TipFile::read_revision_from_dir(&directory.path);
         let scan = LogScan::read(log, &directory.path.join(BLOBS), tip.unwrap_or(Revision::FIRST))?;
         let mut sources = Vec::new();
         let mut needless = Vec::new();

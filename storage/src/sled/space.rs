@@ -65,7 +65,7 @@ impl DiskUsage {
 
     /// Whether disk space is so low that a log rewrite must start now in order to finish before
     /// writes are rejected.
-    pub(super) fn is_short_of_room(self, disk: DiskSpace) -> bool {
+    pub(super) fn is_low_on_space(self, disk: DiskSpace) -> bool {
         room(SpaceClass::Usual, disk, self.live_bytes, 0) <= self.live_bytes / 2
     }
 }
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rewrite_is_worth_it_for_dead_records_and_for_the_gaps_of_an_earlier_version() {
+    fn obsolete_records_or_a_mostly_empty_legacy_log_justify_a_rewrite() {
         for (live, dead, log, expected) in
             [(100, 5, 230, false), (100, 13, 230, true), (0, 0, 2, false), (10, 0, 1000, true)]
         {

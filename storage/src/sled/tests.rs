@@ -154,7 +154,7 @@ async fn small_objects_between_large_overwrites_do_not_keep_the_file_large() {
 }
 
 #[tokio::test]
-async fn an_old_version_is_kept_as_a_difference() {
+async fn an_overwritten_value_is_stored_as_a_diff() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let key = Key::new("/a");
@@ -276,7 +276,7 @@ async fn opening_waits_for_a_store_that_is_just_being_closed() {
 
 /// A power failure during a sync can leave any subset of the written blocks on disk.
 #[test]
-fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
+fn a_power_failure_during_a_group_commit_loses_only_its_last_records() {
     const BLOCK_BYTES: usize = 4096;
     let records = |revisions: std::ops::Range<u64>, bytes: usize| -> Vec<_> {
         let record = |revision: Revision| {

@@ -36,7 +36,7 @@ impl TipFile {
     /// Reads the last acknowledged revision from the file `tip` in `directory`, without creating
     /// the file. Returns `Revision::FIRST` if the file is missing, and `None` if it is unreadable
     /// or corrupt.
-    pub(super) fn read_in(directory: &Path) -> Option<Revision> {
+    pub(super) fn read_revision_from_dir(directory: &Path) -> Option<Revision> {
         let path = directory.join(NAME);
         match ignore_not_found(File::open(&path)).ok()? {
             Some(file) => Self { file, path }.read().ok(),
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_log_that_ends_before_the_tip_is_rejected() {
+    fn a_log_is_rejected_only_if_it_lacks_an_acknowledged_revision() {
         let directory = tempfile::tempdir().unwrap();
         let tip = TipFile::open(directory.path(), directory.path()).unwrap();
         assert_eq!(tip.check(Revision::FIRST), Ok(()));
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_tip_is_noticed() {
+    fn a_corrupt_tip_file_is_detected() {
         let directory = tempfile::tempdir().unwrap();
         let tip = TipFile::open(directory.path(), directory.path()).unwrap();
         tip.write(Revision(7)).unwrap();

@@ -64,7 +64,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     if require_store(directory).is_ok() {
         return Err(taken(&directory.join(LOG)));
     }
-    let records = records_of(contents)?;
+    let records = to_sorted_records(contents)?;
     let locked =
         StoreDirectory::lock(directory).map_err(|error| unusable_store_error(directory, &error))?;
     if let Some(file) =
@@ -75,7 +75,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     let built = catch_panic(|| {
         let workspace = locked.create_workspace(Workspace::Rewrite)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
-        records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.fill(batch))?;
+        records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.bulk_load(batch))?;
         log.store_revision_and_sync(contents.revision)?;
         log.tip.write(contents.revision)?;
         locked.install_first_log(&workspace)
@@ -129,7 +129,7 @@ pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
 
 /// Converts the entries to log records, sorted by revision. Fails if their revisions are
 /// inconsistent.
-fn records_of(contents: &Contents) -> Result<Vec<LogRecord>, Error> {
+fn to_sorted_records(contents: &Contents) -> Result<Vec<LogRecord>, Error> {
     let mut records: Vec<LogRecord> = contents.entries.iter().map(record).collect();
     records.sort_unstable_by_key(|record| record.revision);
     for pair in records.windows(2) {

@@ -88,7 +88,7 @@ fn compaction_frees_space_and_keeps_the_contents() {
 }
 
 #[tokio::test]
-async fn a_store_that_is_open_is_left_alone() {
+async fn offline_tools_reject_a_store_that_is_in_use() {
     let folder = tempfile::tempdir().unwrap();
     let _open = Sled::open(folder.path(), Options::default()).unwrap();
     for error in [check(folder.path()).unwrap_err(), compact(folder.path()).unwrap_err()] {
@@ -106,7 +106,7 @@ fn a_missing_store_is_not_created() {
 }
 
 #[tokio::test]
-async fn a_check_names_everything_that_is_broken() {
+async fn check_reports_every_inconsistency() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("store");
     let contents = create_store_with_history(&directory).await;

@@ -225,11 +225,11 @@ impl<J: Journal> JournalWriter<J> {
 
     /// Calls [`Journal::maintain`], and makes the store read-only if that fails. Returns whether
     /// any work was done.
-    fn maintain(&mut self, upkeep: MaintenanceCause) -> bool {
+    fn maintain(&mut self, cause: MaintenanceCause) -> bool {
         if self.engine.failure().is_some() {
             return false;
         }
-        self.journal.maintain(upkeep).unwrap_or_else(|error| {
+        self.journal.maintain(cause).unwrap_or_else(|error| {
             self.engine.fail(&error.to_string());
             false
         })

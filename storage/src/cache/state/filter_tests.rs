@@ -112,7 +112,7 @@ fn watches_and_lists_filtered_by_node_do_not_visit_other_nodes() {
 }
 
 #[test]
-fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
+fn the_index_limit_applies_to_labels_but_not_to_fields() {
     let state = state_with_objects(900, 900);
     let reads_of_second_list = |attribute: Attribute, value: &str| {
         let filter = Filter { prefix: "/".into(), values: vec![(attribute, value.into())] };
@@ -148,7 +148,7 @@ fn an_idle_cache_frees_old_history_and_closed_watchers() {
 }
 
 #[test]
-fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_meanwhile() {
+fn an_index_is_built_outside_the_lock_and_includes_concurrent_changes() {
     thread_local!(static STATE: Mutex<CacheState<Object>> = state_with_objects(3000, 2));
     /// An attribute reader that changes the cache on its first call, while the index is being
     /// built.

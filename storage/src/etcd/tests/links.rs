@@ -19,7 +19,7 @@ pub(super) struct ThrottlingProxy {
 }
 
 impl ThrottlingProxy {
-    pub(super) async fn to(member: &EtcdProcess) -> Self {
+    pub(super) async fn start_for(member: &EtcdProcess) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let relay = Self { url, rate: watch::Sender::new(u64::MAX), received: Arc::default() };
@@ -90,7 +90,7 @@ async fn all_entries(store: &Etcd) -> Vec<KeyValue> {
 #[ignore = "needs etcd"]
 async fn a_watch_backlog_is_transferred_only_once_over_a_slow_connection() {
     let member = EtcdProcess::new().await;
-    let relay = ThrottlingProxy::to(&member).await;
+    let relay = ThrottlingProxy::start_for(&member).await;
     let writer = member.open("/a").await;
     let behind = relay.open(&member).await;
     let mut watch = behind.watch("", Revision::FIRST).unwrap();
@@ -112,7 +112,7 @@ async fn a_watch_backlog_is_transferred_only_once_over_a_slow_connection() {
 async fn a_load_survives_compactions() {
     let member = EtcdProcess::new().await;
     let writer = member.open("/a").await;
-    let relay = ThrottlingProxy::to(&member).await;
+    let relay = ThrottlingProxy::start_for(&member).await;
     for number in 0..100 {
         writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000))).await.unwrap();
     }
@@ -159,7 +159,7 @@ async fn large_values_after_small_ones_are_read_in_smaller_pages() {
 #[ignore = "needs etcd"]
 async fn operations_wait_for_etcd_only_while_the_waiting_guard_is_held() {
     let member = EtcdProcess::new().await;
-    let relay = ThrottlingProxy::to(&member).await;
+    let relay = ThrottlingProxy::start_for(&member).await;
     let mut store = relay.open(&member).await;
     let waiting = store.wait_out_outages();
     relay.set_rate(0);
@@ -226,7 +226,7 @@ async fn the_client_skips_an_etcd_learner_member() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn the_size_of_the_database_is_that_of_its_file() {
+async fn the_reported_database_size_matches_the_etcd_file() {
     let mut member = EtcdProcess::new().await;
     let settings = member.settings("/a");
     let file = member.directory.path().join("data/member/snap/db");
@@ -256,7 +256,7 @@ async fn the_outage_error_names_the_etcd_member_even_if_a_read_delays_the_health
 #[ignore = "needs etcd"]
 async fn a_retried_write_succeeds_if_its_value_was_stored_during_the_outage() {
     let member = EtcdProcess::new().await;
-    let relay = ThrottlingProxy::to(&member).await;
+    let relay = ThrottlingProxy::start_for(&member).await;
     let mut store = relay.open(&member).await;
     let other = member.open("/a").await;
     relay.set_rate(0);

@@ -28,10 +28,10 @@ struct EtcdProcess {
 
 impl EtcdProcess {
     async fn new() -> Self {
-        Self::with(&[]).await
+        Self::with_flags(&[]).await
     }
 
-    async fn with(flags: &[&str]) -> Self {
+    async fn with_flags(flags: &[&str]) -> Self {
         let flags = flags.iter().map(ToString::to_string).collect();
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let urls = listeners.map(|listener| format!("http://{}", listener.local_addr().unwrap()));
@@ -68,10 +68,10 @@ impl EtcdProcess {
     /// serves only once those writes are saved.
     async fn kill(&mut self) {
         self.root_prefix().connect().await.unwrap();
-        self.kill_at_once();
+        self.kill_immediately();
     }
 
-    fn kill_at_once(&mut self) {
+    fn kill_immediately(&mut self) {
         self.process
             .take()
             .into_iter()
@@ -111,7 +111,7 @@ impl EtcdProcess {
 
 impl Drop for EtcdProcess {
     fn drop(&mut self) {
-        self.kill_at_once();
+        self.kill_immediately();
     }
 }
 
@@ -136,7 +136,7 @@ async fn value(store: &Etcd, key: &str) -> Option<Bytes> {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn conforms() {
+async fn etcd_passes_the_conformance_suite() {
     let member = EtcdProcess::new().await;
     let mut stores = 0;
     conformance::run(async || {
@@ -148,7 +148,7 @@ async fn conforms() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn replicas_read_each_others_writes_whatever_other_prefixes_do() {
+async fn replicas_see_each_others_writes_despite_writes_to_other_prefixes() {
     let member = EtcdProcess::new().await;
     let (one, other, stranger) =
         tokio::join!(member.open("/a"), member.open("a/"), member.open("/ab"));
@@ -262,13 +262,13 @@ async fn a_guarded_commit_conflicts_once_the_guard_key_is_written() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_full_etcd_takes_deletions_and_all_replicas_see_them() {
+async fn a_full_etcd_accepts_deletions_and_all_replicas_see_them() {
     delete_from_full_etcd(false).await;
     delete_from_full_etcd(true).await;
 }
 
 async fn delete_from_full_etcd(exceeds_quota: bool) {
-    let mut member = EtcdProcess::with(&["--quota-backend-bytes=1000000"]).await;
+    let mut member = EtcdProcess::with_flags(&["--quota-backend-bytes=1000000"]).await;
     let one = member.open("/a").await;
     let other = member.open("/a").await;
     let mut stored = Vec::new();
@@ -303,7 +303,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_write_to_a_full_etcd_fails_even_if_the_same_value_is_already_stored() {
-    let member = EtcdProcess::with(&["--quota-backend-bytes=1000000"]).await;
+    let member = EtcdProcess::with_flags(&["--quota-backend-bytes=1000000"]).await;
     let store = member.open("/a").await;
     let revision = store.commit(create("/a", "1")).await.unwrap().revision;
     for change in [create("/large", &"a".repeat(1_100_000)), update("/a", "1", revision)] {
@@ -320,12 +320,12 @@ async fn history_that_etcd_has_compacted_is_freed() {
     for round in 0..20 {
         revisions.push(store.commit(update("/a", "2", revisions[round])).await.unwrap().revision);
     }
-    store.mirror.trim(revisions[20]).await.unwrap();
+    store.mirror.compact_to_match_etcd(revisions[20]).await.unwrap();
     assert_eq!(store.status().compacted, Revision::FIRST);
     let link = store.mirror.verified_connection().await.unwrap();
-    link.etcd.compact(link.numbering.to_etcd(revisions[13])).await.unwrap();
+    link.etcd.compact(link.mapping.to_etcd(revisions[13])).await.unwrap();
     for (at_most, expected) in [(5, 5), (20, 13)] {
-        store.mirror.trim(revisions[at_most]).await.unwrap();
+        store.mirror.compact_to_match_etcd(revisions[at_most]).await.unwrap();
         assert_eq!(store.status().compacted, revisions[expected]);
     }
 }
@@ -353,7 +353,7 @@ async fn watches_see_writes_of_older_servers_that_leave_the_head_key_empty() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_value_that_etcd_does_not_take_is_too_large() {
+async fn a_value_over_the_etcd_request_limit_fails_with_too_large() {
     let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     for bytes in [1600 << 10, 3 << 20] {

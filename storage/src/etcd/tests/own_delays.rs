@@ -3,7 +3,7 @@
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 
-use super::super::client::SILENCE_MIN;
+use super::super::client::IDLE_TIMEOUT_MIN;
 use super::*;
 
 #[tokio::test]
@@ -38,10 +38,10 @@ async fn a_stalled_thread_does_not_cause_an_etcd_idle_timeout() {
     let member = EtcdProcess::new().await;
     let prefix = member.root_prefix();
     let etcd = prefix.connect().await.unwrap();
-    let mut read = Box::pin(prefix.head(&etcd, 0));
+    let mut read = Box::pin(prefix.read_head(&etcd, 0));
     assert!((&mut read).now_or_never().is_none());
     // The connection's task shares this thread, so the call is not even sent yet.
-    std::thread::sleep(SILENCE_MIN + SILENCE_MIN / 10);
+    std::thread::sleep(IDLE_TIMEOUT_MIN + IDLE_TIMEOUT_MIN / 10);
     read.await.unwrap();
     assert!(!etcd.is_abandoned());
 }

@@ -18,7 +18,7 @@ impl Decoder for BytesDecoder {
 
 impl EtcdProcess {
     /// Replaces the directory `to` with a copy of `from` while etcd is down.
-    async fn copy(&mut self, from: &str, to: &str) {
+    async fn copy_data_dir(&mut self, from: &str, to: &str) {
         self.kill().await;
         let [from, to] = [from, to].map(|name| self.directory.path().join(name));
         drop(std::fs::remove_dir_all(&to));
@@ -41,8 +41,8 @@ impl RestoreFixture {
     async fn new() -> Self {
         let mut member = EtcdProcess::new().await;
         member.open("/a").await.commit(create("/kept", "1")).await.unwrap();
-        member.copy("data", "backup").await;
-        let relay = ThrottlingProxy::to(&member).await;
+        member.copy_data_dir("data", "backup").await;
+        let relay = ThrottlingProxy::start_for(&member).await;
         let store = Arc::new(relay.open(&member).await);
         let caches = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let cache = caches.cache("/", BytesDecoder).await.unwrap();
@@ -94,7 +94,7 @@ impl RestoreFixture {
 async fn the_store_reloads_after_each_restore_of_etcd() {
     let mut scene = RestoreFixture::new().await;
     for _ in 0..2 {
-        scene.member.copy("backup", "data").await;
+        scene.member.copy_data_dir("backup", "data").await;
         scene.assert_reloads_to(&["1"]).await;
         scene.lost = scene.store.status().revision;
         scene.cache.wait_for(scene.lost).await.unwrap();
@@ -106,7 +106,7 @@ async fn the_store_reloads_after_each_restore_of_etcd() {
 #[ignore = "needs etcd"]
 async fn no_operation_succeeds_across_a_restore() {
     let mut scene = RestoreFixture::new().await;
-    scene.member.copy("backup", "data").await;
+    scene.member.copy_data_dir("backup", "data").await;
     let store = &scene.store;
     let (read, write, ()) = tokio::join!(biased; store.catch_up(), store.commit(create("/a", "1")), async {
         scene.relay.set_rate(u64::MAX);
@@ -116,10 +116,10 @@ async fn no_operation_succeeds_across_a_restore() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
+async fn a_restore_is_detected_even_if_etcd_has_passed_its_pre_restore_revision() {
     for is_compacted in [false, true] {
         let mut scene = RestoreFixture::new().await;
-        scene.member.copy("backup", "data").await;
+        scene.member.copy_data_dir("backup", "data").await;
         let other = scene.write_past_lost_revision().await;
         if is_compacted {
             scene.member.compact().await;
@@ -134,7 +134,7 @@ async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
 #[ignore = "needs etcd"]
 async fn a_restore_with_a_revision_bump_expires_old_revisions_on_all_replicas() {
     let mut scene = RestoreFixture::new().await;
-    scene.member.copy("backup", "data").await;
+    scene.member.copy_data_dir("backup", "data").await;
     for _ in 0..3 {
         scene.member.compact().await;
     }
@@ -157,7 +157,7 @@ async fn the_store_reloads_when_etcd_is_replaced_by_another_cluster() {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn an_emptied_prefix_is_neither_served_nor_written_until_it_is_a_store_again() {
+async fn reads_and_writes_fail_after_the_prefix_is_deleted_until_it_is_recreated() {
     let scene = RestoreFixture::new().await;
     scene.relay.set_rate(u64::MAX);
     wait_until_caught_up(&scene.store).await;
