@@ -11,11 +11,11 @@ use tuning::Tunable;
 /// The maximum chunk size. A connection buffers a whole chunk even if it can send only one byte.
 const CHUNK_BYTES: Tunable = Tunable::new(32 * 1024).at_least(256);
 
-/// After this many bytes the connection yields its thread. Otherwise a fast reader would keep the
-/// thread busy with encryption until the whole body is sent.
+/// After sending this many bytes, the connection's task yields to the runtime. Otherwise a client
+/// that reads fast would keep the thread busy with encryption until the whole body is sent.
 pub(crate) const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(256 * 1024);
 
-/// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.
+/// Splits `body` into chunks. `on_chunk` is called for each chunk, and is dropped with the body.
 pub(crate) fn in_chunks(body: Body, on_chunk: impl FnMut() + Send + Unpin + 'static) -> Body {
     Body::new(ChunkedBody { body, left: Bytes::new(), bytes_since_yield: 0, on_chunk })
 }
@@ -38,7 +38,8 @@ impl<F: FnMut() + Unpin> hyper::body::Body for ChunkedBody<F> {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         if self.bytes_since_yield >= BYTES_IN_A_ROW_MAX.get() {
             self.bytes_since_yield = 0;
-            // Unlike a plain wake-up, this lets the thread poll its sockets first.
+            // Use `yield_now` instead of waking the task directly, so that the runtime polls for
+            // I/O before it runs this task again.
             std::task::ready!(pin!(tokio::task::yield_now()).poll(context));
         }
         if self.left.is_empty() {

@@ -15,7 +15,8 @@ use tuning::Tunable;
 
 use super::ServerTls;
 
-/// A chain with more certificates or bytes than this is not verified on a connection thread.
+/// A chain with more certificates or bytes than this is verified on the blocking thread pool after
+/// the handshake, so that it does not delay other connections.
 const USUAL_CERTIFICATES_MAX: Tunable = Tunable::new(4);
 const USUAL_BYTES_MAX: Tunable = Tunable::new(8 * 1024);
 
@@ -39,8 +40,8 @@ pub struct ClientCertificate {
 /// The result of the most recent verification of a certificate chain.
 #[derive(Debug)]
 struct ChainValidity {
-    /// The last Unix second at which the whole chain is valid: under the client CA, and under the
-    /// front proxy CA.
+    /// The last Unix second at which the whole chain is valid. Index 0 is the result for the client
+    /// CA, and index 1 for the front proxy CA.
     ends: [AtomicI64; 2],
     is_withheld_proxy: AtomicBool,
 }
@@ -75,8 +76,9 @@ impl ClientCertificate {
         PeerCertificate { holder: &self.holder, is_client, is_front_proxy }
     }
 
-    /// Whether the certificate is from a front proxy CA that kube-apiserver would trust, but this
-    /// server does not.
+    /// Whether the certificate was issued by a front proxy CA that is configured, but that a reload
+    /// refused to trust, for example because it overlaps with a client CA. kube-apiserver would
+    /// trust that CA.
     pub(crate) fn is_withheld_proxy(&self, now_unix_seconds: i64) -> bool {
         self.validity.is_withheld_proxy.load(Ordering::Relaxed)
             && !self.at(now_unix_seconds).is_front_proxy
@@ -101,7 +103,8 @@ pub(super) struct ClientChain {
     pub(super) certificate: ClientCertificate,
     /// The certificates, leaf first. Empty if the chain was rejected and is too large to keep.
     chain: Vec<CertificateDer<'static>>,
-    /// The leaf's `notBefore`, if that is in the future because its issuer's clock runs fast.
+    /// The leaf's `notBefore` time, if the certificate is not valid yet (for example because of
+    /// clock skew). The chain is verified again at that time.
     start: Option<i64>,
 }
 
@@ -139,8 +142,8 @@ impl ClientChain {
         verified.await.ok()?
     }
 
-    /// Verifies the chain again whenever its validity may have changed, and completes when a CA
-    /// that accepted it no longer does.
+    /// Completes when a CA that used to accept the chain stops accepting it. To detect this, the
+    /// chain is verified again whenever the CAs change, or it expires or becomes valid.
     pub(super) async fn until_distrusted(&mut self, tls: &mut watch::Receiver<ServerTls>) {
         loop {
             let next =

@@ -1,9 +1,9 @@
-//! Sends the events of an HTTP/1.1 watch without hyper, whose buffers cannot be shrunk and would be
-//! a third of an idle watch's memory.
+//! Sends the events of an HTTP/1.1 watch without using hyper. This saves memory: hyper's buffers
+//! cannot be shrunk, and would make up a third of an idle watch's memory.
 //!
-//! hyper sends the response until the watch first has to wait. Once all of that is flushed, hyper's
-//! connection is dropped, and the remaining chunks are written here. A new one serves the next
-//! request.
+//! hyper sends the response until the watch first has to wait for an event. Once that output is
+//! flushed, the hyper connection is dropped, and this module writes the remaining chunks. After the
+//! watch ends, a new hyper connection serves the next request on the same socket.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -25,7 +25,7 @@ pub(super) struct WatchHandover(Arc<Mutex<Option<OfferedWatch>>>);
 
 struct OfferedWatch {
     events: BodyDataStream,
-    /// Whether hyper has written all earlier bytes.
+    /// Whether hyper has flushed the part of the response that precedes the remaining events.
     is_flushed: bool,
 }
 
@@ -67,12 +67,13 @@ impl<IO: AsyncBufRead + AsyncWrite + Unpin> DetachableStream<IO> {
         Self { stream, handover, unread: Bytes::new() }
     }
 
-    /// Puts bytes back, to be read first.
+    /// Pushes bytes back onto the stream, so that the next read returns them first.
     pub(super) fn unread(&mut self, bytes: &[u8]) {
         self.unread = [bytes, &self.unread].concat().into();
     }
 
-    /// Sends the rest of a chunked body. It fails if the body does, or if the client leaves.
+    /// Sends the rest of a chunked body. Fails if the body yields an error or the client
+    /// disconnects.
     pub(super) async fn send(&mut self, mut events: BodyDataStream) -> io::Result<()> {
         loop {
             let chunk = tokio::select! {

@@ -37,8 +37,8 @@ impl ConnectionLimiter {
     }
 }
 
-/// The key of the per-address limit. For IPv6 it is the /64 network, because one host controls all
-/// of its addresses.
+/// Returns the key under which an address counts towards the per-address limit. For IPv6 this is
+/// the /64 prefix, because a single host can use every address in its /64.
 fn address_limit_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {

@@ -19,8 +19,8 @@ const LINGERING_BYTES_MAX: u64 = 8 << 20;
 pub(super) struct LingeringClose(Mutex<Option<Instant>>);
 
 impl LingeringClose {
-    /// Sets the deadline for discarding an unread body. Time spent draining the body before the
-    /// response counts too.
+    /// Starts the timeout for discarding an unread request body. It is called before the response
+    /// is sent, so time spent draining the body before the response counts towards the timeout.
     pub(super) fn expect_more_data(&self) {
         *self.0.lock() = Some(Instant::now() + limits::UNREAD_MAX);
     }

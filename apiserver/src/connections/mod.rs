@@ -72,7 +72,7 @@ pub mod limits {
 
     /// How long a TLS handshake may take.
     pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
-    /// The timeout for the first request's headers, including the wait for them.
+    /// How long a new connection may take to send the complete headers of its first request.
     pub const HEAD_MAX: Duration = Duration::from_secs(32);
     /// The timeout for the headers of later HTTP/1 requests, which is kube-apiserver's idle
     /// timeout.
@@ -81,17 +81,17 @@ pub mod limits {
     /// unauthenticated client can make the server buffer this much. No Kubernetes client comes near
     /// it.
     pub const HEAD_BYTES_MAX: usize = 256 * 1024;
-    /// Bytes of an unread HTTP/1 request body that are drained to keep the connection alive, as in
-    /// kube-apiserver.
+    /// The maximum number of bytes of an unread HTTP/1 request body that the server drains in order
+    /// to reuse the connection. kube-apiserver has the same limit.
     pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
     /// The timeout for draining an unread body, after which the connection is closed.
     pub const UNREAD_MAX: Duration = Duration::from_secs(5);
     /// The most headers in an HTTP/1 request. It is high because impersonation sends a header per
     /// group.
     pub const HEADERS_MAX: usize = 1_000;
-    /// How many streams a client may reset before the server has accepted them; more end the
-    /// connection. It is twice the stream limit, so that a client can cancel two full rounds of
-    /// requests.
+    /// How many streams a client may reset before the server has accepted them. Exceeding this
+    /// closes the connection. It is twice the stream limit, so that a client can cancel the maximum
+    /// number of concurrent requests twice in a row.
     pub const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
     /// How many request body bytes are buffered per HTTP/2 stream. The connection's window allows
     /// this much for every stream. Otherwise requests queued by APF could use it up and starve
@@ -128,14 +128,14 @@ pub struct ConnectionInfo {
     /// The user for requests that the server sends to itself, which carry no credentials. `None` on
     /// all other connections.
     pub(crate) own_user: Option<Arc<User>>,
-    /// Whether the client is the server's loader of manifests.
+    /// Whether this is the in-process connection over which the server applies manifests.
     pub(crate) is_loader: bool,
     pub(crate) write_timeout_waiver: WriteTimeoutWaiver,
     closing: CancellationToken,
     stall_timeout: StallTimeout,
     next: Mutex<Option<UpgradeTask>>,
-    /// Its reference count tracks the in-flight requests that began while the client certificate
-    /// was valid. Each holds a clone until its response ends.
+    /// Counts the in-flight requests that began while the client certificate was valid. Each such
+    /// request holds a clone of this `Arc` until its response ends.
     certified_requests: Arc<()>,
 }
 
@@ -170,8 +170,8 @@ impl ConnectionInfo {
         }
     }
 
-    /// The connection of the manifest loader, trusted as if it had a verified certificate for
-    /// `holder`.
+    /// Creates the in-process connection for the manifest loader. Its requests are authenticated as
+    /// if it had presented a verified certificate for `holder`.
     pub(crate) fn in_process(holder: Holder) -> Self {
         let certificate = ClientCertificate::new(holder, [Some(i64::MAX), None]);
         Self { is_loader: true, ..Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate)) }
@@ -194,7 +194,8 @@ impl ConnectionInfo {
         *self.next.lock() = Some(UpgradeTask(Box::pin(next)));
     }
 
-    /// If the client certificate is valid, returns a guard that counts a request as relying on it.
+    /// Returns a guard that marks the client certificate as in use by a request, or `None` if there
+    /// is no valid certificate.
     fn certificate_use_guard(&self) -> Option<Arc<()>> {
         self.certificate.as_ref()?.earliest_expiry().map(|_| Arc::clone(&self.certified_requests))
     }

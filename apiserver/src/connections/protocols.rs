@@ -1,5 +1,5 @@
-//! Runs hyper's HTTP/1 or HTTP/2 on a connection. Their errors are the client's concern, and are
-//! not logged.
+//! Serves HTTP/1 or HTTP/2 on a connection, using hyper. Connection errors are not logged, because
+//! they concern only the client.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -23,7 +23,7 @@ use super::{ConnectionInfo, RequestHandler, limits, when_woken};
 /// The largest flow control window of HTTP/2.
 const WINDOW_MAX: u32 = (1 << 31) - 1;
 
-/// How many resets a client may provoke with protocol errors. More end the connection.
+/// How many stream resets a client may cause with protocol errors before its connection is closed.
 const STREAM_ERRORS_MAX: usize = 1024;
 
 /// Serves requests until the connection ends or is upgraded.
@@ -68,7 +68,8 @@ where
         .with_upgrades();
     let mut closing = pin!(until_closing(&responder.connection, stop).fuse());
     let events = poll_fn(|context| {
-        // Polled before the connection, so that a response that is ready gets `Connection: close`.
+        // Check for a close request before polling the connection, so that a response that is about
+        // to be sent gets `Connection: close`.
         if closing.poll_unpin(context).is_ready() {
             Pin::new(&mut serving).graceful_shutdown();
         }

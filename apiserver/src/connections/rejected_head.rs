@@ -53,8 +53,8 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
     fn intercept_rejection(&mut self, written: &[u8]) -> bool {
         let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;
         let unescaped = self.unescaped.take();
-        // If nothing was wrong with the request, bytes that look like hyper's rejection could be
-        // part of a proxied response.
+        // Replace the response only if the request was too long or had an unescaped character.
+        // Otherwise, bytes that look like hyper's error could be part of a proxied response.
         if !is_long && unescaped.is_none() {
             return false;
         }
@@ -73,7 +73,8 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
     }
 }
 
-/// The first character that must be escaped in the URL, if `bytes` begin with a request line.
+/// Returns the first character in the URL that should have been escaped. Returns `None` if there is
+/// none, or if `bytes` do not begin with a request line.
 fn unescaped_in_url(bytes: &[u8]) -> Option<u8> {
     let method_bytes = bytes.iter().take_while(|byte| byte.is_ascii_uppercase()).count();
     let url = bytes[method_bytes..].strip_prefix(b" /")?;

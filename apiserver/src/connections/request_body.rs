@@ -1,14 +1,15 @@
-//! Request bodies, and draining the part that is unread when the response is ready.
+//! Wraps request bodies, and drains whatever the handler has not read when the response is ready.
 //!
 //! A request can be rejected before its body is read, but an HTTP/1 connection is reusable only
 //! after the whole body. So a limited amount is drained, as kube-apiserver does, and if more
 //! remains, the response has `Connection: close`. Otherwise clients would send their next request
 //! on a connection that closes unexpectedly.
 //!
-//! On HTTP/2, dropping a body resets its stream. h2 remembers only 50 such streams, takes a late
-//! DATA frame on any other for a protocol error, and closes the connection after 1,024 errors. That
-//! limit stops floods of provoked resets, so it stays. Instead a task discards the body, while the
-//! response leaves at once. The limit on open streams bounds these tasks.
+//! On HTTP/2, dropping a body resets its stream. h2 remembers only 50 reset streams. It treats a
+//! late DATA frame on a forgotten stream as a protocol error, and closes the connection after 1,024
+//! errors. We keep that limit, because it protects against reset floods. To avoid the reset, a
+//! background task reads and discards the body, and the response is sent immediately. The limit on
+//! open streams also limits the number of these tasks.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -53,7 +54,7 @@ impl IncomingBody {
 /// The part of a body that the handler did not read.
 #[derive(Debug, Clone)]
 pub(super) struct UnreadBody {
-    /// `None` if there is no body.
+    /// The unread part of the body, or `None` if the request has no body.
     left: Option<Arc<Mutex<BodyRemainder>>>,
     /// Whether the request has an `Expect` header (`100-continue`).
     expects_continue: bool,
@@ -104,7 +105,8 @@ impl UnreadBody {
         }
     }
 
-    /// Drains the body, within limits. Returns whether it has ended.
+    /// Reads and discards the rest of the body, up to a size and time limit. Returns whether the
+    /// end of the body was reached.
     pub(super) async fn read(&self) -> bool {
         let Some(left) = &self.left else { return true };
         let left = std::mem::take(&mut *left.lock());
@@ -120,7 +122,7 @@ impl UnreadBody {
     }
 }
 
-/// Reads a body and drops its data. Returns whether it has ended within the limits.
+/// Reads and discards a body. Returns whether its end was reached within the size and time limits.
 async fn drain(mut unread: Incoming, mut bytes_left: u64, longest: Duration) -> bool {
     if unread.size_hint().lower() > bytes_left {
         return false;

@@ -28,8 +28,8 @@ use super::{ConnectionInfo, RequestHandler, WatchBody, stall_timeout};
 const SENSITIVE_HEADERS: [HeaderName; 4] =
     [AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL];
 
-/// State shared by the requests of one connection. Each clones only an `Arc` of this, because
-/// server-wide reference counts would be contended between CPUs.
+/// State shared by the requests of one connection. A request clones only the `Arc` of this struct,
+/// because cloning server-wide `Arc`s would cause contention between CPUs.
 pub(super) struct ConnectionResponder<C> {
     service: C,
     pub(super) connection: Arc<ConnectionInfo>,
@@ -91,7 +91,8 @@ async fn respond(
     let certified = connection.certificate_use_guard();
     let mut response = service.serve(request, Arc::clone(connection)).await;
     if is_http_2 && connection.closing.is_cancelled() {
-        // An unauthenticated client could otherwise keep its connection by not ending the body.
+        // Reset the stream. Otherwise an unauthenticated client could keep a closing connection
+        // open by never finishing its request body.
         rest.stop_discarding();
     }
     if let Some(abort) = response.extensions_mut().remove::<AbortResponse>() {
@@ -113,8 +114,8 @@ async fn respond(
     if !is_http_2 && rest.may_remain() {
         lingering.expect_more_data();
     }
-    // HTTP/2 streams end individually, so a response need not wait for the body, but needs a stall
-    // timeout.
+    // HTTP/1 must drain the request body before the connection can be reused. HTTP/2 need not,
+    // because its streams are independent, but each response needs its own stall timeout.
     let is_reusable = is_http_2 || rest.read().await;
     if is_http_2 {
         response = stall_timeout::track(response, connection);
@@ -124,8 +125,8 @@ async fn respond(
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     if can_detach && is_stream && response.extensions().get::<WatchBody>().is_some() {
-        // hyper's state is dropped when the watch is detached, so `Connection: close` is recorded
-        // here.
+        // Remember that the client asked to close the connection. hyper would forget it, because
+        // its state is dropped when the watch is detached.
         if is_last {
             connection.close();
         }

@@ -90,8 +90,9 @@ impl ReloadedFiles for CertificateFiles {
     }
 }
 
-/// Adds the front proxy CAs that [`reload`] has refused to trust. A change of only these CAs also
-/// counts as a new configuration.
+/// Adds to the TLS configuration the list of front proxy CAs that [`reload`] refused to trust, so
+/// that their certificates can be recognized. Returns a new configuration even if only this list
+/// has changed.
 fn with_withheld_proxies(
     settings: &Settings,
     old: Pki,

@@ -1,4 +1,4 @@
-//! One connection, from its handshake to its end.
+//! Serves one connection, from the TLS handshake until it closes.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -103,7 +103,7 @@ pub(super) async fn serve<IO>(
     });
     tokio::select! {
         biased;
-        // Polled first, so that no request is authenticated against replaced CAs.
+        // This branch is polled first, so that no request is authenticated against outdated CAs.
         () = when_woken(until_certificate_revoked(chain, tls, &connection)) => {
             tracing::info!(%peer, "closing a connection whose client certificate is no longer valid");
         }
@@ -128,8 +128,9 @@ async fn until_certificate_revoked(
     }
 }
 
-/// Polls a future only when it was woken. A connection's task runs for every request, and would
-/// otherwise poll it each time, under locks that all connections share.
+/// Wraps a future so that it is polled only after its own waker has fired. A connection's task
+/// wakes for every request. Polling the future each time would take locks that all connections
+/// share.
 pub(crate) fn when_woken<F: Future>(future: F) -> impl Future<Output = F::Output> {
     // Without the box, `FuturesUnordered` would allocate room for the future twice.
     let mut only = FuturesUnordered::from_iter([Box::pin(future)]);

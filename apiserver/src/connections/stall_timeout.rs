@@ -1,5 +1,5 @@
-//! The stalled-stream timeout. HTTP/2 flow control lets a client stop reading one response, and so
-//! keep it in memory, while its connection stays healthy.
+//! Times out HTTP/2 responses that the client has stopped reading. With flow control, a client can
+//! stall one response and keep it in the server's memory while the connection stays healthy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use tokio::time::{Instant, sleep_until};
 use super::unread_watch::{WatchBody, drop_when_unread};
 use super::{ConnectionInfo, in_chunks, limits};
 
-/// Responses up to this size are not tracked: on all streams of a connection they total a megabyte.
+/// Responses up to this size get no stall timeout. Even if one is stalled on every stream of a
+/// connection, together they use only about a megabyte.
 const SMALL_BYTES: u64 = 4 * 1024;
 
 /// Tracks when each large response of a connection last made progress.
@@ -49,6 +50,7 @@ impl StallTimeout {
         self.responses.lock().progress_at.values().min().copied()
     }
 
+    /// Starts tracking a response, and returns its ID.
     fn begin(&self) -> u64 {
         let mut responses = self.responses.lock();
         let number = responses.next;

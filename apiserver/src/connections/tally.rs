@@ -1,4 +1,4 @@
-//! Counts permits, in total and for each holder.
+//! Counts permits, both in total and per holder (such as a client address).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Connections as clients see them: over sockets, and over pipes in virtual time.
+//! Tests connections from the client's side, over real sockets or over in-memory pipes with tokio's
+//! clock paused.
 
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 

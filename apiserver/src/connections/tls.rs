@@ -39,7 +39,7 @@ pub enum TlsError {
     },
 }
 
-/// The CAs for client certificates. Without a file, none is trusted.
+/// The CAs that client certificates are verified against. A field that is `None` trusts no CA.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ClientAuthorities<'a> {
     /// The client CA.
@@ -53,7 +53,8 @@ pub struct ClientAuthorities<'a> {
 pub struct ServerTls {
     acceptor: TlsAcceptor,
     clients: Arc<ClientVerifier>,
-    /// Front proxy CAs that kube-apiserver would trust, and this server does not.
+    /// Front proxy CAs that are configured, but that a reload refused to trust, for example because
+    /// they overlap with a client CA. kube-apiserver would trust them.
     withheld_proxies: Arc<CaBundle>,
 }
 
@@ -72,8 +73,9 @@ impl ServerTls {
         Self::speaking(&Protocol::default(), certificate, key, authorities)
     }
 
-    /// Serves with a certificate (followed by its chain) and its key, and verifies client
-    /// certificates against `authorities`.
+    /// Builds a TLS configuration for the TLS versions and cipher suites in `protocol`.
+    /// `certificate` holds the serving certificate followed by its chain. Client certificates are
+    /// verified against `authorities`.
     ///
     /// # Errors
     ///
@@ -122,8 +124,7 @@ impl ServerTls {
         Self { withheld_proxies, ..self }
     }
 
-    /// Whether a chain is valid under a front proxy CA that kube-apiserver would trust, but this
-    /// server does not.
+    /// Whether the chain was issued by a front proxy CA that a reload refused to trust.
     pub(super) fn is_withheld_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
         let Some((leaf, rest)) = chain.split_first() else { return false };
         !self.withheld_proxies.is_empty()
@@ -168,7 +169,7 @@ fn log_rejection(leaf: &CertificateDer<'_>, why: &ChainError) {
     static REJECTIONS: LogLimit = LogLimit::new();
     let certificate = auth::pkix::Certificate::parse(leaf).ok();
     let name = certificate.as_ref().map_or("", |parsed| parsed.subject.common_name());
-    // The texts are truncated, because an unauthenticated client chooses them.
+    // Truncate the logged values, because an unauthenticated client controls them.
     let common_name = format!("{name:.253}");
     let subject = format!("{common_name} {:?}", std::mem::discriminant(why));
     if let Some(skipped) = REJECTIONS.admit(&subject) {
@@ -214,7 +215,7 @@ fn certified_key(
 struct ClientVerifier {
     trusted: CaBundle,
     proxies: CaBundle,
-    /// The subjects of all CAs, by which clients choose a certificate.
+    /// The subject names of all CAs. They are sent to clients to help them choose a certificate.
     hints: Vec<DistinguishedName>,
 }
 

@@ -1,9 +1,9 @@
 //! Frees the events of a watch whose client has stopped reading it, but still uses its HTTP/2
 //! connection.
 //!
-//! Such a body is not polled, so it cannot notice its own timeout. Closing the connection would
-//! also break the client's other requests. So only the body is dropped, and the stream is reset if
-//! the client reads on.
+//! The body of such a watch is not polled, so it cannot detect its own timeout. Closing the
+//! connection would also break the client's other requests. So only the body is dropped, and the
+//! stream is reset if the client resumes reading.
 
 use std::io;
 use std::pin::Pin;
@@ -43,8 +43,8 @@ enum WatchWaitsFor {
 /// Wraps a watch's body so that it is dropped if the client reads nothing between two periodic
 /// checks.
 pub(super) fn drop_when_unread(body: Body) -> Body {
-    // Split events into chunks, so that a slow client shows progress even if one large event takes
-    // it several check intervals.
+    // Split events into chunks, so that a slow client shows progress even if it needs several check
+    // intervals to read one large event.
     let body = in_chunks(body, || ());
     let shared =
         Arc::new(Mutex::new(WatchBodyState { body: Some(body), waits_for: WatchWaitsFor::Client }));
@@ -56,7 +56,7 @@ async fn drop_body_once_stalled(shared: Weak<Mutex<WatchBodyState>>) {
     loop {
         tokio::time::sleep(ANSWER_STALL_MAX).await;
         let Some(shared) = shared.upgrade() else { return };
-        // If it is locked, the body is being polled.
+        // If the lock is held, the body is being polled right now, so it is not stalled.
         let Some(mut shared) = shared.try_lock() else { continue };
         match shared.waits_for {
             WatchWaitsFor::Event => {}
@@ -76,8 +76,8 @@ impl hyper::body::Body for DroppableWatchBody {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let mut shared = self.shared.lock();
         let Some(body) = &mut shared.body else {
-            // The body fails, because after a clean end the client could believe that it has all
-            // initial events.
+            // Return an error instead of ending the stream normally. Otherwise the client could
+            // assume that it has received all initial events.
             let error = io::Error::from(io::ErrorKind::TimedOut);
             return Poll::Ready(Some(Err(axum::Error::new(error))));
         };

@@ -1,11 +1,12 @@
 //! The threads that serve connections: one per CPU, with each connection pinned to one thread.
 //!
 //! In a single multi-threaded runtime, one thread polls all sockets and wakes the others, and a
-//! connection's memory moves between CPUs: a sixth of the time of a small request. The cost is that
-//! a busy thread's tasks wait, so long work must leave it: see `serving::cpu`.
+//! connection's memory moves between CPUs. That overhead is a sixth of a small request's time. The
+//! drawback of pinning is that a busy thread delays all of its connections, so long-running work
+//! must be offloaded: see `serving::cpu`.
 //!
-//! In cluster mode the first 32 connections share the thread that follows etcd, so that a lone
-//! request wakes no other thread.
+//! In cluster mode the first 32 connections run on the thread that watches etcd, so that a request
+//! to an otherwise idle server does not have to wake another thread.
 
 use std::io;
 use std::sync::Arc;
@@ -49,8 +50,8 @@ impl ConnectionThreads {
         Ok(Self { threads: workers.collect::<io::Result<_>>()?, min_connections: 0 })
     }
 
-    /// Keeps the first connections on the caller's runtime, which also talks to etcd and feeds the
-    /// caches. With few requests, passing each to another thread would have to wake that thread.
+    /// Serves the first few connections on the caller's runtime, which also talks to etcd and
+    /// updates the caches. Under light load, this avoids waking another thread for each request.
     pub(crate) fn only_for_many(self) -> Self {
         Self { min_connections: FEW_CONNECTIONS.get(), ..self }
     }

@@ -11,8 +11,8 @@ use tokio::time::{Sleep, sleep};
 
 use super::limits;
 
-/// Lifts the write timeout of an HTTP/1 connection, until its next request. Clones share their
-/// state.
+/// A flag that disables the write timeout of an HTTP/1 connection until its next request. Clones
+/// share the flag.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct WriteTimeoutWaiver(Arc<AtomicBool>);
 
@@ -95,7 +95,8 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<IO> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // A flush leaves the timer alone: it says nothing about a blocked write's progress.
+        // Do not reset the timer: a successful flush does not mean that a blocked write has made
+        // progress.
         Pin::new(&mut self.stream).poll_flush(context)
     }
 

@@ -1,4 +1,4 @@
-//! The entry of the store in which replicas share their generated CA and keys.
+//! Reads and writes the storage entry through which replicas share their generated CA and keys.
 
 use serde_json::Value;
 use storage::{At, Backend, Change, Key};
@@ -6,7 +6,7 @@ use storage::{At, Backend, Change, Key};
 use super::store::{CLUSTER_KEYS_KEY, OpenStoreError, get_or_create};
 use crate::identity::pki::ClusterKeys;
 
-/// The ConfigMap from which aggregated API servers learn the CAs of clients.
+/// The storage key of the ConfigMap from which aggregated API servers read the client CAs.
 const PUBLISHED_CAS_KEY: &str =
     "/registry/configmaps/kube-system/extension-apiserver-authentication";
 
@@ -17,8 +17,8 @@ pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, O
 }
 
 /// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for
-/// this store. Replicas only add to that list, so the CA would stay trusted. The start then
-/// recreates it.
+/// this store. A later startup step recreates the ConfigMap without that CA. The deletion is needed
+/// because replicas only ever add CAs to the list.
 pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
     let Some(keys) = read(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {
@@ -37,8 +37,8 @@ pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), O
     }
 }
 
-/// Stores these keys unless the store has some, and returns the stored ones. So replicas that start
-/// together all get the keys of the first.
+/// Stores these keys unless the store already has keys, and returns whichever keys are stored. If
+/// replicas start concurrently, they all get the keys of the replica that wrote first.
 pub(crate) async fn store_unless_present(
     backend: &dyn Backend,
     offered: &ClusterKeys,

@@ -1,5 +1,6 @@
-//! The store under envtest. It is in the data directory of the `etcd` stub, because suites restart
-//! the API server and expect their objects back. envtest removes that directory at the end.
+//! Opens the store when the server runs under envtest. Test suites restart the API server and
+//! expect their objects to survive, so the store is kept in the data directory of the `etcd` stub.
+//! envtest removes that directory when the suite ends.
 
 use std::path::PathBuf;
 

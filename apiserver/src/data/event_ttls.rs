@@ -1,5 +1,5 @@
-//! Records the `--event-ttl` values used on this store, and how old the stored Events are at least.
-//! In Kubernetes an Event expires by the TTL that was in force when it was written.
+//! Records the `--event-ttl` values used with this store, and a lower bound for the age of the
+//! stored Events. In Kubernetes, an Event keeps the TTL that was configured when it was written.
 //!
 //! The store keeps no write times, and a write need not update the timestamps in an Event. So at
 //! startup the server records the newest Event's revision together with the current time. All
@@ -19,8 +19,8 @@ use super::installation::{events_expire_since, update_installation_record};
 const EVENT_TTLS: &str = "eventTtls";
 const EVENTS_SEEN: &str = "eventsSeen";
 
-/// The (starting revision, TTL in seconds) that is assumed if the installation record lists none,
-/// so that a server with the default TTL need not write the record.
+/// The default TTL period, as (starting revision, TTL in seconds). It applies if the installation
+/// record lists no periods, so a server with the default TTL need not update the record.
 const DEFAULT_PERIOD: (u64, u64) = (0, 3600);
 
 /// Records in the store that Events are written with `ttl` from now on. Returns the history of
@@ -35,10 +35,11 @@ pub(crate) async fn record_ttl_and_load_history(
     let Some(events) = events else { return EventHistory::default() };
     let oldest = events.entries.iter().map(|entry| entry.modified.0).min();
     let newest = events.entries.iter().map(|entry| entry.modified.0).max().unwrap_or(0);
-    // The clock is read after the list of Events, because another replica may be writing more.
+    // Read the clock after listing the Events, so that all listed Events are older than `now` even
+    // if another replica is still writing.
     let now = clock.timestamp().unix_seconds();
-    // Called only to store the time since which Events expire. The migration and earlier versions
-    // of this server read that field.
+    // Record when Event expiry was first enabled. The result is not needed here, but the migration
+    // and earlier versions of this server read that field.
     if ttl.as_secs() > 0 {
         events_expire_since(backend, now).await;
     }

@@ -1,5 +1,5 @@
-//! The installation record (`note` in the code): an internal entry of the store that lists the
-//! server versions, Kubernetes versions and modes with which the store has been used.
+//! Maintains the installation record: an internal storage entry that lists the server versions,
+//! Kubernetes versions and modes with which the store has been used.
 
 use std::collections::BTreeSet;
 
@@ -12,12 +12,12 @@ use super::store::{OpenStoreError, get_or_create};
 
 /// This field of the installation record is set if the store may hold simulated pods.
 const SIMULATED: &str = "simulated";
-/// This field of the installation record maps each version that this server was upgraded to, to the
-/// time of its first start.
+/// The field of the installation record that lists upgrades. It maps each new server version to the
+/// time when that version first started.
 const UPGRADES: &str = "upgrades";
 
-/// Writes the installation record into a new store, and returns whether the store is new. The write
-/// also uses up a revision, so that no object has revision 1, as on kube-apiserver.
+/// If the store is new, writes its metadata entry (the installation record) and returns true. The
+/// write also consumes a revision, so that no object has revision 1, as on kube-apiserver.
 pub(crate) async fn record_installation(
     backend: &dyn Backend,
     now: i64,
@@ -41,10 +41,11 @@ pub(crate) async fn record_installation(
 /// Adds the emulated Kubernetes version to the installation record. Returns whether the store has
 /// also been used with a different Kubernetes version.
 pub(crate) async fn record_kubernetes_version(backend: &dyn Backend, release: Release) -> bool {
-    // A store without the field was written when only Kubernetes 1.37 could be served.
+    // If the field is missing, the store was written by a server version that supported only
+    // Kubernetes 1.37.
     let only_first = || BTreeSet::from(["1.37".to_owned()]);
     let mut releases = only_first();
-    // Ignore a failed write: the next start tries again.
+    // Ignore a failed write: the next startup tries again.
     let _noted = update_installation_record(backend, |note| {
         let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
         releases = noted.unwrap_or_else(only_first);
@@ -62,9 +63,9 @@ pub(crate) async fn record_kubernetes_version(backend: &dyn Backend, release: Re
     releases.len() > 1
 }
 
-/// Records whether this server simulates nodes, and returns whether any server on this store ever
-/// has. This is not kept in an API object, because a user who could set it could stop webhook
-/// calls.
+/// Records whether this server simulates nodes, and returns whether the store has ever been used
+/// with simulated nodes. The flag makes calls to Services with simulated pods fail. It is therefore
+/// not kept in an API object, where a user could set it to block webhook calls.
 pub(crate) async fn record_simulation(
     backend: &dyn Backend,
     simulates: bool,
@@ -85,9 +86,9 @@ pub(crate) async fn record_simulation(
     Ok(was_simulated)
 }
 
-/// Returns the Unix time since which Events expire in this store, and stores `now` if none is
-/// recorded. Earlier versions of this server kept Events forever, so their Events get a full TTL
-/// counted from the upgrade.
+/// Returns the Unix time at which Event expiry was first enabled for this store, and records `now`
+/// if there is none yet. Earlier versions of this server kept Events forever, so their Events get a
+/// full TTL counted from the upgrade.
 pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
     let _noted = update_installation_record(backend, |note| {
@@ -102,7 +103,7 @@ pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 
 pub(crate) async fn record_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
     const VERSION: &str = env!("CARGO_PKG_VERSION");
     let mut upgraded_at = None;
-    // Ignore a failed write: the next start tries again.
+    // Ignore a failed write: the next startup tries again.
     let _noted = update_installation_record(backend, |note| {
         if note.get("version").and_then(Value::as_str) != Some(VERSION)
             && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())

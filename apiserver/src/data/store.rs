@@ -33,8 +33,9 @@ pub(crate) enum OpenStoreError {
     Store(#[from] storage::Error),
     #[error(transparent)]
     Etcd(#[from] OpenError),
-    /// etcd holds the data of an existing cluster. This has its own message, because the usual
-    /// advice to choose another prefix would leave the running nodes with an empty cluster.
+    /// etcd holds the data of an existing kube-apiserver cluster. The generic error suggests
+    /// choosing another prefix, but the running nodes would then see an empty cluster, so this case
+    /// has its own message.
     #[error("{0}: only a new cluster can use this server, so put kube-apiserver back in this one")]
     ExistingCluster(ForeignData),
     #[error(transparent)]
@@ -48,8 +49,8 @@ pub(crate) enum OpenStoreError {
 }
 
 impl OpenStoreError {
-    /// Replaces the error about foreign data in etcd by the variant whose advice suits a real
-    /// cluster.
+    /// Adapts the error for cluster mode: if etcd holds another server's data, the message advises
+    /// going back to kube-apiserver instead of choosing another prefix.
     pub(crate) fn with_real_cluster_advice(self) -> Self {
         match self {
             Self::Etcd(OpenError::Foreign(data)) => Self::ExistingCluster(data),
@@ -58,8 +59,8 @@ impl OpenStoreError {
     }
 }
 
-/// A store that is opened at once if it exists. A missing one is created only when the start begins
-/// to write.
+/// A store that is created lazily. An existing store is opened immediately, but a new store is
+/// created only after the startup checks have passed.
 pub(crate) struct LazyStore {
     location: StoreLocation,
     opened: Option<Arc<dyn Backend>>,
@@ -77,7 +78,7 @@ enum StoreLocation {
 }
 
 impl LazyStore {
-    /// Opens the store if it exists, and else checks that it can be created.
+    /// Opens the store if it exists. Otherwise only checks that it can be created.
     pub(crate) async fn find(settings: &Settings) -> Result<Self, OpenStoreError> {
         if let Some(store) = Self::open_under_envtest(settings).await? {
             return Ok(store);
@@ -129,7 +130,7 @@ impl LazyStore {
         }))
     }
 
-    /// The store's directory as `--data-dir` names it; `None` unless the store is sled.
+    /// Returns the data directory that contains the sled store, or `None` for other backends.
     pub(crate) fn data_dir(&self) -> Option<PathBuf> {
         match &self.location {
             StoreLocation::Local(BackendKind::Sled, objects) => {
@@ -199,7 +200,7 @@ pub(crate) fn full_disk_hint(config: &Config) -> Option<String> {
     storage::internal::full_disk_hint(&config.data_dir.join(OBJECTS))
 }
 
-/// Repeats a call to etcd a few times while etcd is unavailable.
+/// Calls etcd, and retries a few times if it is unavailable.
 async fn with_retries<T, F>(ask_etcd: impl Fn() -> F) -> Result<T, OpenError>
 where
     F: Future<Output = Result<T, OpenError>>,
@@ -216,7 +217,8 @@ where
     }
 }
 
-/// Stores a value unless another replica has, and returns what is stored.
+/// Creates the key with this value unless it already exists, and returns the stored value. Another
+/// replica may have created it first.
 pub(super) async fn get_or_create(
     backend: &dyn Backend,
     key: &str,

@@ -1,4 +1,4 @@
-//! Certificates, and who may do what.
+//! Certificates, authentication and authorization.
 //!
 //! `pki` has the CA and the kubeconfig, `jwt` the external token issuers, and `access` builds all
 //! authenticators and authorizers.

@@ -20,8 +20,8 @@ pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String
     super::serve::serve(&settings, parent, Ready::log_start, completed)
 }
 
-/// Finishes the start, installs the cluster's objects and publishes its kubeconfig. For a kind
-/// cluster, `key` becomes the key of the administrator's certificate.
+/// Completes startup, installs the cluster's objects and publishes its kubeconfig. For a kind
+/// cluster, `key` is used as the private key of the admin certificate.
 async fn finish_cluster_start(
     cluster: &Background,
     mut started: StartedServer,

@@ -3,16 +3,19 @@
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// mimalloc's purge delay. It keeps freed memory for four times this long, so for one second.
+/// mimalloc's purge delay. mimalloc keeps freed memory for four times this value, which is one
+/// second.
 const PURGE_DELAY_MILLISECONDS: std::ffi::c_long = 250;
 
-/// Lets requests reuse freed memory for up to a second. With fresh pages for each copy of a large
-/// object, page faults take a third of a write's CPU time.
+/// Periodically returns freed memory to the OS, after keeping it for up to a second for reuse. If
+/// it were returned immediately, page faults would take a third of the CPU time of writing a large
+/// object.
 pub(super) async fn return_periodically() {
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, PURGE_DELAY_MILLISECONDS);
     loop {
         tasks::next_tick(INTERVAL).await;
-        // The allocator has no timer, so an idle server would keep the memory for good.
+        // mimalloc has no background timer, so without this call an idle server would never return
+        // the memory.
         mimalloc::collect(true);
     }
 }

@@ -37,7 +37,7 @@ fn socket_name() -> Option<String> {
     std::env::var(VARIABLE).ok().filter(|name| !name.is_empty())
 }
 
-/// Answers health checks from now on, if the variable is set.
+/// Starts serving health checks in the background, if `APISERVER_HEALTH_SOCKET` is set.
 pub(super) fn start_answering(server: &Arc<Server>) {
     let Some(name) = socket_name() else { return };
     match listen(&name) {
@@ -63,12 +63,13 @@ async fn answer_health_checks(listener: tokio::net::UnixListener, server: Arc<Se
         let sources = HealthSources { storage: &*server.backend, draining: &server.draining };
         let failed = server.health.failed_readiness_checks(sources).join(", ");
         let answer = if failed.is_empty() { READY } else { &failed };
-        // The answer fits the socket's buffer, so a client that does not read delays nobody.
+        // The response fits in the socket buffer, so this write cannot block even if the client
+        // never reads.
         drop(stream.write_all(answer.as_bytes()).await);
     }
 }
 
-/// Succeeds as soon as the server is ready, and tries again for as long as `timeout`.
+/// Polls the server until it is ready. Fails if it is not ready within `timeout`.
 pub(super) fn run(timeout: Duration) -> Result<(), HealthCheckError> {
     let name = socket_name().ok_or(HealthCheckError::NoSocket)?;
     let started = Instant::now();

@@ -24,7 +24,7 @@ pub fn main() -> ExitCode {
     commands::main(&Program)
 }
 
-/// Checks the files that the flags name, for the command `kind-config`.
+/// Checks the files given by flags, for the command `kind-config`.
 pub fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), String> {
     offline::check_files(settings, applies_manifests).map_err(|error| error.to_string())
 }

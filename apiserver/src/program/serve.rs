@@ -1,4 +1,4 @@
-//! Runs a server as the whole process.
+//! Runs the server as a process of its own, rather than embedded in a test.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use crate::start::{self, Ready, StartedServer};
 /// `ConnectionThreads`.
 const OWN_THREADS: usize = 2;
 
-/// Starts a server and runs it until shutdown. `complete` finishes the start while requests are
-/// already served; if it fails, the server stops.
+/// Starts a server and runs it until shutdown. `complete` runs the last startup steps while
+/// requests are already being served. If it fails, the server stops.
 pub(super) fn serve(
     settings: &Settings,
     parent: Parent,
@@ -28,8 +28,8 @@ pub(super) fn serve(
     }
     let parent = config.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
-    // One thread is enough in a real cluster, where the controllers run in other processes. A
-    // second thread would only add wake-ups.
+    // One thread is enough in cluster mode, where the controllers run in other processes. A second
+    // thread would only add wake-ups.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();

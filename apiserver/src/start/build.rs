@@ -1,5 +1,6 @@
-//! Builds a server on a store, and creates its initial objects. `build` and `populate` run twice if
-//! there is a trial start, so they must not read files: a pipe can be read only once.
+//! Builds a server and creates its initial objects. `build` and `populate` run twice if startup
+//! does a dry run first (see `trial`). They must therefore not read files, because a file may be a
+//! pipe, which can be read only once.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -47,7 +48,7 @@ pub(super) fn url(address: SocketAddr) -> String {
     format!("https://{}", pki::reachable(address))
 }
 
-/// What a server is built from, except the store and the logs.
+/// The inputs for building a server, other than the store and the logs.
 pub(super) struct ServerParts {
     pub(super) resources: Resources,
     pub(super) keys: TokenKeys,
@@ -61,7 +62,7 @@ pub(super) struct ServerParts {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) address: SocketAddr,
     pub(super) strict_transport_security: Option<http::HeaderValue>,
-    /// The runtimes of the connection threads. The runtime that runs the start is not among them.
+    /// The runtimes of the connection threads. This excludes the runtime on which startup runs.
     pub(super) runtimes: Vec<Handle>,
     pub(super) shutdown: Shutdown,
 }
@@ -75,7 +76,8 @@ pub(super) struct RequestLogs {
 }
 
 impl RequestLogs {
-    /// Creates the files. The audit policy is read first, so that a wrong one leaves no empty log.
+    /// Creates the log files. The audit policy is read first, so that an invalid policy does not
+    /// leave an empty log file behind.
     pub(super) fn open(settings: &Settings, parts: &ServerParts) -> Result<Self, StartError> {
         let webhook = settings.audit_webhook.as_ref();
         let clock = Arc::clone(&parts.clock);
@@ -101,7 +103,7 @@ impl RequestLogs {
 /// server can imitate it. `None` if the limit is unknown, as with a real etcd: the suite may have
 /// raised it.
 async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
-    // Only a server that envtest has started ends with its parent process.
+    // `ends_with_parent` is set only when envtest started the server, so it identifies envtest.
     let is_under_envtest = settings.config.ends_with_parent;
     if !is_under_envtest || settings.config.etcd.is_some() {
         return None;
@@ -178,7 +180,8 @@ pub(super) async fn build(
             .with_pod_deletion_pause(settings.pod_deletion_pause),
     };
 
-    // If no flag names the Kubernetes version, the cluster's other components may have another one.
+    // If the Kubernetes version was not set by a flag, the default may differ from the version of
+    // the cluster's other components.
     let may_be_skewed = settings.cluster_mode.is_some_and(|mode| !mode.names_release);
     let skew = may_be_skewed.then(|| SkewWarning::new(features.release()));
     let server = Arc::new(Server {
@@ -226,7 +229,8 @@ pub(super) async fn build(
     Ok(server)
 }
 
-/// The address that discovery gives to clients. In a real cluster they are on other machines.
+/// Returns the server address to advertise in discovery. In cluster mode it must be reachable from
+/// other machines.
 fn published_address(settings: &Settings, bound: SocketAddr) -> SocketAddr {
     match settings.config.advertise_address {
         Some(ip) if settings.cluster_mode.is_some() => SocketAddr::new(ip, bound.port()),
@@ -248,7 +252,8 @@ async fn open_catalog(
     let has_other_releases =
         installation::record_kubernetes_version(&**backend, features.release()).await;
     let was_simulated = installation::record_simulation(&**backend, simulates).await?;
-    // Objects that were stored under another version or other gates may have other fields.
+    // Objects written under a different Kubernetes version or different feature gates may have a
+    // different set of fields.
     let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
     let catalog = Catalog::open(backend, resources, about_server).await;
     Ok(catalog
@@ -258,7 +263,7 @@ async fn open_catalog(
         .with_other_releases(may_have_other_fields))
 }
 
-/// Adds the kind Fault, if it is enabled.
+/// Adds the `Fault` resource to the catalog, if fault injection is enabled.
 async fn with_faults(
     catalog: Catalog,
     config: &Config,

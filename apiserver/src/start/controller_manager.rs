@@ -31,7 +31,7 @@ use crate::serving::handlers::rescale;
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{Endpoint, Metrics, ReloadMetricNames, StoreFiles};
 
-/// Whether a start is real, or a trial on a copy of the store in memory.
+/// Whether this is the real startup, or a dry run (a trial) on an in-memory copy of the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StartMode {
     Real,
@@ -47,7 +47,7 @@ pub(crate) struct ControllerManager<'a> {
     cluster: ClusterInfo<'a>,
     root_ca: &'a str,
     pub(super) run: StartMode,
-    /// Whether webhooks or policies were stored before this start.
+    /// Whether the store already contained admission webhooks or policies at startup.
     pub(super) has_stored_rules: bool,
     signer: Option<Arc<dyn Signer>>,
 }
@@ -94,8 +94,8 @@ impl<'a> ControllerManager<'a> {
         Self { signer: Some(Arc::new(SimulationKeys { server, authority, root_ca })), ..self }
     }
 
-    /// Creates the objects that every cluster has. If webhooks or policies are stored, the writes
-    /// wait for [`Self::enforce_stored_configuration`].
+    /// Creates the objects that every cluster has. If the store contains admission webhooks or
+    /// policies, the writes are deferred until [`Self::enforce_stored_configuration`] has run.
     pub(crate) async fn bootstrap(
         &self,
         keeps_endpoints: bool,
@@ -131,16 +131,18 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
-    /// Serves the stored CRDs, puts RBAC in force, and starts the controllers that write objects.
+    /// Starts serving the stored CRDs and enforcing RBAC, and starts the controllers that write
+    /// objects.
     pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
         let Self { server, config, client, cluster, root_ca, run, .. } = self;
         internal::start_crds(client).await.map_err(StartError::controller)?;
-        // A trial start skips RBAC: it has no authorizers, and its controllers need no permissions.
+        // The startup dry run skips RBAC: it has no authorizers, and its controllers need no
+        // permissions.
         if *run == StartMode::Real
             && let Some(authorizer) = &server.access.rbac
         {
-            // A real cluster ignores the bindings for the generated kubeconfig's users. They exist
-            // if a standalone server has used this store, or still does.
+            // In cluster mode, ignore the ClusterRoleBindings for the generated kubeconfig's users.
+            // They can exist if a standalone server has used this store, or is still using it.
             let mut ignored = Vec::new();
             if server.settings.cluster_mode.is_some() {
                 let policy = access::kubeconfig_policy().into_iter();
@@ -153,7 +155,8 @@ impl<'a> ControllerManager<'a> {
         }
         let mut enabled = config.controllers.clone();
         if !server.settings.collects_garbage {
-            // The garbage collector would delete the dependents that a client has asked to orphan.
+            // Garbage collection is turned off, so disable its controller too. Otherwise it would
+            // delete dependents that a client has asked to orphan.
             internal::disable_garbage_collector(&mut enabled);
         }
         let needs = leadership::Needs {
@@ -223,8 +226,8 @@ impl<'a> ControllerManager<'a> {
             server.flow_control.keep_noting_watermarks(&server.metrics).await;
         });
         let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server), client.clone()));
-        // Counting begins only now that the CRDs are served. After a restart every client lists its
-        // custom resources at once, and flow control needs their counts to estimate those lists.
+        // Start counting objects only now, so that custom resources are included. After a restart
+        // all clients list them at once, and flow control needs the counts to estimate the cost.
         self.spawn(
             |server| async move { server.object_counts.keep_counting(&server.metrics).await },
         );
@@ -262,7 +265,7 @@ impl<'a> ControllerManager<'a> {
         }
     }
 
-    /// Runs a task on the server until the server stops.
+    /// Spawns a background task that runs until the server stops.
     fn spawn<F: Future<Output = ()> + Send + 'static>(&self, task: impl FnOnce(Arc<Server>) -> F) {
         self.client.spawn(task(Arc::clone(self.server)));
     }
@@ -300,7 +303,7 @@ impl LastControllers {
     }
 }
 
-/// Waits for a step of the start that runs in a task of its own.
+/// Waits for a startup step that was spawned as a separate task.
 async fn join_startup_task(
     step: JoinHandle<Result<(), internal::Error>>,
 ) -> Result<(), StartError> {
@@ -346,7 +349,8 @@ fn store_files(config: &Config) -> Option<StoreFiles> {
     }
 }
 
-/// Puts the stored FlowSchemas and priority levels in force, and starts the borrowing of seats.
+/// Starts enforcing the stored FlowSchemas and priority levels, and starts seat borrowing between
+/// levels.
 async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
     if let Some(controller) = server.flow_control.controller() {
         let count = |resource: &Resource, initial| count_watch(&server.metrics, resource, initial);
@@ -360,8 +364,8 @@ async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(),
     Ok(())
 }
 
-/// Counts a watch of the flow control controller in the metrics, as kube-apiserver counts its own
-/// informers. The returned function counts each event.
+/// Reports one of the flow control controller's watches in the metrics, as kube-apiserver does for
+/// its own informers. Returns a callback to call for each event.
 fn count_watch(metrics: &Metrics, resource: &Resource, initial: usize) -> EventCounter {
     let kind = &resource.kind;
     let endpoint = Endpoint::watch_of(&kind.group, &kind.version, &resource.described.plural);

@@ -1,4 +1,4 @@
-//! Why a start failed.
+//! Startup errors.
 
 use std::io;
 
@@ -14,15 +14,14 @@ type BoxedError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// Flags are unknown, have wrong values or contradict each other. There is one message for
-    /// each.
+    /// Flags are unknown, have invalid values or conflict. There is one message per problem.
     #[error("{}", .0.join("; "))]
     Flags(Vec<String>),
-    /// A file that a flag names cannot be read or written, or its content is wrong. Examples are an
-    /// audit policy, a token file and the kubeconfig.
+    /// A file given by a flag cannot be read or written, or is invalid. Examples are an audit
+    /// policy, a token file and the kubeconfig.
     #[error(transparent)]
     File(BoxedError),
-    /// A certificate or key for serving, for clients or for tokens cannot be read, made or saved.
+    /// A TLS certificate, a private key or a token key cannot be read, generated or saved.
     #[error(transparent)]
     Certificate(BoxedError),
     /// A manifest cannot be read or was rejected.
@@ -40,14 +39,14 @@ pub enum StartError {
     /// The store cannot be opened, read, decrypted or written.
     #[error(transparent)]
     Store(BoxedError),
-    /// A built-in controller could not create the first objects, or gave up after retrying for
+    /// A built-in controller could not create the initial objects, or gave up after retrying for
     /// minutes.
     #[error(transparent)]
     Controller(BoxedError),
-    /// The operating system gave the server no thread.
+    /// A thread could not be spawned.
     #[error("cannot start threads: {0}")]
     Threads(io::Error),
-    /// The start panicked, which is a bug in the server. The panic has printed its own message.
+    /// Startup panicked, which is a bug in the server. The panic message has already been printed.
     #[error("the start panicked")]
     Panicked,
 }

@@ -1,6 +1,6 @@
 //! Starts a server from its settings.
 //!
-//! A start has three parts, so that a wrong flag, file or manifest leaves nothing behind:
+//! Startup has three phases, so that an invalid flag, file or manifest leaves no data behind:
 //!
 //! 1. `prepare` does everything that can fail without a write. With manifests, that includes
 //!    a `trial` start on a copy of the store in memory.
@@ -50,7 +50,7 @@ pub(crate) struct ServerSetup {
     pub(crate) tokens: Option<Box<dyn TokenAuthenticator>>,
 }
 
-/// Builds a server and starts everything but serving.
+/// Builds a server and starts its controllers. It does not serve requests until `Ready::run`.
 ///
 /// # Errors
 ///
@@ -90,7 +90,7 @@ pub(crate) async fn start_program(
     start_with(settings, shutdown, ServerSetup { clock, workers, tokens: None }).await
 }
 
-/// Takes a server from its settings to the point where it can serve.
+/// Runs startup up to the point where the server can serve requests.
 pub(crate) async fn start_with(
     settings: &Settings,
     shutdown: Shutdown,
@@ -113,7 +113,8 @@ async fn prepare_and_build(
     let workers = setup.workers.clone();
     let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
 
-    // From here on the start writes: first the log files, then the store and the certificates.
+    // Nothing has been written so far. The steps below write the log files first, and then the
+    // store and the certificates.
     let logs = RequestLogs::open(settings, &prepared.parts)?;
     let raw = open_store(&mut prepared).await?;
     std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
@@ -155,7 +156,7 @@ async fn prepare_and_build(
         started.complete(RETRIES_MAX).await?;
     }
     stop_on_failure.disarm();
-    // These warnings come late, because they would otherwise look like the cause of a failed start.
+    // Log these warnings last, so that they are not mistaken for the cause of a startup failure.
     checks::warn_of_unmet_dependencies(config);
 
     let data_dir = prepared.store.data_dir();
@@ -165,8 +166,8 @@ async fn prepare_and_build(
     Ok((ready, started))
 }
 
-/// Opens or creates the store, and returns it without the layer that decrypts. Objects of deleted
-/// CRDs that no key decrypts are set aside, and those whose key has returned are restored.
+/// Opens or creates the store, and returns the raw backend without the encryption layer. Objects of
+/// deleted CRDs are quarantined if they cannot be decrypted, and restored once they can.
 async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, StartError> {
     let PreparedStart { store, encryption, unreadable, parts, .. } = prepared;
     let raw = store.open().await?;
@@ -182,8 +183,8 @@ async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, St
     Ok(raw)
 }
 
-/// Replicas on one etcd must share their CA and token key. On a new store each offers its own, and
-/// the first offer wins. If that was another replica's, this one switches to the stored keys.
+/// Makes all replicas on one etcd use the same CA and token key. On a new store, each replica tries
+/// to write its own keys and the first write wins. The others switch to the stored keys.
 async fn share_keys_with_replicas(
     settings: &Settings,
     prepared: &mut PreparedStart,
@@ -203,7 +204,7 @@ async fn share_keys_with_replicas(
     Ok(())
 }
 
-/// The kubeconfig for this server. Outside a real cluster it also has a service account's token.
+/// Builds the kubeconfig for this server. In standalone mode it includes a service account token.
 fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig, StartError> {
     let mut tokens = Vec::new();
     if server.settings.cluster_mode.is_none() {
@@ -222,8 +223,8 @@ fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig
     Ok(pki.kubeconfig(url, tokens))
 }
 
-/// Writes the kubeconfig. A write to a pipe blocks until somebody reads, so it runs on another
-/// thread, and a signal ends the wait.
+/// Writes the kubeconfig. Writing to a pipe blocks until it is read, so the write runs on another
+/// thread, and a shutdown signal cancels the wait.
 async fn write_kubeconfig(
     kubeconfig: &Kubeconfig,
     path: &std::path::Path,

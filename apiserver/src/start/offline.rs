@@ -1,4 +1,5 @@
-//! The steps of a real cluster's start that need neither etcd nor a socket, for `kind-config`.
+//! Runs the cluster mode startup checks that need neither etcd nor a socket. The `kind-config`
+//! command uses them.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::identity::access::TokenKeys;
 use crate::identity::pki::Pki;
 use crate::telemetry::{audit::Audit, metrics::Counting};
 
-/// Checks the files that a start in cluster mode would read, without writes or network calls. With
+/// Checks the files that startup in cluster mode would read, without writes or network calls. With
 /// `applies_manifests`, the `--load` manifests are also applied to an empty store in memory.
 pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     https::crypto::install_default();
@@ -29,7 +30,7 @@ pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result
 /// The steps of [`check_files`]. They read the same files as `prepare`, but create no audit log.
 async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     settings.config.audit.log = None;
-    // Use loopback, because with a wildcard the trial start would look up this machine's IP
+    // Use loopback, because with a wildcard the startup dry run would look up this machine's IP
     // address.
     settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
     let config = &settings.config;

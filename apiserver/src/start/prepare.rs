@@ -19,14 +19,14 @@ use crate::identity::access::{AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, UnsavedFiles};
 use crate::telemetry::{create_log::CreateLog, metrics::Counting, write_record::WriteRecord};
 
-/// All that a start has read and checked before its first write.
+/// Everything that startup reads and validates before its first write.
 pub(super) struct PreparedStart {
     pub(super) parts: ServerParts,
     pub(super) plan: Arc<LoadPlan>,
     pub(super) listener: TlsListener,
     pub(super) store: LazyStore,
     pub(super) encryption: Arc<StoreEncryption>,
-    /// The stored objects that no key decrypts. `None` if there is no store yet.
+    /// The objects of deleted CRDs that cannot be decrypted. `None` if there is no store yet.
     pub(super) unreadable: Option<UnreadableLeftovers>,
     pub(super) certificates: ServerCertificates,
     /// The CA and token key that this replica proposes if etcd has none yet. Another replica may
@@ -34,8 +34,8 @@ pub(super) struct PreparedStart {
     pub(super) offered_keys: Option<ClusterKeys>,
 }
 
-/// The contents of the files that flags name, except certificates, etcd's files and the audit
-/// policy.
+/// The contents of the configuration files given by flags. Certificates, the etcd client's files
+/// and the audit policy are read elsewhere.
 pub(super) struct ConfigFiles {
     pub(super) admission: admission::Config,
     pub(super) restrictions: admission::Restrictions,
@@ -47,7 +47,7 @@ pub(super) struct ConfigFiles {
 }
 
 impl ConfigFiles {
-    /// Reads and checks the files. It writes nothing and contacts nobody.
+    /// Reads and validates the files, without writes or network calls.
     pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
         let config = &settings.config;
         files::admission::check_plugins(&config.admission).map_err(StartError::flag)?;
@@ -83,7 +83,7 @@ pub(super) async fn prepare(
         checks::strict_transport_security(settings).map_err(StartError::flag)?;
     check_log_files(settings)?;
 
-    // Building the type tables takes long, so it runs while the files and the store are read.
+    // Building the type tables is slow, so do it in parallel with reading the files and the store.
     let features = config.features();
     let runtime_config = config.runtime_config.clone();
     let resources = on_another_thread(move || Resources::for_features(features, &runtime_config));
@@ -103,7 +103,7 @@ pub(super) async fn prepare(
         stored_keys = cluster_keys::read(&*encryption.wrap(raw)).await?;
     }
 
-    // Standalone replicas keep their generated keys in etcd. A real cluster gets its keys from
+    // Standalone replicas keep their generated keys in etcd. In cluster mode the keys come from
     // flags.
     let mut offered_keys = None;
     if config.etcd.is_some() && !is_real_cluster && stored_keys.is_none() {
@@ -140,8 +140,7 @@ pub(super) async fn prepare(
         shutdown: shutdown.clone(),
     };
 
-    // A trial start is needed only if a start that fails halfway would leave data on disk or in
-    // etcd.
+    // A dry run of startup is needed only if failing halfway would leave data on disk or in etcd.
     let would_leave_data =
         store.is_durable() || !certificates.unsaved.is_empty() || writes_logs(settings);
     if would_leave_data && trial::is_needed(config) {
@@ -192,15 +191,15 @@ fn listen(settings: &Settings, pki: &Pki) -> Result<(TlsListener, SocketAddr), S
 /// The server's certificates and keys.
 pub(super) struct ServerCertificates {
     pub(super) pki: Pki,
-    /// The generated CA; a real cluster has none.
+    /// The generated CA, or `None` in cluster mode.
     pub(super) authority: Option<Arc<Authority>>,
-    /// The generated files, which are saved only when the start begins to write.
+    /// The generated files. They are saved only after the startup checks have passed.
     pub(super) unsaved: UnsavedFiles,
 }
 
 impl ServerCertificates {
-    /// Reads the certificates, and outside a real cluster generates the missing ones in memory.
-    /// `shared` are the keys that the replicas on one etcd have in common.
+    /// Reads the certificates. In standalone mode, missing certificates are generated in memory.
+    /// `shared` holds the keys that all replicas on one etcd use.
     pub(super) async fn prepare(
         settings: &Settings,
         now: i64,

@@ -75,13 +75,12 @@ impl Ready {
         // begins.
         let endpoints_task = endpoints
             .map(|endpoints| tokio::spawn(endpoints.run_until(shutdown.initiated.clone())));
-        // This task waits for the signal, and then takes the server through the steps of its
-        // shutdown.
+        // This task waits for the shutdown signal, and then runs the graceful shutdown sequence.
         let draining_server = Arc::clone(&server);
         tokio::spawn(async move { draining_server.draining.lead().await });
-        // The listener cancels `immediate` itself to end connections that stay busy. It gets a
-        // child token, because here that must not count as a second signal, which would skip the
-        // last steps below.
+        // Give the listener a child token, because it cancels `immediate` itself to close busy
+        // connections. Cancelling the parent token would look like a second shutdown signal, and
+        // would skip the cleanup below.
         let immediate = shutdown.immediate.child_token();
         let listener_shutdown = Shutdown { immediate, ..shutdown.clone() };
         // The listener gets only a clone of `workers`, so that the connection threads stay until
@@ -104,7 +103,7 @@ impl Ready {
         }
         if let Some(audit) = &server.audit {
             let closed = tokio::time::timeout(AUDIT_CLOSE_MAX, audit.close());
-            // A second signal skips the wait.
+            // A second shutdown signal cancels this wait.
             let _in_time = shutdown.immediate.run_until_cancelled(closed).await;
         }
     }
@@ -131,7 +130,7 @@ pub(super) fn spawn_background_tasks(
     pki: Pki,
     cas: watch::Sender<TrustedCas>,
 ) {
-    // One task feeds all watch caches, so any cache shows the revision that all have reached.
+    // One task updates all watch caches, so the revision of any one cache applies to all of them.
     let any_cache = server.served().stores.find("", "namespaces").map(Arc::downgrade);
     let any_cache = any_cache.unwrap_or_default();
     // On etcd, this spawns the task that notices when the replica misses changes. While the replica

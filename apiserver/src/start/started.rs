@@ -1,4 +1,4 @@
-//! The end of a start, which runs while the server takes requests.
+//! The last phase of startup, which runs while the server is already serving requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use crate::data::encryption::StoreEncryption;
 use crate::identity::pki::{Authority, Kubeconfig};
 use crate::serving::server::Server;
 
-/// The handle with which the caller finishes the start, while [`super::Ready`] serves requests.
+/// The handle with which the caller finishes startup, while [`super::Ready`] serves requests.
 pub(crate) struct StartedServer {
     pub(crate) server: Arc<Server>,
     pub(crate) kubeconfig: Kubeconfig,
-    /// The generated CA; a real cluster has none.
+    /// The generated CA, or `None` in cluster mode.
     pub(crate) authority: Option<Arc<Authority>>,
     pub(super) administrator: Arc<ConnectionInfo>,
-    /// Applies the remaining manifests. `None` once the start is complete.
+    /// Applies the remaining manifests. `None` once startup is complete.
     pub(super) reloader: Option<PendingManifestLoader>,
     pub(super) encryption: Arc<StoreEncryption>,
     pub(super) raw: Arc<dyn Backend>,
@@ -32,9 +32,9 @@ impl StartedServer {
     pub(crate) async fn complete(&mut self, limit: Duration) -> Result<(), StartError> {
         let Some(reloader) = self.reloader.take() else { return Ok(()) };
         Box::pin(reloader.run(limit)).await.inspect_err(|_| self.server.stop.cancel())?;
-        // Re-encrypt the values that no client can rewrite, such as the server's private keys.
-        // Replicas without the new encryption key then stop working, so do it only when this start
-        // can no longer fail.
+        // Re-encrypt the values that cannot be updated through the API, such as the server's
+        // private keys. This breaks replicas that lack the new encryption key, so do it only once
+        // startup can no longer fail.
         self.encryption.reencrypt_internal_values(&*self.raw).await;
         self.server.health.set_lacks_manifests(false);
         Ok(())

@@ -1,9 +1,9 @@
-//! A trial of the start on a copy of the store in memory.
+//! The trial: a dry run of startup on an in-memory copy of the store.
 //!
 //! Only a running server can tell whether a manifest is accepted, because that may depend on
-//! earlier manifests and on stored objects. The trial finds out before the real start writes.
+//! earlier manifests and on stored objects. The trial finds out before the real startup writes.
 //!
-//! A start with `--load` or `--runtime-config` thus builds and populates a server twice, so neither
+//! Startup with `--load` or `--runtime-config` thus builds and populates a server twice, so neither
 //! step may read a file.
 
 use std::sync::Arc;
@@ -27,18 +27,18 @@ use crate::connections::{Shutdown, secure_serving};
 use crate::identity::pki::Pki;
 use crate::telemetry::metrics::Counting;
 
-/// The stack size of a main thread. The start needs that much in a debug build.
+/// The same stack size as a main thread has. Startup needs this much in a debug build.
 const STACK_BYTES: usize = 8 << 20;
 
-/// Whether the start can fail after its first write: a manifest of `--load` may be rejected, or a
+/// Whether startup can fail after its first write: a manifest of `--load` may be rejected, or a
 /// controller may need a resource that `--runtime-config` disables.
 pub(super) fn is_needed(config: &Config) -> bool {
     !config.load.is_empty() || config.runtime_config != RuntimeConfig::default()
 }
 
-/// Copies the store, if it exists, into memory. Undecryptable values are left out, because the real
-/// start hides them too. Revisions are preserved, because the migration uses them to recognize old
-/// objects.
+/// Copies the store, if it exists, into memory. Undecryptable values are skipped, because the real
+/// startup quarantines them. Revisions are preserved, because the migration uses them to recognize
+/// old objects.
 pub(super) async fn copy(
     raw: Option<&Arc<dyn Backend>>,
     encryption: &dyn Transformer,

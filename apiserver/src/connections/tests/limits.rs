@@ -161,8 +161,8 @@ async fn a_write_timeout_waiver_lasts_for_one_response() {
     let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/patient").await;
     read_until(&mut stream, "\r\n\r\n").await;
-    // The second pause comes when the body has ended, and its last bytes are in the server's
-    // buffers.
+    // Pause twice. By the second pause the server has consumed the whole response body, but the
+    // last bytes are still in its write buffers.
     for part in [LARGE_BYTES - 200_000, 200_000] {
         tokio::time::sleep(WRITE_STALL_MAX * 100).await;
         stream.read_exact(&mut vec![0; part]).await.unwrap();

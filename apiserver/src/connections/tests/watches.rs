@@ -1,4 +1,4 @@
-//! HTTP/1.1 watches, which go on without hyper once they are idle.
+//! Tests of HTTP/1.1 watches, which are detached from hyper once they are idle.
 
 use futures_util::stream;
 use parking_lot::Mutex;
@@ -36,7 +36,8 @@ struct TestWatch {
     shutdown: Shutdown,
 }
 
-/// Sends `requests`, and reads the head of a watch whose `initial` chunk is ready at once.
+/// Sends `requests` and reads the response headers of the watch. `initial` is the watch's first
+/// chunk, which is available immediately.
 async fn open_watch(requests: &str, initial: &str) -> TestWatch {
     let (events, mut queue) = mpsc::channel(4);
     events.try_send(Ok(initial.to_owned())).unwrap();

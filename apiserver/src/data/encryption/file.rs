@@ -1,4 +1,4 @@
-//! Reads and checks an `EncryptionConfiguration`. No error shows a secret.
+//! Parses and validates an `EncryptionConfiguration`. Error messages never include a secret.
 
 use api::Schema;
 use api::decode::null_as_empty;

@@ -10,7 +10,8 @@ use storage::internal::{decompress, is_compressed};
 
 use crate::data::store::CLUSTER_KEYS_KEY;
 
-/// The API groups without a dot, which look like core resources in a storage key.
+/// The API groups whose names contain no dot. They are listed because, in a storage key, they could
+/// be mistaken for the name of a core resource.
 const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];
 
 /// One way to encode stored values: a configured key, or `identity` for no encryption.
@@ -20,6 +21,7 @@ pub(super) enum EncryptionProvider {
 }
 
 impl EncryptionProvider {
+    /// Decrypts a stored value. Returns `None` if this provider did not write it.
     fn read(&self, key: &str, stored: &Bytes) -> Option<Bytes> {
         match self {
             Self::Identity => (!is_encrypted(stored)).then(|| stored.clone()),
@@ -33,15 +35,15 @@ impl EncryptionProvider {
     }
 }
 
-/// Whether a stored value is encrypted. Compressed values start with the same prefix, for the sake
-/// of earlier versions of this server, so they are excluded explicitly.
+/// Whether a stored value is encrypted. Checking the prefix is not enough: for compatibility with
+/// earlier versions of this server, compressed values start with the same prefix.
 fn is_encrypted(stored: &[u8]) -> bool {
     stored.starts_with(ENCRYPTED.as_bytes()) && !is_compressed(stored)
 }
 
 /// One entry of `resources` in the configuration file: some resources and their providers.
 pub(super) struct EncryptionRule {
-    /// Groups and plurals; either may be `*`.
+    /// Pairs of API group and plural resource name. Either may be `*`.
     pub(super) resources: Vec<(String, String)>,
     pub(super) providers: Vec<EncryptionProvider>,
 }
@@ -65,14 +67,16 @@ impl EncryptionKeys {
             naming(group, plural).or_else(|| naming(group, "*")).or_else(|| naming("*", "*"))
         });
         let mut providers = found.unwrap_or_default();
-        // The server's own private keys can always be read unencrypted, even if the file lists no
-        // `identity` provider, because no client can rewrite them to get them encrypted.
+        // Always accept the server's own private keys in plaintext, even if the file lists no
+        // `identity` provider. They are not an API object, so an administrator cannot get them
+        // encrypted by updating them.
         if providers.is_empty() || key == CLUSTER_KEYS_KEY {
             providers.push(&EncryptionProvider::Identity);
         }
         providers
     }
 
+    /// Encrypts a value for storage, using the first provider that is configured for `key`.
     pub(super) fn store(&self, key: &str, value: &Bytes) -> Result<Bytes, String> {
         let Some(EncryptionProvider::Key { prefix, cipher }) = self.providers(key).first().copied()
         else {
@@ -108,8 +112,8 @@ impl EncryptionKeys {
         })
     }
 
-    /// Re-encodes a stored value as [`Self::store`] would write it now. A compressed value stays
-    /// compressed only in etcd.
+    /// Decrypts a stored value and encrypts it again with [`Self::store`]. A compressed value stays
+    /// compressed if the backend is etcd, and is decompressed otherwise.
     pub(super) fn reencrypt(
         &self,
         raw: &dyn Backend,
@@ -121,6 +125,7 @@ impl EncryptionKeys {
         self.store(key, &value?)
     }
 
+    /// Whether a value needs re-encrypting, because the provider used for writes cannot read it.
     pub(super) fn is_stale(&self, key: &str, stored: &Bytes) -> bool {
         self.providers(key).first().is_some_and(|first| first.read(key, stored).is_none())
     }
@@ -133,8 +138,8 @@ impl fmt::Debug for EncryptionKeys {
     }
 }
 
-/// The group and plural of a storage key. The server's private keys count as a Secret; its other
-/// internal entries return `None`.
+/// Returns the API group and plural resource name for a storage key. The entry with the server's
+/// private keys is treated as a Secret. Returns `None` for other internal entries.
 pub(crate) fn resource_of(key: &str) -> Option<(&str, &str)> {
     if key == CLUSTER_KEYS_KEY {
         return Some(("", "secrets"));

@@ -1,10 +1,10 @@
-//! The objects of deleted CRDs, which stay in the store after a `deletecollection` of CRDs or the
-//! removal of a CRD's finalizer.
+//! Handles encryption for custom resources whose CRD has been deleted. They stay in the store if
+//! the CRD was deleted by a `deletecollection`, or if its finalizer was removed.
 //!
-//! As in kube-apiserver, these "leftovers" are served again if the CRD is recreated, so they are
-//! never deleted. No client can rewrite them after a key rotation, so the server does. A leftover
-//! that cannot be decrypted is "set aside": it is moved to a storage key that no CRD uses, until
-//! its encryption key is configured again.
+//! As in kube-apiserver, these objects are served again if the CRD is recreated, so they are never
+//! deleted. Clients cannot update them after a key rotation, so the server re-encrypts them itself.
+//! An object that cannot be decrypted is quarantined ("set aside" in the logs): it is moved to a
+//! storage key that no CRD uses, until its encryption key is configured again.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,11 @@ use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, 
 use super::keys::{EncryptionKeys, resource_of};
 use crate::data::store::CONCURRENCY;
 
-/// The storage key prefix to which undecryptable objects are moved. The object's revision and its
-/// former storage key are appended.
+/// The storage key prefix of quarantined objects. It is followed by the object's revision and its
+/// original storage key.
 const ASIDE_KEY_PREFIX: &str = "leftovers:";
-/// Prepended to the value of a moved object, so that no version of this server tries to decrypt it.
+/// This prefix is added to a quarantined object's value, so that no version of this server tries to
+/// decrypt the value.
 const ASIDE_VALUE_PREFIX: &[u8] = b"leftover:";
 
 /// Returns the storage key of the CRD that defines the object at `key`, or `None` if the object is
@@ -108,8 +109,8 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
     let aside = Key::new(&format!("{ASIDE_KEY_PREFIX}{modified}{}", key.as_str()));
     let value = bytes::Bytes::from([ASIDE_VALUE_PREFIX, &value].concat());
     match raw.commit(Change::Create { key: aside, value: value.clone() }).await {
-        // The copy exists already: another replica made it, or an earlier start was killed before
-        // it deleted the original.
+        // The copy already exists: another replica made it, or a previous run was killed before it
+        // deleted the original.
         Err(Error::KeyExists(found)) if found.value == value => {}
         created => drop(created?),
     }
@@ -119,8 +120,8 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
     }
 }
 
-/// Moves back the objects that were set aside and that `keys` can now decrypt, unless their CRD was
-/// recreated meanwhile.
+/// Restores the quarantined objects that `keys` can now decrypt, unless their CRD has been
+/// recreated in the meantime.
 pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let aside = raw.range(ASIDE_KEY_PREFIX, At::Latest, Page::default()).await?.value;
     if aside.is_empty() {
@@ -150,7 +151,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
     .await
 }
 
-/// Encrypts the objects of deleted CRDs with the first key.
+/// Re-encrypts the objects of deleted CRDs with the current write key.
 pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_leftover = is_leftover(&stored);

@@ -30,7 +30,7 @@ use crate::identity::reloading::{self, ReloadedFiles};
 /// How long a reload waits for the watch caches, which may themselves be waiting for a new key.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
-/// The encryption at rest of a store, with the keys that are in use.
+/// Encrypts and decrypts stored values, using the currently loaded keys.
 #[derive(Debug, Default)]
 pub(crate) struct StoreEncryption {
     flags: Option<EncryptionFlags>,
@@ -75,9 +75,9 @@ impl StoreEncryption {
         Arc::new(Transformed::new(Arc::clone(raw), Arc::clone(self) as _))
     }
 
-    /// Polls the configuration file, if automatic reloading is enabled. `followed` is the object
-    /// store of any one resource; its cache shows whether the watch caches have caught up with
-    /// `raw`.
+    /// Polls the configuration file, if automatic reloading is enabled. `followed` can be the
+    /// object store of any resource. It is used only to wait until the watch caches have caught up
+    /// with `raw`.
     pub(crate) async fn keep_reloading(
         self: Arc<Self>,
         raw: Weak<dyn Backend>,
@@ -89,7 +89,8 @@ impl StoreEncryption {
         reloading::keep_reloading(file, None).await;
     }
 
-    /// Applies the file, unless its content equals `in_use`. Returns whether it did.
+    /// Reloads the keys from the file, unless its content equals `in_use`. Returns whether the keys
+    /// were reloaded.
     async fn reload(
         &self,
         path: &Path,
@@ -105,8 +106,8 @@ impl StoreEncryption {
         }
         let keys = Arc::new(parse(path, &text)?);
         check_readable(raw, Arc::clone(&keys)).await?.set_aside(raw).await?;
-        // The caches still need the former keys to decrypt the last state of objects that were just
-        // deleted.
+        // Wait for the watch caches before switching keys. They still need the old keys to decrypt
+        // the last state of objects that were just deleted.
         caught_up.await;
         self.keys.store(keys);
         *in_use = text;
@@ -116,17 +117,16 @@ impl StoreEncryption {
         Ok(true)
     }
 
-    /// Moves back the objects of deleted CRDs that were set aside, if their key is configured
-    /// again.
+    /// Restores the quarantined objects of deleted CRDs whose encryption key is configured again.
     pub(crate) async fn restore_leftovers(&self, raw: &dyn Backend) {
         if let Err(error) = leftovers::restore(raw, &self.keys.load_full()).await {
             tracing::warn!(%error, "objects of deleted CRDs stay set aside");
         }
     }
 
-    /// Re-encrypts the values that no client can rewrite: the server's private keys, and the
-    /// objects of deleted CRDs. A replica that lacks the new encryption key can then no longer keep
-    /// its caches up to date.
+    /// Re-encrypts the values that cannot be updated through the API: the server's private keys,
+    /// and the objects of deleted CRDs. After this, a replica that lacks the new encryption key can
+    /// no longer keep its caches up to date.
     pub(crate) async fn reencrypt_internal_values(&self, raw: &dyn Backend) {
         let keys = self.keys.load_full();
         let rewritten = async {
@@ -166,7 +166,7 @@ impl ReloadedFiles for KeyFile {
     }
 }
 
-/// Encrypts a stored value with the first key, unless it is encrypted with that key already.
+/// Re-encrypts a stored value with the current write key, unless it already uses that key.
 async fn rewrite(
     raw: &dyn Backend,
     keys: &EncryptionKeys,

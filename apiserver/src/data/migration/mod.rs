@@ -1,4 +1,4 @@
-//! Migrates custom resources that were left in a version which their CRD no longer has.
+//! Migrates custom resources that are stored in an API version that was removed from their CRD.
 //!
 //! Early versions of this server served such objects; kube-apiserver and later versions respond
 //! with 500. So objects written by an early version are converted to the CRD's storage version,
@@ -21,7 +21,7 @@ use crate::data::store::{self, CONCURRENCY};
 const LOGGED_MAX: usize = 100;
 
 /// Migrates the objects that need no conversion webhook, and logs the others. A failure does not
-/// end the start, and the next start tries again.
+/// abort startup; the migration is retried at the next startup.
 pub(crate) async fn run(backend: &dyn Backend) {
     if let Err(error) = try_run(backend).await {
         tracing::warn!(%error, "custom resources in removed versions may not be migrated yet");
@@ -39,8 +39,8 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
         let is_done = if crd.has_webhook {
             !log_objects_needing_webhook(&crd, &objects)
         } else {
-            // The guard does not use the CRD's own revision, because a guard with a revision from
-            // before an import or a restore always fails.
+            // Guard the writes with the revision of the CRD list. The CRD's own revision may
+            // predate an import or a restore, and a guard with such a revision always fails.
             migrate(backend, &crd, &Guard::new(stored.key, crds.revision), &objects).await?
         };
         if !is_done {
@@ -58,8 +58,8 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
 }
 
 /// Migrates the objects of one CRD, and returns whether all succeeded. `guard` stops the writes if
-/// another replica changes the CRD. The first storage failure ends the migration, because each
-/// further write could wait for a minute.
+/// another replica changes the CRD. The first storage error aborts the migration, because each
+/// further write could block for a minute.
 async fn migrate(
     backend: &dyn Backend,
     crd: &Crd,

@@ -69,7 +69,7 @@ async fn read_migration_inputs(store: &dyn Backend) -> (Crd, Guard, Vec<KeyValue
     (crd, Guard::new(stored.key, stored.modified), objects)
 }
 
-/// Stores values backwards, and counts the attempts to write.
+/// A fake encryption that reverses each value's bytes, and counts write attempts.
 #[derive(Debug, Default)]
 struct ReversingTransformer(AtomicUsize);
 

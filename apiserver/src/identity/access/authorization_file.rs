@@ -17,7 +17,7 @@ use super::authorizers::{BuiltInAuthorizers, modes_of, non_blocking_authorizer};
 use super::replaceable::ReplaceableAuthorizer;
 use crate::identity::reloading::ReloadedFiles;
 
-/// Why a changed file is not used.
+/// The reasons why reloading the authorization configuration can fail.
 #[derive(Debug, thiserror::Error)]
 enum AuthorizationReloadError {
     #[error(transparent)]
@@ -80,16 +80,16 @@ impl AuthorizationFile {
     fn refresh(&self) -> Result<bool, AuthorizationReloadError> {
         let mut source = self.source.lock();
         let is_changed = source.file.refresh();
-        // While a webhook is unsupported, load even an unchanged file again: the webhook's
-        // kubeconfig may have been half written, or may be repaired by now.
+        // If a webhook's configuration was unsupported, reload even if this file is unchanged. The
+        // cause may be in the webhook's kubeconfig, which may have been completed or fixed since.
         if !is_changed && !source.is_restricted {
             return Ok(false);
         }
         let Loaded { authorizers, declared, restriction } =
             match authorization::load(&source.file, self.features) {
                 Err(_) if !is_changed => return Ok(false),
-                // kube-apiserver may accept this file, so the former authorizers must not stay in
-                // force.
+                // The file exceeds a limit that only this server has. kube-apiserver might load it
+                // and revoke permissions, so deny requests instead of keeping the old authorizers.
                 Err(why) if exceeds_own_limit(source.file.content()) => {
                     self.replace_authorizers(vec![deny_all_webhook()]);
                     source.in_force = Declared::default();
@@ -108,8 +108,8 @@ impl AuthorizationFile {
         }
         check_modes(&self.built_in.modes, &modes_of(&authorizers))?;
         source.is_restricted = restriction.is_some();
-        // An unsupported webhook does not fail the reload. kube-apiserver would load this file, so
-        // the former authorizers must not stay in force.
+        // The new authorizers are used even if a webhook is unsupported. kube-apiserver would load
+        // this file, so the old authorizers must not stay active.
         if let Some(why) = restriction {
             tracing::error!(%why, "an authorization webhook is not supported, so it denies");
         }
@@ -137,8 +137,8 @@ impl ReloadedFiles for Arc<AuthorizationFile> {
     }
 }
 
-/// A configuration that denies requests. `AlwaysDeny` would not do: it answers "no opinion", which
-/// does not stop the built-in controllers.
+/// Returns a webhook authorizer that denies every request. `AlwaysDeny` is not enough: it returns
+/// "no opinion", which does not stop the built-in controllers.
 fn deny_all_webhook() -> Configured {
     let policy = Policy {
         authorized_ttl: Duration::ZERO,

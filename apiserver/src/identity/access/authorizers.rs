@@ -19,7 +19,7 @@ use super::authorization_file::AuthorizationFile;
 /// The timeout of a webhook that is configured by flags.
 pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The authorizer chain, and the authorizers in it that controllers keep up to date.
+/// The authorizer chain, plus handles to the RBAC and Node authorizers, which controllers update.
 pub(super) struct Authorizers {
     /// The authorizers for async code. They never block, because webhooks are called asynchronously
     /// through `Authorizer::remote`.

@@ -1,4 +1,4 @@
-//! The files of authentication and authorization, which are read before the store is written.
+//! Reads the authentication and authorization config files, before startup writes to the store.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use settings::config::Config;
 use super::authorizers::Authorizers;
 use crate::identity::jwt::{AuthenticationConfig, AuthenticationReload};
 
-/// Why the settings of authentication or authorization cannot be used.
+/// An error in the authentication or authorization settings.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AccessError {
     #[error("{0}")]
@@ -43,8 +43,8 @@ impl AccessFiles {
         Ok(Self { authorizers, external, reload, anonymous, tokens, token_webhook })
     }
 
-    /// Returns the settings for a trial start. That server creates the same default roles, but
-    /// allows only `system:masters` and calls no other server.
+    /// Returns the settings for the trial server, which does a dry run of startup. It creates the
+    /// same default roles, but authorizes only `system:masters` and makes no outgoing calls.
     pub(crate) fn masters_only(&self) -> Self {
         let union = Union::new(Vec::new());
         let chain = Arc::new(union.clone());

@@ -18,9 +18,9 @@ use super::stored_objects::live_object;
 pub(super) const ACCOUNT: ServiceAccountName<'_> =
     ServiceAccountName { namespace: "default", name: "default" };
 
-/// A substitute for the kubeconfig's service account while the account is not stored. It has the
-/// uid of its namespace, so that the token works after a restart and on other replicas, but on no
-/// other store with the same key.
+/// Returns a placeholder to use if the kubeconfig's service account does not exist. It borrows the
+/// uid of its namespace. The token therefore works after a restart and on other replicas, but not
+/// in another cluster that uses the same signing key.
 pub(super) fn placeholder_account(stores: &Stores) -> Option<LiveObject> {
     live_object(stores, "namespaces", "", ACCOUNT.namespace)
 }
@@ -38,7 +38,8 @@ pub(crate) fn is_created(config: &Config) -> bool {
 pub(super) struct UnstoredAccountTokens(ServiceAccountTokens);
 
 impl UnstoredAccountTokens {
-    /// `None` if the server creates the account, and so issues no such token.
+    /// Returns `None` if the server creates the real service account, because no placeholder token
+    /// is issued in that case.
     pub(super) fn new(
         config: &Config,
         usual: &ServiceAccountTokens,

@@ -83,7 +83,7 @@ pub struct Access {
 }
 
 impl Access {
-    /// Builds the authenticators and authorizers, reading the files that the flags name.
+    /// Builds the authenticators and authorizers, reading the files given by flags.
     ///
     /// # Errors
     ///
@@ -93,8 +93,8 @@ impl Access {
         Ok(Self::with(files, config, keys, catalog, &Arc::default(), true))
     }
 
-    /// `has_kubeconfig` says whether the server generates a kubeconfig, whose token it must then
-    /// accept.
+    /// Builds the authenticators and authorizers from files that were already read. If
+    /// `has_kubeconfig` is true, the token in the generated kubeconfig is accepted too.
     pub(crate) fn with(
         files: AccessFiles,
         config: &Config,
@@ -146,8 +146,9 @@ impl Access {
         }
     }
 
-    /// Authenticates a token, fetching the newest objects, an issuer's keys or the webhook's
-    /// response as needed. Empty `audiences` means the server's own.
+    /// Authenticates a token. If necessary, this waits for the caches to catch up, fetches the
+    /// issuer's keys, or calls the token webhook. If `audiences` is empty, the server's own
+    /// audiences are used.
     pub(crate) async fn review_token(
         &self,
         token: &str,

@@ -51,7 +51,7 @@ impl SecretTokens {
         let claims = SecretClaims::of(&token)?;
         let SecretClaims { namespace, secret, .. } = &claims;
         let is_accepted = matches!(outcome, Outcome::Authenticated(_));
-        // Checked first, so that a forged token cannot make the server parse the Secret.
+        // Check the label first, so that a forged token cannot make the server parse the Secret.
         if !is_accepted && !self.is_marked_invalid(namespace, secret) {
             return None;
         }
@@ -69,7 +69,7 @@ impl SecretTokens {
         })
     }
 
-    /// Whether the token's service account lists its Secret.
+    /// Whether the token was auto-generated, meaning that its service account lists the Secret.
     pub(super) fn is_generated(&self, claims: &SecretClaims) -> bool {
         let SecretClaims { namespace, secret, account, .. } = claims;
         let account = self.objects.0.peek().object("", "serviceaccounts", namespace, account);
@@ -124,6 +124,7 @@ impl TokenSecrets for SecretTokens {
         self.label(namespace, name, INVALID_SINCE).is_some_and(|since| !since.is_empty())
     }
 
+    /// Records that the token in this Secret was used at `now`.
     fn note_use(&self, namespace: &str, name: &str, now: i64) {
         self.used.note(namespace, name, self.label(namespace, name, LAST_USED).as_deref(), now);
     }

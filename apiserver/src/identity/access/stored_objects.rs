@@ -24,7 +24,7 @@ impl ObjectLookup for StoredObjects {
     }
 }
 
-/// An object of the core group.
+/// Looks up an object of the core API group, and returns the metadata needed to validate a token.
 pub(super) fn live_object(
     stores: &Stores,
     plural: &str,

@@ -37,8 +37,8 @@ pub(crate) fn token_annotations(
     stale.into_iter().chain(is_legacy.then(|| (LEGACY.to_owned(), subject))).collect()
 }
 
-/// Counts the tokens that an authenticator accepts. It is behind the token cache, so as in
-/// kube-apiserver a token counts once in ten seconds.
+/// Counts the tokens that an authenticator accepts. Hits in the token cache do not reach it, so a
+/// token is counted once every ten seconds, as in kube-apiserver.
 pub(super) struct CountingAuthenticator<A> {
     pub(super) authenticator: A,
     pub(super) secrets: Option<Arc<SecretTokens>>,

@@ -25,6 +25,7 @@ pub(crate) struct AccessWaitPools {
 }
 
 impl AccessWaitPools {
+    /// Returns the pool in which this user's requests wait for authorization.
     pub(crate) fn of(&self, user: &User) -> &AccessWaitPool {
         if user.is_in(UNAUTHENTICATED_GROUP) { &self.anonymous } else { &self.authenticated }
     }

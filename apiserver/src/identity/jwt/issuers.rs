@@ -101,7 +101,7 @@ impl Issuers {
         configs.into_iter().map(run).collect()
     }
 
-    /// Trusts no issuer any more.
+    /// Removes all trusted issuers.
     pub(super) fn clear(&self) {
         self.set_trusted_issuers(Vec::new());
     }

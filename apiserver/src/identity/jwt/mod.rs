@@ -29,7 +29,7 @@ pub mod limits {
     pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
     /// The delay before a failed fetch is retried.
     pub const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-    /// The pause between two fetches, however many tokens fail to verify.
+    /// The minimum delay between two key fetches, no matter how many tokens fail to verify.
     pub const ASK_INTERVAL: Duration = Duration::from_millis(200);
     /// How long a request waits for the keys of an issuer that has never responded.
     pub const CATCH_UP_MAX: Duration = Duration::from_secs(2);

@@ -19,8 +19,8 @@ struct KeyFetchProgress {
     ended: u64,
     /// Keys were fetched at least once.
     has_keys: bool,
-    /// Whether kube-apiserver may count the issuer as healthy. A successful discovery is enough for
-    /// that, even without keys.
+    /// Whether kube-apiserver might consider the issuer healthy. It only requires OIDC discovery to
+    /// succeed, even if no keys were fetched.
     is_ready: bool,
 }
 
@@ -41,8 +41,8 @@ impl KeyRefresher {
         Self { keys, progress, _task: AbortOnDropHandle::new(task) }
     }
 
-    /// Waits for the next fetch to start and finish, since a running one may miss a new key. All
-    /// waiters share that fetch. Returns `false` on a timeout.
+    /// Requests a new key fetch and waits for it, because a fetch that is already running may miss
+    /// a new key. Concurrent callers share the new fetch. Returns `false` on a timeout.
     pub(super) async fn catch_up(&self) -> bool {
         let mut asked = KeyFetchProgress::default();
         self.progress.send_modify(|progress| {

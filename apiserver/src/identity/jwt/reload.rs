@@ -58,7 +58,8 @@ impl ReloadedFiles for AuthenticationFile<'_> {
         if content.as_ref().is_ok_and(|text| *text == file.text) {
             return Ok(false);
         }
-        // kube-apiserver may accept this file, so the former issuers must not stay trusted.
+        // If the file exceeds a limit that only this server has, stop trusting all issuers.
+        // kube-apiserver might load the file, and it may have removed any of them.
         if exceeds_own_limit(content.as_deref()) {
             issuers.clear();
             file.text = content.unwrap_or_default();

@@ -78,8 +78,9 @@ fn parse_key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
     })
 }
 
-/// Classifies a discovery document that does not parse. Go needs only the field `issuer`, and
-/// matches its name case-insensitively.
+/// Returns the error for a discovery document that failed to parse, depending on whether
+/// kube-apiserver might accept it. Its Go parser needs only the `issuer` field, and matches the
+/// field name case-insensitively.
 fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> KeySourceError {
     let text = api::text::decode_lossy(text);
     let is_restriction = match serde_json::from_str::<Value>(&text) {

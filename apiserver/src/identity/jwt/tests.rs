@@ -22,7 +22,7 @@ use https::testing::{Mock, Seen, response};
 
 const NOW: i64 = 1_800_000_000;
 
-/// An issuer's only key. It keeps its id when it is replaced.
+/// A mock issuer's signing key. All keys have the same key ID, even after a rotation.
 struct IssuerKey(EcdsaKeyPair);
 
 impl IssuerKey {

@@ -35,7 +35,7 @@ pub struct Authority {
 /// The subject of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject<'a> {
-    /// The server, under these names and addresses.
+    /// A serving certificate for these host names and IP addresses.
     Server {
         /// Host names.
         names: Vec<String>,
@@ -138,7 +138,8 @@ impl Authority {
     }
 }
 
-/// The issuer fields for `ca`: its name, with the same ASN.1 string types, and its key identifier.
+/// Builds the rcgen parameters for signing as `ca`. They copy the CA's subject name, preserving its
+/// ASN.1 string types, and its key identifier.
 fn issuer_parameters(ca: &Certificate<'_>) -> Option<CertificateParams> {
     let value = |attribute: &Attribute<'_>| {
         let text = &*attribute.text;
@@ -172,8 +173,8 @@ pub(super) fn make_authority() -> Result<Pair, Error> {
     Ok(Pair { certificate: params.self_signed(&CertificateSigner::new(key))?.pem(), key: pem })
 }
 
-/// A certificate that only names the server as a user, for its requests to itself. No CA has
-/// signed it and its key is dropped, so nobody can present it.
+/// Generates a certificate that carries the identity `system:apiserver` for in-process requests. It
+/// is self-signed and its key is discarded, so no client can authenticate with it.
 pub(super) fn loopback_certificate() -> Result<Vec<u8>, Error> {
     let subject =
         Subject::Client { user: "system:apiserver", groups: &[auth::user::MASTERS_GROUP] };
@@ -209,7 +210,7 @@ fn parameters(subject: &Subject<'_>, now: i64) -> Result<CertificateParams, Erro
     Ok(params)
 }
 
-/// Makes a certificate valid from a day ago, for clients whose clocks are behind.
+/// Sets the validity period. It is backdated by one day, for clients whose clocks are behind.
 fn set_validity(params: &mut CertificateParams, now: i64) {
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(now.max(0).unsigned_abs());
     params.not_before = now - DAY;

@@ -25,7 +25,7 @@ impl ClusterKeys {
         Ok(Self { ca_certificate: certificate, ca_key: key, token_key })
     }
 
-    /// Whether a PEM text has the CA's certificate.
+    /// Whether the PEM bundle `text` contains this CA's certificate.
     pub(crate) fn has_ca_in(&self, text: &str) -> bool {
         certificates(&self.ca_certificate).iter().any(|ca| certificates(text).contains(ca))
     }

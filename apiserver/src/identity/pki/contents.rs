@@ -13,7 +13,8 @@ impl PemFile {
         Error::Content { path: self.path.clone(), why: why.into() }
     }
 
-    /// The error for a file without `what`, with a hint if it has a malformed block or is DER.
+    /// Builds the error for a file that does not contain the expected item, `what`. Adds a hint if
+    /// the file has a malformed PEM block or is DER-encoded.
     fn missing_content_error(&self, what: &str) -> Error {
         match pem::blocks(&self.text).into_iter().find_map(Result::err) {
             Some(broken) => self.content_error(format!("holds no {what}: {broken}")),
@@ -50,7 +51,7 @@ impl PemFile {
         Ok(self)
     }
 
-    /// Leaves out the certificates that `other` lacks. The result may be empty.
+    /// Keeps only the certificates that are also in `other`. The result may be empty.
     pub(super) fn intersection(mut self, other: &Self) -> Self {
         let own = certificates(&self.text);
         let others = certificates(&other.text);
@@ -69,8 +70,8 @@ impl PemFile {
         Ok(self.certificates()?.iter().map(|der| pem::encode("CERTIFICATE", der)).collect())
     }
 
-    /// Whether a certificate from one of these CAs could also verify under `other`, because the CA
-    /// shares a key with one of `other` or was issued by one.
+    /// Whether trusting `other` would also trust certificates from a CA in this file. That is the
+    /// case if the CA has the same key as a CA in `other`, or was issued by a CA in `other`.
     pub(super) fn is_covered_by(&self, other: &Self) -> Result<bool, Error> {
         let ders = [self.certificates()?, other.certificates()?];
         let [own, others] = ders.each_ref().map(|ders| {

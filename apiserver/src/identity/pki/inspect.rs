@@ -6,7 +6,7 @@ use rcgen::{KeyPair, PublicKeyData as _};
 use super::authority::{CA_NAME, SERVER_NAME};
 use super::{CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 
-/// A certificate is renewed when it is valid for less than this.
+/// A certificate is renewed when its remaining lifetime is less than this.
 const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
 
 /// Calls `read` on the first PEM certificate; `None` if there is none or it is malformed.
@@ -40,8 +40,8 @@ pub(super) fn is_certificate(text: &str) -> bool {
     with_first_certificate(text, |_| ()).is_some()
 }
 
-/// Whether this server generated a certificate: its issuer and subject have our names, and its key
-/// is on P-256.
+/// Whether this server generated the certificate. It is recognized by its issuer and subject names,
+/// and by its P-256 key.
 pub(super) fn is_generated(certificate: &str) -> bool {
     let users = CERTIFICATE_IDENTITIES.map(|identity| identity.user);
     let is_generated = |parsed: &Certificate<'_>| {
@@ -55,7 +55,8 @@ pub(super) fn is_generated(certificate: &str) -> bool {
     with_first_certificate(certificate, is_generated) == Some(true)
 }
 
-/// Compares only key identifiers, which is enough for files that this server wrote.
+/// Whether `root` issued `leaf`. This compares key identifiers without verifying the signature,
+/// which is enough for files that this server wrote.
 fn is_signed_by(leaf: &Certificate<'_>, root: &Certificate<'_>) -> bool {
     leaf.extensions.authority_key_id.is_some_and(|id| Some(id) == root.extensions.key_id)
 }

@@ -28,7 +28,7 @@ pub struct Kubeconfig {
     pub server: String,
     /// The CA certificate with which clients verify the server, in PEM.
     pub authority: String,
-    /// The users, by name; the first one is current.
+    /// The users and their names. The first user's context is the current context.
     pub users: Vec<(&'static str, Identity)>,
 }
 
@@ -46,7 +46,7 @@ impl Kubeconfig {
         store::write(path, self.to_yaml().as_bytes(), 0o600)
     }
 
-    /// Fails if [`Self::write`] would, and changes nothing.
+    /// Checks that [`Self::write`] would succeed, without writing the file.
     pub(crate) fn check(path: &Path) -> Result<(), Error> {
         Self::check_has_no_other_cluster(path).and_then(|()| store::check(path))
     }

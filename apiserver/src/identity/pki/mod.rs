@@ -1,4 +1,4 @@
-//! Certificates and keys: generated on first start, saved, and renewed when no longer usable.
+//! Certificates and keys: generated on first startup, saved, and renewed when no longer usable.
 //!
 //! [`Pki::prepare`] loads or generates them; [`Kubeconfig`] passes credentials to users. The
 //! operator's files are never written. Generated ones are `<name>.crt` and `.key`, in the directory

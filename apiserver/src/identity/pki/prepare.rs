@@ -1,7 +1,8 @@
 //! Loads or generates the certificates and keys that the flags require.
 //!
-//! A reload may have to ignore a front proxy's CA. That proxy's requests with a user name header
-//! then get 401, because its users would otherwise be authenticated as the proxy itself.
+//! A reload can refuse to trust a front proxy CA, for example if it overlaps with a client CA. That
+//! proxy's requests then get 401 if they carry a user name header. Otherwise its users would be
+//! authenticated as the proxy itself.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -27,7 +28,7 @@ pub struct Pki {
     pub certificate: PemFile,
     /// The private key of the serving certificate.
     pub key: PemFile,
-    /// The client CAs: the operator's, plus the generated one.
+    /// The client CAs: the contents of `--client-ca-file`, plus the generated CA.
     pub client_authorities: PemFile,
     /// The certificate of the generated CA, in PEM.
     pub made_authority: String,
@@ -69,8 +70,8 @@ impl Pki {
         unsaved.save().map(|()| pki)
     }
 
-    /// Like [`Self::prepare`], but returns the generated files instead of writing them. If the
-    /// replicas' `shared` keys are given, their CA issues the certificates and there are no files.
+    /// Like [`Self::prepare`], but returns the generated files instead of writing them. If `shared`
+    /// is given, the replicas' shared CA issues the certificates, and they are kept only in memory.
     pub(crate) fn prepare_with(
         config: &Config,
         hosts: &[&str],
@@ -109,7 +110,7 @@ impl Pki {
         Ok((pki, authority, home.unsaved))
     }
 
-    /// Reads only the files that flags name. Generates neither a CA nor client certificates.
+    /// Reads only the files given by flags. Generates neither a CA nor client certificates.
     pub(crate) fn of_flags(config: &Config) -> Result<Self, Error> {
         let missing =
             |flag: &str| Error::Content { path: flag.into(), why: "is required".to_owned() };
@@ -176,8 +177,9 @@ impl Pki {
         Ok(new)
     }
 
-    /// Reloads one group of files. If kube-apiserver would accept them and this server cannot, only
-    /// some of their CAs are trusted. Failing instead would keep a removed CA trusted.
+    /// Reloads one group of files, skipping CAs that kube-apiserver would accept but this server
+    /// cannot use. Failing the reload instead would mean that a CA removed from the file stays
+    /// trusted.
     pub(crate) fn reread_supported(
         mut self,
         part: PkiFileGroup,
@@ -198,8 +200,8 @@ impl Pki {
         }
         if self.check_front_proxies(config).is_err() {
             // The client CAs and front proxy CAs now overlap, so keep only CAs that were trusted
-            // before. Otherwise a client could pass as a front proxy, or a proxy's users as the
-            // proxy itself.
+            // before. Otherwise a client could act as a front proxy, or a proxy's users could be
+            // authenticated as the proxy itself.
             self.client_authorities = self.client_authorities.intersection(&clients);
             self.front_proxy_authorities = self
                 .front_proxy_authorities
@@ -210,7 +212,7 @@ impl Pki {
         Ok(self)
     }
 
-    /// Returns the CAs that `--requestheader-client-ca-file` lists but a reload has not trusted.
+    /// Returns the CAs in `--requestheader-client-ca-file` that a reload refused to trust.
     pub(crate) fn withheld_front_proxies(&self, config: &Config) -> Result<CaBundle, Error> {
         let named = match front_proxy_authorities(config) {
             Ok(None) => Vec::new(),
@@ -243,8 +245,8 @@ impl Pki {
         Ok(self)
     }
 
-    /// The identity in the kubeconfig's first certificate, or else the server's own. Both are in
-    /// `system:masters`.
+    /// Returns an identity in `system:masters`: the kubeconfig's first user, or `system:apiserver`
+    /// if no client certificates were generated.
     pub(crate) fn administrator(&self) -> Option<Holder> {
         let Some((_, pair)) = self.clients.first() else {
             return Some(Holder::of(&loopback_certificate().ok()?));
@@ -268,7 +270,7 @@ impl Pki {
     }
 }
 
-/// The certificate that flags name, or one that an operator put into `--cert-dir`.
+/// Loads the user-provided serving certificate, if any, from `--tls-cert-file` or `--cert-dir`.
 fn operators_serving_certificate(config: &Config) -> Result<Option<IssuedCertificate>, Error> {
     if let Some((certificate, key)) = &config.tls {
         return Ok(Some(IssuedCertificate {
@@ -294,7 +296,8 @@ fn client_authorities(made: &str, config: &Config) -> Result<PemFile, Error> {
     Ok(file)
 }
 
-/// The CAs of a file that this server can use. A file that is too large has none.
+/// Reads a CA file, keeping only the CAs that this server supports. An oversized file is treated as
+/// empty.
 fn supported_cas(path: &Path) -> Result<PemFile, Error> {
     match store::read(path) {
         Err(error) if is_too_large(&error) => {

@@ -1,7 +1,7 @@
-//! Client certificates for certificate requests.
+//! Issues client certificates for certificate signing requests.
 //!
-//! They are encoded here because rcgen keeps one value for each attribute of a name, and a user may
-//! be in several groups.
+//! This module encodes the DER itself. A user in several groups needs several organization
+//! attributes in the subject, and rcgen supports only one value per attribute.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const AUTHORITY_KEY_ID: &[u64] = &[2, 5, 29, 35];
 const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
 const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
 
-/// Why a request is not signed.
+/// The reasons why a certificate signing request can fail.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SigningError {
     #[error(transparent)]
@@ -36,7 +36,7 @@ pub(crate) enum SigningError {
 
 impl Authority {
     /// Issues a client certificate for the subject and key of a PEM signing request, ignoring its
-    /// extensions. `proxies` are the common names of front proxies, which are never signed.
+    /// extensions. Refuses a request whose common name is in `proxies`, the names of front proxies.
     pub(crate) fn sign_request(
         &self,
         request: &[u8],

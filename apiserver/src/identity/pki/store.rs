@@ -1,7 +1,7 @@
 //! Reads and atomically writes certificate and key files.
 //!
-//! Nothing is synced, which would take longer than the rest of a first start. A power failure may
-//! therefore leave empty files. These are treated as missing and regenerated.
+//! Files are not fsynced, because that would take longer than the rest of the first startup. A
+//! power failure may therefore leave empty files, which are treated as missing and regenerated.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -46,7 +46,8 @@ impl PairFiles {
     }
 }
 
-/// Generated files that are not written yet, so that a start that fails leaves none.
+/// Generated files that have not been written yet. Writing is deferred so that a failed startup
+/// leaves no files behind.
 #[derive(Default)]
 #[must_use]
 pub(crate) struct UnsavedFiles(Vec<(PemFile, u32)>);
@@ -66,7 +67,7 @@ impl UnsavedFiles {
         self.0.is_empty()
     }
 
-    /// Fails if [`Self::save`] would.
+    /// Checks that [`Self::save`] would succeed, without writing the files.
     pub(crate) fn check(&self) -> Result<(), Error> {
         self.0.iter().try_for_each(|(file, _)| check(&file.path))
     }

@@ -30,7 +30,7 @@ const FIELD_MANAGER: &str = "apiserver-load";
 
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The timeout for optional waits, after which the start continues anyway.
+/// The timeout for best-effort waits on a controller. Startup continues if it expires.
 pub(super) const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -44,7 +44,7 @@ enum ManifestAction {
     Write,
 }
 
-/// What applying a manifest would do, if no webhook or policy changed it.
+/// The predicted effect of applying a manifest, ignoring mutations by webhooks and policies.
 pub(super) struct ObjectChange {
     /// The object as it is stored now; null if it does not exist yet.
     pub(super) stored: Value,
@@ -58,14 +58,14 @@ pub(crate) struct ManifestLoader<'a> {
     pub(crate) catalog: &'a Catalog,
     /// The enabled controllers. The loader never waits for a disabled controller.
     pub(crate) controllers: &'a Controllers,
-    /// Whether this server is still starting. No aggregated API server can be ready until the start
-    /// ends.
+    /// Whether this server is still starting. Aggregated API servers cannot become ready until
+    /// startup completes.
     pub(crate) is_starting: bool,
 }
 
 impl<'a> ManifestLoader<'a> {
-    /// A loader that applies manifests to a starting server, through the usual request filters, as
-    /// the user of `connection`.
+    /// Creates a loader for use during startup. Its requests go through the normal filter chain,
+    /// authenticated as the user of `connection`.
     pub(crate) fn new(server: &'a Arc<Server>, connection: Arc<ConnectionInfo>) -> Self {
         Self {
             service: FilterChain(Arc::clone(server)),
@@ -125,7 +125,8 @@ impl<'a> ManifestLoader<'a> {
         (stored != planned).then_some(ObjectChange { stored, planned })
     }
 
-    /// The manifest's object, with the namespace that it is stored in.
+    /// Returns the manifest's object with its namespace defaulted, or cleared if it is
+    /// cluster-scoped.
     fn object_with_namespace(&self, manifest: &Manifest) -> Value {
         let is_namespaced = self.is_namespaced(manifest.api_version(), manifest.kind());
         let namespace = is_namespaced.then(|| manifest.namespace());
@@ -147,6 +148,7 @@ impl<'a> ManifestLoader<'a> {
         }
     }
 
+    /// Returns the name of the APIService for this kind, if an aggregated API server serves it.
     pub(super) fn api_service_of(&self, api_version: &str, kind: &str) -> Option<String> {
         match serving::locate(&self.catalog.now(), api_version, kind) {
             KindLocation::Aggregated(name) => Some(name),
@@ -159,6 +161,7 @@ impl<'a> ManifestLoader<'a> {
         self.write_adapted(&adapted).await
     }
 
+    /// Writes a manifest that has already been through `dump::adapt`.
     pub(super) async fn write_adapted(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
         self.send(manifest, ManifestAction::Write).await.map(drop)
     }
@@ -180,8 +183,8 @@ impl<'a> ManifestLoader<'a> {
             );
             return Ok(Bytes::new());
         }
-        // The future is boxed, because otherwise a program that spawns the start would reach
-        // rustc's recursion limit.
+        // Box the future. Otherwise a program that spawns the startup future would hit rustc's
+        // recursion limit.
         let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
         if action == ManifestAction::Write {
             for warning in response.headers().get_all(WARNING) {
@@ -264,7 +267,7 @@ impl<'a> ManifestLoader<'a> {
         }
     }
 
-    /// Waits until the running CRD controller has served a CRD, or has refused its names.
+    /// Waits until the CRD controller has either started serving the CRD or rejected its names.
     pub(super) async fn wait_for_definition(&self, name: &str) {
         let is_decided = || {
             self.stored_object(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
@@ -287,8 +290,8 @@ impl<'a> ManifestLoader<'a> {
             wait_for_crd(self.catalog, group, plural, CrdRequirement::All, give_up).await;
     }
 
-    /// Waits briefly for each namespace's default objects. Otherwise it would be left to chance
-    /// whether the loaded webhooks and policies see their creation.
+    /// Waits briefly until each namespace has its `default` service account and root CA ConfigMap.
+    /// Otherwise their creation would race with the webhooks and policies that are being loaded.
     pub(crate) async fn wait_for_namespace_defaults(&self) {
         let served = self.catalog.now();
         let mut namespaces = served.objects("", "namespaces", "");

@@ -1,4 +1,4 @@
-//! Limits how long the start waits for a controller whose write may be blocked by an authorizer, a
+//! Limits how long startup waits for a controller whose write may be blocked by an authorizer, a
 //! webhook or a policy.
 
 use std::pin::pin;
@@ -19,8 +19,8 @@ use crate::start::controller_manager::StartMode;
 /// Waits for the controllers' writes during one step of the load plan.
 pub(super) struct ControllerWaits {
     run: StartMode,
-    /// Whether a wait has timed out. Later waits then get a timeout of zero, because their
-    /// controllers have already had the same time.
+    /// Whether a wait has timed out. Later waits then get a timeout of zero, because the
+    /// controllers run concurrently and have already had the full timeout.
     has_timed_out: bool,
 }
 
@@ -30,8 +30,8 @@ impl ControllerWaits {
     }
 
     /// Awaits `written`, which completes when a controller has made the write that the object
-    /// needs. Returns `false` after a timeout if an authorizer, webhook or policy may be blocking
-    /// that write.
+    /// depends on. If an authorizer, webhook or policy could block that write, the wait has a
+    /// timeout, and this returns `false` when it expires.
     pub(super) async fn wait(
         &mut self,
         registry: &Registry,
@@ -76,7 +76,7 @@ impl ControllerWaits {
             RESOURCE_QUOTA => (Controller::ResourceQuota, "update"),
             _ => return false,
         };
-        // In a trial start, controllers need no permissions.
+        // In the startup dry run, controllers need no permissions.
         self.run == StartMode::Real && may_be_unauthorized(registry, controller, verb, &write)
     }
 }

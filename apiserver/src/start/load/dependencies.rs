@@ -14,15 +14,15 @@ use super::order::{API_SERVICE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestLoader, ObjectKey};
 use crate::serving::holds::HeldRequests;
 
-/// The manifests that have had to wait so far, in one pass over the plan.
+/// The manifests that have been deferred so far in the current pass over the load plan.
 pub(super) struct WaitingManifests<'a> {
     loader: &'a ManifestLoader<'a>,
     rules: StoredRules,
-    /// Maps each waiting object to whether it has yet to be created.
+    /// The deferred objects. The value is true if the object does not exist yet.
     objects: BTreeMap<ObjectKey, bool>,
     kinds: BTreeSet<String>,
     api_versions: BTreeSet<String>,
-    /// The namespaces, groups and plurals of the objects that a quota may charge.
+    /// The `[namespace, group, plural]` of each deferred object that could add to a quota's usage.
     resources: BTreeSet<[String; 3]>,
     held: Vec<HeldRequests>,
 }
@@ -54,8 +54,8 @@ impl<'a> WaitingManifests<'a> {
         }
     }
 
-    /// Whether the manifest's content is not final yet, because it names the uid of a missing
-    /// object, or because an earlier apply of the same object waits.
+    /// Whether the manifest refers to an object or owner that is unavailable until a deferred
+    /// manifest is applied, or an earlier manifest for the same object is still deferred.
     pub(super) fn is_incomplete(&self, manifest: &Manifest) -> bool {
         let is_missing = |key: ObjectKey| self.objects.get(&key) == Some(&true);
         let lacks_target = manifest.references.iter().any(|target| {
@@ -74,8 +74,8 @@ impl<'a> WaitingManifests<'a> {
         lacks_target || lacks_owner || is_repeated
     }
 
-    /// Whether a waiting manifest must be applied before `manifest`, because the admission of one
-    /// of the two objects depends on the other.
+    /// Whether any deferred manifest must be applied before `manifest`, because one affects the
+    /// admission of the other. For example, a pod must wait for its service account.
     pub(super) fn must_be_applied_before(&self, manifest: &Manifest) -> bool {
         let namespace = manifest.namespace();
         let spec = manifest.object.member("spec");

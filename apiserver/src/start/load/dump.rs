@@ -15,8 +15,8 @@ use super::{Manifest, ManifestLoader, references};
 
 const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
-/// The API groups of access and admission rules. An invalid change to one of their objects ends the
-/// start, because the stored rule may allow more.
+/// The API groups of RBAC and admission configuration. An invalid update of such an object aborts
+/// startup instead of being skipped, because the stored version may be more permissive.
 const RULE_GROUPS: [&str; 2] = [RBAC_GROUP, admission::dynamic::GROUP];
 const ANNOTATIONS: &str = "/metadata/annotations";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
@@ -27,7 +27,8 @@ const BINDING_ANNOTATIONS: [&str; 3] = [
     "volume.kubernetes.io/selected-node",
 ];
 
-/// The kind of object that a pod or a claim is bound to, and the field of its spec that names it.
+/// For a pod or a PVC, returns the kind that it binds to (Node or PersistentVolume), and the spec
+/// field that holds that object's name.
 fn bound_kind_and_field(manifest: &Manifest) -> Option<(&'static str, &'static str)> {
     match manifest.group_kind() {
         POD => Some(("Node", "nodeName")),
@@ -72,7 +73,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         ("", "Service") => {
             drop_unusable_ips_and_ports(loader, &mut manifest, stored.is_none()).await;
         }
-        // The server generates a Job's selector and its labels again.
+        // Remove the Job's generated selector and labels, so that the server regenerates them.
         ("batch", "Job") if stored.is_none() && !manifest.object["spec"].flag("manualSelector") => {
             for labels in ["/spec/selector/matchLabels", "/spec/template/metadata/labels"] {
                 remove_fields(&mut manifest, labels, &JOB_LABELS);
@@ -81,7 +82,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         _ => {}
     }
     // Skip a dumped object that is not a valid update of the stored one. This happens, for example,
-    // if a StatefulSet has replaced its pod since the last start.
+    // if a StatefulSet has replaced its pod since the last startup.
     if stored.is_some()
         && !RULE_GROUPS.contains(&manifest.group_kind().0)
         && let Some(why) = loader.validation_error(&manifest).await
@@ -172,7 +173,7 @@ async fn drop_unusable_ips_and_ports(
     service: &mut Manifest,
     is_new: bool,
 ) {
-    // A dry run reports neither a taken address nor a port that is out of range.
+    // Check for allocated IPs and out-of-range node ports here, because a dry run detects neither.
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()
     });

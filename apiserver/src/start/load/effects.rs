@@ -35,7 +35,7 @@ impl StoredRules {
         Self { served, rules }
     }
 
-    /// The requests that may have another result once the manifest has made this change.
+    /// Returns the requests whose result could be different after this change is applied.
     pub(super) fn affected_by(
         &self,
         manifest: &Manifest,
@@ -80,8 +80,9 @@ impl StoredRules {
             if is_selected {
                 !was_selected || reads_namespace
             } else {
-                // The rule is about to stop selecting the namespace. Until then a validating rule
-                // can only reject, but a mutating rule's changes would be stored.
+                // After the change, the webhook or policy does not select this namespace. Hold
+                // writes only if it still mutates them, because those mutations would be persisted.
+                // A validating rule can at worst reject a request.
                 was_selected && is_mutating
             }
         };
@@ -131,6 +132,8 @@ impl StoredRules {
         affected
     }
 
+    /// Returns the writes that are checked by an admission policy with this object as its
+    /// parameter.
     fn affected_as_parameter(
         &self,
         manifest: &Manifest,
@@ -152,7 +155,8 @@ impl StoredRules {
             };
             let rules = policy["matchConstraints"].items("resourceRules");
             match reference.text("namespace") {
-                // If `paramRef` has no namespace, parameters are looked up in the request's.
+                // If `paramRef` has no namespace, parameters are looked up in the request's
+                // namespace.
                 "" if is_selected => affected.extend(held_writes_matching(rules, own_namespace)),
                 named if is_selected && named == own_namespace => {
                     affected.extend(held_writes_matching(rules, ""));
@@ -163,7 +167,7 @@ impl StoredRules {
         affected
     }
 
-    /// For each binding, its policy's spec and the binding's spec.
+    /// Returns `(policy spec, binding spec)` for each admission policy binding.
     fn bound_policies(&self) -> impl Iterator<Item = (&Value, &Value)> {
         self.rules.iter().filter_map(|binding| {
             let kind = binding.text("kind").strip_suffix("Binding")?;
@@ -193,7 +197,7 @@ fn held_writes_matching(rules: &[Value], namespace: &str) -> impl Iterator<Item 
     rules.iter().cloned().map(|rule| HeldRequests::Writes { namespace: namespace.to_owned(), rule })
 }
 
-/// The user of a Secret's token, if the change may revoke that token.
+/// If the change could revoke the token in a Secret, returns the user that the token authenticates.
 fn user_of_changed_token(ObjectChange { stored, planned }: &ObjectChange) -> Option<String> {
     let is_marked = planned["metadata"]["labels"].has("kubernetes.io/legacy-token-invalid-since");
     match stored.text("type") {

@@ -1,5 +1,5 @@
-//! Applies manifests to a store that has no webhooks or policies, before the loaded ones are in
-//! force.
+//! Applies manifests in the simple case where the store has no admission webhooks or policies yet.
+//! Webhooks and policies in the manifests take effect only afterwards.
 
 use registry::Registry;
 

@@ -1,9 +1,10 @@
 //! `--load`: applies manifests before the server is ready.
 //!
-//! `read` turns files into objects before anything is stored, `order` sorts them, and
-//! [`ManifestLoader`] sends each through the usual request path as a server-side apply. If webhooks
-//! or policies are stored already, [`PendingManifestLoader`] drives it, and otherwise `first` does.
-//! `references` and `dump` adapt the output of `kubectl get -o yaml` to this server.
+//! `read` parses the files before anything is stored, `order` sorts the objects, and
+//! [`ManifestLoader`] sends each object through the normal request path as a server-side apply. If
+//! the store already has webhooks or policies, [`PendingManifestLoader`] calls the loader and
+//! handles retries. Otherwise the `first` module calls it. `references` and `dump` adapt the output
+//! of `kubectl get -o yaml` to this server.
 
 mod apply;
 mod controller_waits;
@@ -92,8 +93,8 @@ pub enum ManifestFault {
         /// The message of the Status.
         message: String,
     },
-    /// The object was stored but did not take effect, such as a CRD whose names are taken. Or a
-    /// stored webhook has held it up for too long.
+    /// Either the object was stored but did not take effect (such as a CRD with conflicting names),
+    /// or an existing webhook blocked it for too long.
     #[error("{0}")]
     NotReady(String),
 }
@@ -124,7 +125,7 @@ impl fmt::Display for Location {
     }
 }
 
-/// Identifies an object in all versions of its kind.
+/// Identifies an object independently of its API version.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ObjectKey {
     group: String,
@@ -145,10 +146,11 @@ impl ObjectKey {
 pub(crate) struct Manifest {
     location: Location,
     object: Value,
-    /// The uid in the file. An object that has one counts as dumped from a cluster.
+    /// The uid in the manifest file. If it is set, the object is treated as exported from a
+    /// cluster.
     old_uid: Option<String>,
     references: Vec<references::UidReference>,
-    /// Whether the node of a pod, or the volume of a claim, is among the manifests.
+    /// Whether this is a pod or PVC that is bound to a node or volume which is also being loaded.
     is_bound_to_loaded: bool,
 }
 

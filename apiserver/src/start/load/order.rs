@@ -15,16 +15,18 @@ pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIServ
 pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 
-/// The order in which objects are applied. Within a rank, an object follows the objects whose uids
-/// it names, and otherwise keeps the order of the files.
+/// The order in which objects are applied. Objects of the same rank are applied in file order,
+/// except that an object comes after the objects that it references by uid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LoadRank {
     /// A namespace or a CRD.
     Foundation,
-    /// An object that admission or allocation looks up when other objects are written.
+    /// An object that is looked up when other objects are written, such as a ServiceAccount, a
+    /// StorageClass or a ServiceCIDR.
     LookedUp,
     Other,
-    /// An APIService, which may take over the version of custom resources that are loaded too.
+    /// An APIService. It comes after custom resources, because it may redirect their group version
+    /// to an aggregated server.
     ApiService,
     /// An object whose owner is on an aggregated server. If it came before the APIService, it would
     /// be collected as garbage.
@@ -147,8 +149,8 @@ impl LoadPlan {
         self.objects.iter().filter(|manifest| manifest.is_admission_rule())
     }
 
-    /// Adapts the plan for a trial start that must call no webhook. A CRD with a conversion webhook
-    /// is applied unchanged, so that it is validated, and then again without the webhook.
+    /// Adapts the plan for a startup dry run that must call no webhook. A CRD with a conversion
+    /// webhook is applied unchanged, so that it is validated, and then again without the webhook.
     pub(crate) fn without_conversion_webhooks(mut self) -> Self {
         let converts = |manifest: &&Manifest| {
             let conversion = manifest.object.member("spec").member("conversion");

@@ -12,7 +12,7 @@ pub(super) const WAY_OUT: &str =
 
 pub(super) struct PendingManifest {
     pub(super) manifest: Manifest,
-    /// What the manifest would have changed at its last attempt.
+    /// The change that was predicted at the last attempt to apply the manifest.
     pub(super) change: Option<ObjectChange>,
     /// The webhooks that did not answer in the last attempt.
     pub(super) webhooks: BTreeSet<String>,
@@ -39,14 +39,14 @@ impl PendingManifest {
         }
     }
 
-    /// Whether somebody has deleted the object, its namespace or its CRD since the last call. If
-    /// so, this logs that the manifest is given up.
+    /// Returns whether the object, its namespace or its CRD was deleted since the last call. If so,
+    /// logs that the manifest will not be applied.
     pub(super) fn check_for_deletion(&mut self, loader: &ManifestLoader<'_>) -> bool {
         let manifest = &self.manifest;
         let has_object = loader.stored_uid(manifest).is_some();
         let namespace = loader.find("v1", "Namespace", "", manifest.namespace());
-        // A terminating namespace counts as existing while it holds the object, because the object
-        // still has its effect.
+        // Treat a terminating namespace as existing while it still contains the object, because the
+        // object remains in effect until it is deleted.
         let has_namespace = loader.is_namespaced(manifest.api_version(), manifest.kind())
             && namespace
                 .is_some_and(|namespace| has_object || !metadata::is_being_deleted(&namespace));

@@ -1,8 +1,8 @@
 //! Rewrites uid references between objects dumped with `kubectl get -o yaml`, because the objects
 //! get new uids when they are loaded.
 //!
-//! The old uids cannot be kept. A copy of a dump would repeat them, and loading a deleted service
-//! account again would revive its tokens.
+//! The old uids cannot be kept. Copied manifests would produce duplicate uids, and reloading a
+//! deleted service account would make its tokens valid again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use super::{Manifest, ManifestLoader};
 /// longer chain of references is just applied a second time.
 const DEPTH_MAX: usize = 8;
 
-/// A field whose value is the old uid of a loaded object.
+/// A field that refers to another loaded object by the uid that it had in its original cluster.
 #[derive(Debug, Clone)]
 pub(super) struct UidReference {
     /// The location of the field, as a JSON pointer.
@@ -101,8 +101,9 @@ impl ManifestIndex<'_> {
         let is_reference = match name {
             Some(name) => name == to.name(),
             None if field.ends_with("controller-uid") => true,
-            // Without a name beside it, only a real UUID counts: a handwritten uid such as "1"
-            // could match by chance. A value that is also an object's name must not be rewritten.
+            // There is no sibling `name` field to confirm the match, so require a real UUID: a
+            // handwritten uid such as "1" could match by chance. Also leave the value alone if it
+            // is an object's name.
             None => uuid::Uuid::try_parse(text).is_ok() && !self.names.contains(text),
         };
         let [api_version, kind, namespace, name] =
@@ -111,7 +112,7 @@ impl ManifestIndex<'_> {
     }
 }
 
-/// For each manifest, the length of the longest chain of references that begins with it.
+/// Returns each manifest's depth: the length of the longest chain of uid references starting at it.
 pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
     let mut depths = vec![0; manifests.len()];
     for _ in 0..DEPTH_MAX {
@@ -121,8 +122,8 @@ pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
             let needed = references.filter(|reference| {
                 reference.target != position && !reference.field.starts_with("/status/")
             });
-            // A dumped object with owners has at least depth 1, because its owner may be a manifest
-            // without a uid, to which no reference was found.
+            // Give a dumped object with owners a depth of at least 1. If the owner's manifest has
+            // no uid, no reference to it was detected, but the owner must still be applied first.
             let least = usize::from(manifest.old_uid.is_some() && !manifest.owners().is_empty());
             depths[position] =
                 needed.map(|reference| depths[reference.target] + 1).max().unwrap_or(least);

@@ -1,9 +1,10 @@
-//! Applies manifests while webhooks and policies are in force. Each pass retries the manifests that
+//! Applies manifests while webhooks and policies are active. Each pass retries the manifests that
 //! are not applied yet.
 //!
-//! The first pass precedes serving. It calls no admission webhook, because a webhook may need the
-//! API. The server takes requests during the later passes, but not under the rules that the
-//! remaining manifests replace: see [`PendingManifestLoader::withhold_replaced_rules`].
+//! The first pass runs before the server accepts requests. It calls no admission webhook, because a
+//! webhook may depend on the API. Later passes run while requests are served. To keep those
+//! requests from being allowed by rules that a pending manifest will replace, access is restricted
+//! in the meantime: see [`PendingManifestLoader::withhold_replaced_rules`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,15 +49,15 @@ pub(crate) struct PendingManifestLoader {
     /// manifests.
     rules: BTreeSet<(String, String)>,
     has_permissions: bool,
-    /// The pending roles and bindings that the authorizer was last told of.
+    /// The pending roles and bindings that were last sent to the RBAC authorizer.
     pending_permissions: Option<Vec<Value>>,
     run: StartMode,
     calls_webhooks: bool,
     /// The controllers that start last; `None` once they have started.
     controllers: Option<LastControllers>,
     has_late_crd: bool,
-    /// Whether a trial start has skipped a mutating webhook. Later rejections are then ignored,
-    /// because the webhook's changes might have made the object valid.
+    /// Whether the startup dry run has skipped a mutating webhook. Later rejections are then
+    /// ignored, because the webhook's changes might have made the object valid.
     is_inconclusive: bool,
 }
 
@@ -92,8 +93,8 @@ impl PendingManifestLoader {
         !self.pending.is_empty() || !self.unsettled.is_empty()
     }
 
-    /// Applies the manifests that need webhooks, and starts the last controllers. It gives up once
-    /// no manifest could be applied for as long as `limit`.
+    /// Applies the manifests that need webhooks, and starts the remaining controllers. Fails if
+    /// there is no progress for the duration `limit`.
     pub(crate) async fn run(mut self, limit: Duration) -> Result<(), StartError> {
         self.calls_webhooks = true;
         let mut last_progress = Instant::now();
@@ -109,8 +110,8 @@ impl PendingManifestLoader {
                 let why = format!("not applied within {limit:?}: {cause}. {WAY_OUT}");
                 return Err(first.manifest.location.error(ManifestFault::NotReady(why)).into());
             }
-            // The wait may be long, so start the deleting controllers now, unless a pending
-            // manifest could forbid some deletions.
+            // Retrying may take a long time, so start the controllers that delete objects now,
+            // unless a pending manifest could forbid some deletions.
             if !self.server.rules.holds.has_deletions() {
                 self.start_controllers().await?;
             }
@@ -168,7 +169,7 @@ impl PendingManifestLoader {
         Ok(())
     }
 
-    /// Returns `Ok` with the cause if the manifest should be retried, or `Err` if the start must
+    /// Returns `Ok` with the cause if the manifest should be retried, or `Err` if startup must
     /// fail.
     fn retry_cause_or_error(
         &self,
@@ -260,8 +261,9 @@ impl PendingManifestLoader {
         })
     }
 
-    /// Makes RBAC grant only the permissions that remain after the pending manifests. Also rejects
-    /// the requests whose result another pending manifest could change.
+    /// Restricts access while manifests are pending. RBAC stops granting permissions that a pending
+    /// role or binding will remove. Requests whose result any other pending manifest could change
+    /// are rejected.
     async fn withhold_replaced_rules(&mut self) {
         let stored = StoredRules::read(self.server.catalog.now());
         let mut permissions = Vec::new();
@@ -276,8 +278,9 @@ impl PendingManifestLoader {
         }
         self.server.rules.holds.replace(holds);
         if self.has_permissions && self.pending_permissions.as_ref() != Some(&permissions) {
-            // Let the RBAC authorizer catch up with this pass first. Otherwise a request that is
-            // past its own wait for RBAC could be authorized by the outdated policy.
+            // First wait until the RBAC authorizer has seen this pass's writes. Otherwise a request
+            // that has already finished waiting for RBAC could be authorized by the outdated
+            // policy.
             let _in_time = self.server.rules.rbac.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
             controllers::internal::set_pending_permissions(&self.client, &permissions);
             self.pending_permissions = Some(permissions);
@@ -313,7 +316,7 @@ impl PendingManifestLoader {
         manifest: &Manifest,
         waits: &mut ControllerWaits,
     ) -> Result<bool, ManifestFault> {
-        // Wait until newly loaded webhooks and policies are in force, because they can block the
+        // Wait until newly loaded webhooks and policies are active, because they can block the
         // controller's write too.
         let _in_time = self.server.rules.admission.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
         let settled = async {

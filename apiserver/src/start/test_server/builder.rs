@@ -29,7 +29,7 @@ pub struct TestServerBuilder {
 
 impl TestServerBuilder {
     /// Applies a file, or the `.yaml`, `.yml` and `.json` files of a directory, before the server
-    /// is ready. Namespaces and CRDs go first, whichever call names them.
+    /// is ready. Namespaces and CRDs are applied first, regardless of the order of calls.
     #[must_use]
     pub fn manifests(mut self, path: impl Into<PathBuf>) -> Self {
         self.manifests.push(ManifestSource::Path(path.into()));
@@ -60,13 +60,14 @@ impl TestServerBuilder {
     #[must_use]
     pub fn controllers(self, names: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();
-        // With simulated nodes an empty flag would mean all controllers. A list with only an
-        // exclusion enables none.
+        // To disable all controllers, pass a list that contains only an exclusion. An empty flag
+        // would enable all of them if nodes are simulated.
         let list = if names.is_empty() { "-namespace".to_owned() } else { names.join(",") };
         self.flag(format!("--controllers={list}"))
     }
 
-    /// Serves the kind Fault, with which a test makes requests fail, wait or lose their response.
+    /// Enables fault injection. A test can then create `Fault` objects to fail or delay requests,
+    /// or to drop their responses.
     #[must_use]
     pub fn enable_rehearsal(self) -> Self {
         self.flag("--enable-rehearsal")
@@ -110,8 +111,8 @@ impl TestServerBuilder {
         TestServer::start_blocking_with(self.settings().map_err(Error::Flags)?)
     }
 
-    /// Like [`Self::start`], with an error that also tells a failed store, a wrong certificate, an
-    /// unreadable file and a taken port apart.
+    /// Like [`Self::start`], but returns a more detailed error. It distinguishes a storage failure,
+    /// an invalid certificate, an unreadable file and a port that is in use.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! kube-rs clients of a test server.
+//! Creates kube-rs clients for a test server.
 
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
@@ -6,8 +6,8 @@ use kube::{Client, Config};
 use super::{Error, TestServer};
 
 impl TestServer {
-    /// A client of the administrator, who may do everything and is exempt from API Priority and
-    /// Fairness.
+    /// Returns a client for the admin user, who has all permissions and is exempt from API Priority
+    /// and Fairness.
     ///
     /// # Errors
     ///
@@ -20,7 +20,7 @@ impl TestServer {
         connect(self.kubeconfig()).map_err(Error::Client)
     }
 
-    /// A client of an ordinary user; see [`Self::kubeconfig_as`].
+    /// Returns a client for an ordinary user; see [`Self::kubeconfig_as`].
     ///
     /// Neither client retries, so a test sees every 429. For kube's default of retrying, build a
     /// client from the kubeconfig.
@@ -39,7 +39,7 @@ impl TestServer {
 
 fn connect(kubeconfig: &str) -> Result<Client, Box<dyn std::error::Error + Send + Sync>> {
     let mut config = Config::try_from(Kubeconfig::from_yaml(kubeconfig)?)?;
-    // HTTPS_PROXY is not meant for a server in this process.
+    // Ignore `HTTPS_PROXY`, because the server runs in this process.
     config.proxy_url = None;
     config.default_retry = false;
     Ok(Client::try_from(config)?)

@@ -1,4 +1,4 @@
-//! A server inside the process of a test.
+//! An API server that runs inside a test's process.
 
 mod builder;
 #[cfg(feature = "kube")]
@@ -19,21 +19,21 @@ use crate::identity::pki::{Identity, Kubeconfig};
 use crate::start::StartError;
 use crate::start::load::ManifestError;
 
-/// Why a [`TestServer`] did not start, or gave no client.
+/// An error from starting a [`TestServer`] or from creating a client for it.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// Flags, feature gates or controllers are wrong: one message for each.
+    /// Flags, feature gates or controller names are invalid. There is one message per problem.
     #[error("{}", .0.join("; "))]
     Flags(Vec<String>),
     /// A manifest cannot be read or was rejected.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
-    /// A port, store or file that a flag names cannot be used. To tell these apart, start the
-    /// server with [`TestServerBuilder::try_start`].
+    /// A port, store or file given by a flag cannot be used. To tell these apart, start the server
+    /// with [`TestServerBuilder::try_start`].
     #[error("{0}")]
     Start(String),
-    /// The server's threads cannot be started, or ended during the start.
+    /// The server's threads could not be spawned, or exited during startup.
     #[error("the server's threads failed: {0}")]
     Threads(#[source] io::Error),
     /// kube could not build a client.
@@ -55,8 +55,8 @@ impl Error {
     }
 }
 
-/// An API server in memory on a free loopback port, with all controllers, garbage collection and
-/// namespace deletion among them. It writes no file.
+/// An in-memory API server on a free loopback port. It runs all controllers, including garbage
+/// collection and namespace deletion, and writes no files.
 ///
 /// It runs on threads of its own, so it works under any async runtime, with paused time, and in
 /// tests that block. Dropping it closes its port and connections and joins its threads. It logs
@@ -76,7 +76,7 @@ impl TestServer {
     ///
     /// # Errors
     ///
-    /// If the system has no port or thread to spare.
+    /// Fails if no port can be bound or no thread can be spawned.
     pub async fn start() -> Result<Self, Error> {
         Self::builder().start().await
     }
@@ -107,7 +107,7 @@ impl TestServer {
         Self::new(started.recv().ok(), users, thread)
     }
 
-    /// `started` is `None` if the server's thread ended without a report.
+    /// `started` is `None` if the server's thread exited without sending a startup result.
     fn new(
         started: Option<Result<Kubeconfig, StartError>>,
         users: TokenUsers,

@@ -16,7 +16,7 @@ use crate::start::{self, ServerSetup, StartError};
 
 /// There are few worker threads, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;
-/// The stack size of a main thread. The start needs that much in a debug build.
+/// The same stack size as a main thread has. Startup needs this much in a debug build.
 const STACK_BYTES: usize = 8 << 20;
 const THREAD_NAME: &str = "apiserver";
 

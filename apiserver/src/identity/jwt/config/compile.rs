@@ -1,4 +1,4 @@
-//! The expressions of a configuration, each of which is compiled once.
+//! Compiles and caches the CEL expressions of an authentication configuration.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -45,10 +45,10 @@ pub enum ConfigError {
 /// accepts and this server does not support.
 #[derive(Clone, Copy)]
 pub(crate) enum ConfigLoadReason {
-    /// The server starts, and an unsupported issuer is an error.
+    /// The server is starting. An unsupported issuer is an error.
     Start,
-    /// The file has changed. An unsupported issuer is left out, because an error would keep the
-    /// former issuers trusted.
+    /// The file has changed. An unsupported issuer is skipped, because failing the reload would
+    /// leave the old issuers trusted.
     Reload {
         /// Whether kube-apiserver would accept an `egressSelectorType`.
         has_egress: bool,
@@ -64,7 +64,7 @@ pub struct AuthenticationConfig {
     pub anonymous: Option<Anonymous>,
 }
 
-/// An issuer, and where its keys are.
+/// A JWT issuer, with the settings for fetching its keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IssuerConfig {
     /// The issuer.
@@ -76,7 +76,8 @@ pub struct IssuerConfig {
 }
 
 impl AuthenticationConfig {
-    /// Reads a file and also returns its bytes. `disallowed` are the service account issuers.
+    /// Reads the configuration file, and returns it both parsed and as raw bytes. `disallowed`
+    /// lists the service account issuers, which the file must not use as JWT issuers.
     ///
     /// # Errors
     ///

@@ -26,9 +26,9 @@ const EMAIL_UNVERIFIED: &str = "claims.email_verified must be used in \
 /// The characters allowed in a URL path, besides letters and digits.
 const PATH_CHARACTERS: &str = "/-._~%!$&'()*+,;=:";
 
-/// Checks a configuration; `disallowed` are the issuers of service account tokens. In a reload,
-/// errors that kube-apiserver would not report are returned separately, by the index of their
-/// issuer.
+/// Validates a configuration. `disallowed` lists the service account issuers, which it must not
+/// use. During a reload, errors caused only by this server's limitations do not fail validation.
+/// They are returned separately, keyed by the issuer's index.
 pub(super) fn validate(
     configuration: &AuthenticationConfiguration,
     disallowed: &[String],
@@ -73,7 +73,8 @@ pub(super) fn validate(
 
 struct JwtConfigValidator<'a> {
     errors: ErrorList,
-    /// The errors of the current issuer that kube-apiserver would not report.
+    /// The current issuer's errors that are caused only by this server's limitations.
+    /// kube-apiserver would not report them.
     restrictions: ErrorList,
     occasion: ConfigLoadReason,
     disallowed: &'a [String],
@@ -85,6 +86,8 @@ impl JwtConfigValidator<'_> {
         self.errors.push(Error::invalid(path, value, detail));
     }
 
+    /// Records an error. `is_restriction` means that kube-apiserver would accept the value. During
+    /// a reload, such an error only disables the current issuer.
     fn reject(&mut self, error: Error, is_restriction: bool) {
         match self.occasion {
             ConfigLoadReason::Reload { .. } if is_restriction => self.restrictions.push(error),
