@@ -1,12 +1,13 @@
-//! Divides a total (the server's seats) among items (priority levels) in proportion to their
-//! targets, and keeps each part within its item's bounds. Upstream: `computeConcurrencyAllocation`.
+//! Divides the server's seats among priority levels, in proportion to how many each level asks for
+//! (its *target*). Each level's result stays between its lower and upper bound.
+//! Upstream: `computeConcurrencyAllocation`.
 
 /// Smaller targets are raised to this value, so that dividing by a target is safe.
 const MIN_TARGET: f64 = 0.001;
 /// The tolerance for comparing sums.
 const EPSILON: f64 = 1e-7;
 
-/// One recipient of a part of the total. For borrowing, this is a priority level.
+/// The target and bounds of one priority level, as input to `allocate`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Item {
     /// The amount that this item asks for; at least `lower`. Parts are proportional to their
@@ -27,7 +28,7 @@ pub struct Allocation {
     pub fair_prop: f64,
 }
 
-/// The reason that a sum cannot be divided. The messages are kube-apiserver's.
+/// The error returned by `allocate` for inconsistent input. The messages match kube-apiserver's.
 #[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
 pub enum AllocationError {
     /// The sum is negative.
@@ -142,10 +143,12 @@ fn max_over_items(items: &[Item], part: fn(&Item) -> f64) -> f64 {
     items.iter().map(part).fold(f64::NEG_INFINITY, f64::max)
 }
 
-/// Finds the factor by which to scale all targets so that the clamped parts add up to
-/// `required_sum`. That sum is piecewise linear in the factor, and bends wherever an item reaches a
-/// bound, so this visits the bends in order. Bisection would give a result that differs in the last
-/// bit, which changes how a part such as 2.5 is rounded.
+/// Finds the factor by which to multiply all targets so that, after each is clamped to its bounds,
+/// they add up to `required_sum`.
+///
+/// The sum is a piecewise linear function of the factor, with a breakpoint wherever an item reaches
+/// a bound, so this walks the breakpoints in order. A binary search would give a result that
+/// differs in the last bit, which can change how a value such as 2.5 is rounded.
 fn find_scale_factor(required_sum: f64, lower_sum: f64, items: &[Item]) -> f64 {
     let mut bends: Vec<(f64, f64)> = items
         .iter()

@@ -52,7 +52,8 @@ pub enum Decision<Spec> {
     },
 }
 
-/// The spec type of a bootstrap object.
+/// Implemented by the spec types of FlowSchema and PriorityLevelConfiguration, so that both kinds
+/// can be reconciled by the same code.
 pub trait BootstrapSpec: Clone + PartialEq + Sized + 'static {
     /// Whether the `stored` spec is up to date. `self` is the spec of the bootstrap object `name`.
     fn is_current(&self, name: &str, stored: &Self) -> bool;
@@ -169,6 +170,7 @@ pub fn is_obsolete_priority_level(metadata: &ObjectMeta) -> bool {
         && priority_levels().all(|object| object.name != metadata.name)
 }
 
+/// Returns the value of the autoupdate annotation, or `None` if it is missing or invalid.
 pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
     match metadata.annotations.get(AUTOUPDATE_ANNOTATION)?.as_str() {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),

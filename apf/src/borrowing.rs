@@ -1,18 +1,20 @@
 //! Borrowing: periodically recomputes each priority level's concurrency limit from its seat demand.
 //! Upstream: `updateBorrowingLocked`.
 //!
-//! kube-apiserver has two quirks here. When every level's minimum demand can be met, it divides the
-//! whole sum of nominal limits, including seats that the exempt level uses; we do the same (see
-//! `EXEMPT_SEATS_ARE_SHARED_OUT_TOO`). It also reports another level's target as the exempt
-//! level's; we report the exempt level's own minimum.
+//! kube-apiserver has two quirks here. First, when there are enough seats for every level's minimum
+//! demand, it distributes all of the server's seats among the limited levels, even the seats that
+//! the exempt level is using. We do the same (see `EXEMPT_SEATS_ARE_SHARED_OUT_TOO`).
+//!
+//! Second, its `target_seats` metric for the exempt level shows the value of a different level. We
+//! report the exempt level's own minimum demand instead.
 
 use crate::allocation::{Item, allocate};
 use crate::config::Limits;
 use crate::integrator::SeatDemandStatistics;
 
-/// Whether the limited levels divide all of the server's seats, without subtracting the seats that
-/// the exempt level uses. It applies only when every level's minimum demand can be met.
-/// kube-apiserver behaves this way, although its design says otherwise.
+/// If true, seats that the exempt level is using are still distributed to the limited levels,
+/// provided that there are enough seats for every level's minimum demand. kube-apiserver behaves
+/// this way, although its design says to subtract those seats first.
 const EXEMPT_SEATS_ARE_SHARED_OUT_TOO: bool = true;
 
 /// The limits and seat demand of one priority level, from which its new limit is computed.

@@ -43,7 +43,7 @@ impl Estimator<'_> {
 }
 
 impl Metric {
-    /// The type in the Prometheus `# TYPE` line.
+    /// Returns the metric type as written in the `# TYPE` line of the Prometheus text format.
     #[must_use]
     #[deprecated(since = "0.1.5", note = "use `apf::metrics::Metric::kind`")]
     pub const fn exposed_type(&self) -> &'static str {

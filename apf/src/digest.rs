@@ -1,6 +1,6 @@
 //! The request attributes that API Priority and Fairness uses. Upstream: `RequestDigest`.
 
-/// The user and target of a request. The user is the one after impersonation.
+/// Who sent a request and what it asks for. With impersonation, the user is the impersonated user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RequestDigest<'a> {
     /// The user's name.
@@ -61,7 +61,7 @@ impl RequestKind {
         if matches!(verb, "get" | "list" | "watch") { Self::ReadOnly } else { Self::Mutating }
     }
 
-    /// The value of the label `request_kind`.
+    /// The value of the metric label `request_kind`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,7 +1,8 @@
 //! Buffers how long a variable held each value, and flushes the durations in batches.
 //!
-//! Buffering touches one or two cache lines. Updating the histograms touches many more, each of
-//! which would have to be fetched from the core that served the previous request.
+//! This makes requests cheaper. Writing to the buffer touches one or two CPU cache lines, whereas
+//! updating the histograms directly would touch many. Each is likely to be a cache miss, because
+//! another core probably served the previous request.
 
 use smallvec::SmallVec;
 
@@ -29,7 +30,8 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
         self.value
     }
 
-    /// Sets the value at `now`. A full buffer is flushed to `count`, as in [`Self::flush`].
+    /// Sets the value at time `now`. If that fills the buffer, its entries are passed to the
+    /// callback `count`, as in [`Self::flush`].
     pub(crate) fn change(&mut self, now: Moment, value: T, count: impl FnMut(T, u64)) {
         if value == self.value {
             return;

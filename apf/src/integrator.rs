@@ -37,7 +37,8 @@ pub struct SeatDemandStatistics {
     pub deviation: f64,
     /// The peak of the last period.
     pub high_watermark: u64,
-    /// The mean plus one standard deviation, smoothed so that it rises at once and decays slowly.
+    /// A smoothed value of `average + deviation`. It follows an increase immediately, but decays
+    /// slowly when demand falls.
     pub smoothed: f64,
 }
 

@@ -1,4 +1,4 @@
-//! Items for the other crates of the workspace. They may change in any commit.
+//! Internal API for the other crates in this workspace, with no stability guarantee.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! The runtime state of a priority level: its queue set, seat demand and `Retry-After`.
 //! Upstream: `priorityLevelState`.
 //!
-//! This module reads no clock: callers pass in the time. The server keeps each level behind the
-//! lock of a [`crate::gate`]; the simulator calls it from its own event loop.
+//! This module never reads the clock: callers pass in the time. That lets both the server (through
+//! [`crate::gate`], which adds locking) and the simulator's event loop use it.
 
 use crate::integrator::SeatDemandStatistics;
 use crate::moment::Moment;
@@ -52,7 +52,7 @@ impl<T> Level<T> {
         self.queue_set.totals()
     }
 
-    /// The caller's data for a request.
+    /// Returns the data that the caller attached to a request.
     pub fn data_mut(&mut self, id: RequestId) -> Option<&mut T> {
         self.queue_set.data_mut(id)
     }
@@ -77,7 +77,7 @@ impl<T> Level<T> {
         self.update_queue_set(now, |queue_set| queue_set.finish(now, id, effects))
     }
 
-    /// Frees the seats of finished requests whose additional latency has passed. See
+    /// Frees the seats that finished requests were due to hold until `now`. See
     /// [`QueueSet::advance`].
     pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
         self.update_queue_set(now, |queue_set| queue_set.advance(now, effects));
@@ -107,7 +107,8 @@ impl<T> Level<T> {
         self.demand
     }
 
-    /// Changes the queue set, and then records its new totals as the level's demand and utilization.
+    /// Changes the queue set, and then records its new totals as the level's demand and
+    /// utilization.
     fn update_queue_set<R>(
         &mut self,
         now: Moment,

@@ -46,11 +46,11 @@
 //! | seats that the exempt level uses are also given to other levels | same | [`borrowing`] |
 //! | the exempt level reports another level's `target_seats` | fixed | [`borrowing`] |
 //! | a level that stops queuing keeps its cap on seats per request | same | [`seating`] |
-//! | waiting seats leak when a request's final seats are capped | fixed | [`queueset`] |
-//! | a request with lingering seats can remove an unrelated queue | fixed | [`queueset`] |
-//! | the discounted bounds of a dispatch wrap | same | [`queueset::DispatchOrder`] |
+//! | waiting seats are overcounted after `final_seats` is reduced | fixed | [`queueset`] |
+//! | freeing a finished request's seats can remove an unrelated queue | fixed | [`queueset`] |
+//! | the metric `next_discounted_s_bounds` can underflow | same | [`queueset::DispatchOrder`] |
 //! | a queue timeout is labelled `execute="true"` | same | [`observe::FlowObserver::waited`] |
-//! | watermarks reset to zero | same | [`ratios::InFlight`] |
+//! | peak request counts reset to zero, not to the current count | same | [`ratios::InFlight`] |
 
 #[doc(hidden)]
 pub mod allocation;

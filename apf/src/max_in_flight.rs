@@ -31,7 +31,8 @@ pub struct TooManyRequests;
 #[must_use = "dropping it frees the slot"]
 #[derive(Debug)]
 pub struct Permit {
-    /// The semaphore permit and the gauge to decrement; `None` for uncounted requests.
+    /// The semaphore permit and the gauge to decrement on drop. It is `None` if the request does
+    /// not count against a limit.
     counted: Option<(OwnedSemaphorePermit, Arc<InFlight>, RequestKind)>,
 }
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 /// The zero point of [`Moment`]. It is arbitrary, because only differences are used.
 static ORIGIN: LazyLock<Instant> = LazyLock::new(|| tokio::time::Instant::now().into_std());
 
-/// A point in time as a single integer. Admitting a request subtracts times often, and subtracting
-/// two [`Instant`]s takes dozens of instructions.
+/// A point in time, stored as a single integer. It is used instead of [`Instant`] because every
+/// request needs several time differences, and subtracting `Instant`s takes dozens of instructions.
 ///
 /// It has nanosecond resolution and saturates 292 years after the process starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,7 +78,7 @@ mod tests {
 
     use super::*;
 
-    /// An instant within a second of the origin, on either side.
+    /// Generates instants up to a second before or after `ORIGIN`.
     fn instants() -> impl Strategy<Value = Instant> {
         let first = ORIGIN.checked_sub(Duration::from_secs(1)).unwrap();
         (0..2_000_000_000_u64).prop_map(move |nanos| first + Duration::from_nanos(nanos))

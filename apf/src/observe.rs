@@ -1,8 +1,10 @@
 //! Observer traits, with one method for each event that changes a metric.
 //!
-//! Level and flow observers are requested once and cached. Methods are called with locks held, so
-//! they must return quickly and not call back. Timing histograms are kept in [`crate::ratios`]
-//! instead. Gauges that change with every request are reported only before a scrape; see
+//! The controller creates each level or flow observer once and caches it. Observer methods are
+//! called with locks held, so they must return quickly and must not call into the controller.
+//!
+//! Time-weighted histograms do not use observers; see [`crate::ratios`]. The virtual time gauges
+//! would change with every request, so they are updated only before metrics are scraped; see
 //! [`crate::controller::FlowController::tell_progress`].
 
 use std::sync::Arc;
@@ -45,8 +47,8 @@ pub trait LevelObserver: Send + Sync + 'static {
     /// `current_r`).
     fn progressed(&self, _progress: SeatSeconds) {}
 
-    /// Reports the virtual times of the last dispatch before a scrape (`dispatch_r`, `latest_s`,
-    /// `next_s_bounds`, `next_discounted_s_bounds`).
+    /// Called before metrics are scraped, with the virtual times of the level's last dispatch
+    /// (metrics `dispatch_r`, `latest_s`, `next_s_bounds` and `next_discounted_s_bounds`).
     fn ordered(&self, _order: &DispatchOrder) {}
 
     /// Virtual time was rewound to avoid overflow (`epoch_advance_total`).
@@ -58,17 +60,19 @@ pub trait FlowObserver: Send + Sync + 'static {
     /// A request was classified and its work estimated (`work_estimated_seats`).
     fn estimated(&self, _max_seats: u64) {}
 
-    /// The watches that a mutating request notifies were counted (`watch_count_samples`).
+    /// Called for a mutating request with the number of watches that it will notify (metric
+    /// `watch_count_samples`).
     fn watches_counted(&self, _watches: u64) {}
 
-    /// A request joined a queue, even if it is dispatched immediately
-    /// (`request_queue_length_after_enqueue`). The length includes the request.
+    /// Called when a request joins a queue, even if it is dispatched immediately. The length
+    /// includes the new request (metric `request_queue_length_after_enqueue`).
     fn queued(&self, _queue_length: u64) {}
 
     /// A request began to wait (`current_inqueue_*`).
     fn enqueued(&self, _seats: u64) {}
 
-    /// A request left its queue (`current_inqueue_*`). The seats are those passed to `enqueued`.
+    /// Called when a waiting request leaves its queue, with the same number of seats that was
+    /// passed to `enqueued` (metrics `current_inqueue_*`).
     fn dequeued(&self, _seats: u64) {}
 
     /// The next request to dispatch did not fit in the free seats
@@ -78,8 +82,9 @@ pub trait FlowObserver: Send + Sync + 'static {
     /// A request began to execute (`current_executing_*`, `dispatched_requests_total`).
     fn dispatched(&self, _seats: u64) {}
 
-    /// A non-exempt request was dispatched or rejected (`request_wait_duration_seconds`). As in
-    /// kube-apiserver, `execute` is false only for an immediate rejection, not for a timeout.
+    /// Called with the wait time when a non-exempt request is dispatched or rejected (metric
+    /// `request_wait_duration_seconds`). The `execute` label is false only for an immediate
+    /// rejection. As in kube-apiserver, it is true for a request that timed out in a queue.
     fn waited(&self, _duration: Duration, _execute: bool) {}
 
     /// A request was rejected (`rejected_requests_total`).
@@ -111,7 +116,7 @@ impl ExecutionType {
         if verb == "watch" { Self::Watch } else { Self::Regular }
     }
 
-    /// The value of the label `type`.
+    /// The value of the metric label `type`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

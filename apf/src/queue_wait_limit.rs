@@ -32,8 +32,9 @@ impl QueueWaitLimit {
         (allotted / TIMEOUT_DIVISOR).min(MAX_WAIT)
     }
 
-    /// The time at which a request queued at `now` times out: a quarter of the way from its receipt
-    /// to its deadline. A request deadline that has already passed is returned unchanged.
+    /// Returns the time at which a request queued at `now` stops waiting. It may wait for a quarter
+    /// of its timeout, but at most a minute, counted from when the server received it. If the
+    /// request's own deadline has already passed, that deadline is returned.
     #[must_use]
     pub fn deadline(&self, now: Instant) -> Instant {
         if let Some(passed) = self.request_deadline.filter(|deadline| *deadline <= now) {

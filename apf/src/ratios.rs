@@ -10,17 +10,17 @@ use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::timing_histogram::{HistogramSnapshot, TimingHistogram};
 
-/// The histogram buckets of `demand_seats`.
+/// The bucket bounds of the metric `demand_seats`.
 #[doc(hidden)]
 pub const DEMAND_BOUNDS: &[f64] = &[0.2, 0.4, 0.6, 0.8, 1.0, 1.2, 1.4, 1.7, 2.0, 2.8, 4.0, 6.0];
-/// The histogram buckets of `priority_level_request_utilization`.
+/// The bucket bounds of the metric `priority_level_request_utilization`.
 #[doc(hidden)]
 pub const REQUEST_BOUNDS: &[f64] = &[0.0, 0.001, 0.003, 0.01, 0.03, 0.1, 0.25, 0.5, 0.75, 1.0];
-/// The histogram buckets of `priority_level_seat_utilization`.
+/// The bucket bounds of the metric `priority_level_seat_utilization`.
 #[doc(hidden)]
 pub const SEAT_BOUNDS: &[f64] =
     &[0.0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
-/// The histogram buckets of `read_vs_write_current_requests`.
+/// The bucket bounds of the metric `read_vs_write_current_requests`.
 #[doc(hidden)]
 pub const KIND_BOUNDS: &[f64] =
     &[0.0, 0.001, 0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
@@ -66,7 +66,8 @@ impl LevelHistograms {
 pub struct LevelRatiosSnapshot {
     /// The level's name.
     pub priority_level: String,
-    /// Seats in use or waited for, relative to the level's limit (metric `demand_seats`).
+    /// The seats needed by executing and waiting requests, as a fraction of the level's limit
+    /// (metric `demand_seats`).
     pub demand_seats: HistogramSnapshot,
     /// Waiting requests, relative to the queues' capacity (metric
     /// `priority_level_request_utilization`, phase `waiting`).
@@ -158,7 +159,7 @@ impl Phase {
         }
     }
 
-    /// The value of the label `phase`.
+    /// The value of the metric label `phase`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -232,8 +233,9 @@ impl InFlight {
         self.kinds[kind.index()].lock().durations.value()[phase.index()]
     }
 
-    /// The peak since the last call, for `current_inflight_requests` and `current_inqueue_requests`.
-    /// As in kube-apiserver, it resets to 0 and not to the current count.
+    /// Returns the peak number of requests since the last call, for the metrics
+    /// `current_inflight_requests` and `current_inqueue_requests`. As in kube-apiserver, the peak
+    /// is then reset to 0 and not to the current count.
     #[must_use]
     pub fn take_watermark(&self, phase: Phase, kind: RequestKind) -> u64 {
         std::mem::take(&mut self.kinds[kind.index()].lock().highest[phase.index()])

@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 
 const MAX_SECONDS: i64 = 32;
-/// `Retry-After` doubles when rejections reach this average rate over the last `Retry-After`
-/// seconds.
+/// The average rejection rate at which `Retry-After` doubles. The averaging window is as long as
+/// the current `Retry-After`: at 4 seconds, it takes 12 rejections in the last 4 seconds.
 const DROPS_PER_SECOND: i64 = 3;
 
-/// Counts a level's rejections per second and raises `Retry-After` while they are frequent. The
-/// value is recomputed only when a request is rejected, so it does not fall while none is.
+/// Computes the `Retry-After` header for a priority level, and raises it while rejections are
+/// frequent. The value is recomputed only on a rejection, so it stays the same during quiet
+/// periods.
 #[derive(Debug, Clone)]
 pub struct RetryAfter {
     history: VecDeque<DropsInSecond>,
@@ -32,13 +33,14 @@ impl Default for RetryAfter {
 }
 
 impl RetryAfter {
-    /// The current `Retry-After`. It doubles up to 32 seconds and decreases by one at a time.
+    /// Returns the current `Retry-After` in seconds. It doubles (up to 32) when rejections are
+    /// frequent, and falls in steps of one second when they are rare.
     #[must_use]
     pub const fn seconds(&self) -> i64 {
         self.seconds
     }
 
-    /// Records a rejection. `second` can come from any monotonic clock.
+    /// Records a rejected request. `second` is the current time in seconds on any monotonic clock.
     pub fn record_drop(&mut self, second: i64) {
         if second == self.current.at {
             self.current.drops += 1;

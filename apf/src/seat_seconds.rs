@@ -12,17 +12,18 @@ const NANOS_PER_UNIT: f64 = 10.0;
 
 /// An amount of work or a virtual time, in seats multiplied by seconds.
 ///
-/// It has 64 bits, with 10⁸ units per seat-second. Negative values, addition and subtraction all
-/// wrap, so differences stay correct.
+/// It is a 64-bit fixed-point number with 10⁸ units per seat-second. Negative values are stored in
+/// two's complement and arithmetic wraps, so the difference of two values stays correct.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct SeatSeconds(u64);
 
 impl SeatSeconds {
     /// No work.
     pub const ZERO: Self = Self(0);
-    /// The virtual time at which a queue set rewinds its clocks to avoid overflow.
+    /// When virtual time reaches this value, the queue set subtracts `EPOCH_STEP` from all its
+    /// virtual times to avoid overflow.
     pub(crate) const EPOCH_END: Self = Self(13_835_058_055_282_163_710);
-    /// The amount by which virtual time is rewound.
+    /// The amount that is subtracted from all virtual times when `EPOCH_END` is reached.
     pub(crate) const EPOCH_STEP: Self = Self(9_223_372_036_854_775_807);
 
     /// Wraps a raw fixed-point value.
@@ -31,19 +32,19 @@ impl SeatSeconds {
         Self(units)
     }
 
-    /// The work of `seats` seats for [`ESTIMATED_SERVICE_DURATION`].
+    /// Returns `seats` multiplied by [`ESTIMATED_SERVICE_DURATION`].
     pub(crate) const fn estimated(seats: u64) -> Self {
         const OF_ONE: u64 = nanos(ESTIMATED_SERVICE_DURATION) / NANOS_PER_UNIT as u64;
         Self(seats.wrapping_mul(OF_ONE))
     }
 
-    /// The work of `seats` seats for `duration` (kube-apiserver's `SeatsTimesDuration`).
+    /// Returns `seats` multiplied by `duration` (kube-apiserver's `SeatsTimesDuration`).
     #[must_use]
     pub fn new(seats: f64, duration: Duration) -> Self {
         Self::from_nanos(seats, nanos(duration) as f64)
     }
 
-    /// The work of `seats` seats for `nanos` nanoseconds. A negative result wraps.
+    /// Returns `seats` multiplied by `nanos` nanoseconds. A negative result wraps around.
     pub(crate) fn from_nanos(seats: f64, nanos: f64) -> Self {
         // Round by hand, because `f64::round` is a slower call into the C library on most targets.
         let units = seats * nanos / NANOS_PER_UNIT;
@@ -57,7 +58,7 @@ impl SeatSeconds {
         self.0
     }
 
-    /// As a number of seat-seconds.
+    /// Converts the value to a floating-point number of seat-seconds.
     #[must_use]
     pub fn as_f64(self) -> f64 {
         self.0 as f64 / UNITS as f64

@@ -1,4 +1,5 @@
-//! Divides the server's seats among the priority levels: first by shares, then by demand.
+//! Divides the server's seats among the priority levels. Each level's nominal limit comes from its
+//! `nominalConcurrencyShares`, and borrowing then adjusts the limit to the level's demand.
 //! Upstream: `finishQueueSetReconfigsLocked`, `updateBorrowingLocked`.
 //!
 //! This module only computes limits. The caller reports each level's demand, and applies the
@@ -50,13 +51,15 @@ impl Seating {
         &self.levels
     }
 
-    /// The sum of the nominal limits. Rounding makes it a little more than the server's limit.
+    /// Returns the sum of all levels' nominal limits. Each limit is rounded up, so the sum can
+    /// slightly exceed the server's limit.
     #[must_use]
     pub fn nominal_sum(&self) -> u64 {
         self.levels.values().map(|level| level.limits.nominal).sum()
     }
 
-    /// Computes the limits of the levels `in_use` and drops all others. Call [`Self::adjust`] next.
+    /// Computes the limits of the levels in `in_use`, and forgets every other level. Call
+    /// [`Self::adjust`] afterwards.
     pub fn configure(&mut self, in_use: &BTreeMap<String, LevelInUse>) {
         let share_sum = share_sum(in_use.values().map(|level| &level.spec));
         let levels = in_use.iter().map(|(name, LevelInUse { spec, .. })| {

@@ -4,13 +4,15 @@
 
 use sha2::{Digest, Sha256};
 
-/// The most bits of a flow's hash that may be used to select its queues.
+/// The maximum number of bits of a flow's hash that may be used to select its queues.
 const MAX_HASH_BITS: u32 = 60;
 const MAX_DECK_SIZE: i32 = 1 << 26;
-/// The largest `handSize` that [`MAX_HASH_BITS`] allows: 15 queues out of 15 or 16.
+/// The largest possible `handSize`. Selecting 16 or more queues always needs more than
+/// [`MAX_HASH_BITS`] bits.
 const MAX_HAND_SIZE: usize = 15;
 
-/// The reason that a deck size and hand size are invalid. The messages are kube-apiserver's.
+/// The error for an invalid number of queues (deck size) or queues per flow (hand size). The
+/// messages match kube-apiserver's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DealerError {
     /// One of the sizes is zero or negative.
@@ -123,8 +125,8 @@ impl Dealer {
         queue_index_of_last_pick(&self.remainders(hash, position + 1)[..=position])
     }
 
-    /// Derives the first `count` picks from `hash`. Each pick is an index among the queues that
-    /// have not been picked yet.
+    /// Splits `hash` into `count` numbers, each of which picks one queue. Each number is an index
+    /// into the queues that have not been picked yet.
     fn remainders(self, hash: u64, count: usize) -> [u32; MAX_HAND_SIZE] {
         let mut remainders = [0; MAX_HAND_SIZE];
         let mut rest = hash;
@@ -138,7 +140,8 @@ impl Dealer {
     }
 }
 
-/// Converts the last pick to an index among all queues, by skipping the queues picked before it.
+/// Converts the last number in `remainders`, which counts only queues that were not picked before,
+/// to a real queue index. For example, `[0, 0]` gives 1, because queue 0 is already taken.
 fn queue_index_of_last_pick(remainders: &[u32]) -> u32 {
     let backwards = remainders.iter().copied().rev();
     backwards.reduce(|card, earlier| card + u32::from(card >= earlier)).unwrap_or_default()

@@ -11,7 +11,7 @@ pub const FIELD_MANAGER: &str = "api-priority-and-fairness-config-consumer-v1";
 const PERIOD: Duration = Duration::from_mins(1);
 const WRITES_PER_PERIOD: usize = 6;
 const MIN_DELAY: Duration = Duration::from_secs(30);
-/// The random delay that is added before a retry is less than this many seconds.
+/// The exclusive upper bound, in seconds, of the random jitter that is added to the retry delay.
 pub const JITTER_SECONDS: u64 = 45;
 
 /// Remembers which FlowSchemas had their status written in the last minute.
@@ -28,7 +28,7 @@ pub struct StatusWriteLimiter {
 pub struct StatusWrites {
     /// The updates to write now.
     pub now: Vec<ConditionUpdate>,
-    /// If the rate limit held back some updates: how long to wait before computing them again.
+    /// The delay after which the caller should retry, or `None` if no update was rate-limited.
     pub again_after: Option<Duration>,
 }
 

@@ -1,4 +1,5 @@
-//! Histograms in which every nanosecond counts as an observation. Upstream: `TimingRatioHistogram`.
+//! Time-weighted histograms: each bucket counts the nanoseconds that a value spent in its range.
+//! Upstream: `TimingRatioHistogram`.
 
 /// Records how long a ratio held each value. It reads no clock: callers pass durations.
 #[derive(Debug, Clone)]
@@ -26,7 +27,7 @@ pub struct HistogramSnapshot {
 }
 
 impl TimingHistogram {
-    /// Starts at 0 with denominator 1. `bounds` must be ascending.
+    /// Creates a histogram whose ratio is initially 0 / 1. The bucket `bounds` must be ascending.
     pub(crate) fn new(bounds: &'static [f64]) -> Self {
         let nanos = vec![0; bounds.len() + 1];
         let numerator = 0.0;

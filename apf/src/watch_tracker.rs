@@ -24,7 +24,8 @@ pub struct WatchRegistration {
 
 impl WatchTracker {
     /// Registers a watch. `required_node_name` is the `spec.nodeName` that its field selector
-    /// requires. A watch of one node's pods gets few events, so it is not counted (`None`).
+    /// requires. Returns `None` for a watch of a single node's pods, such as a kubelet's. Such a
+    /// watch receives few events, so it is not counted.
     pub fn register(
         self: &Arc<Self>,
         target: &ResourceTarget<'_>,

@@ -1,7 +1,8 @@
 //! String formats of names and labels. Each check returns its error messages, if any.
 //! Upstream: `k8s.io/apimachinery/pkg/util/validation`.
 
-/// The unit named in a length error. The length is measured in bytes either way.
+/// The word that a "too long" error message uses for its unit. It affects only the wording: the
+/// length is always measured in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
     /// The message says "characters", as in handwritten name checks.
@@ -248,7 +249,8 @@ const DASH: u8 = 4;
 /// The character class bit for `.` and `_`, which are allowed only in the middle of a name.
 const INNER: u8 = 8;
 
-/// The character class of each byte. A table, because every write checks names byte by byte.
+/// Maps each byte to its character class bits. A lookup table is used for speed, because every
+/// write request validates names byte by byte.
 static CLASSES: [u8; 256] = {
     let mut classes = [0; 256];
     let mut byte = 0_u8;

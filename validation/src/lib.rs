@@ -1,8 +1,13 @@
 //! Validation of API objects: field errors, string formats, object metadata, validation tags, and
 //! the flow control kinds.
 //!
-//! Objects must be in canonical form with defaults applied (see `api::decode`). The crate does no
-//! I/O and reads no clock. Error messages match kube-apiserver's byte for byte.
+//! There are two styles of validation, as in Kubernetes. *Handwritten* rules are ordinary
+//! functions. *Declarative* rules are *validation tags* on a type's fields, such as
+//! `+k8s:minimum=1`.
+//!
+//! Objects must be in canonical form, as returned by `api::decode`, with defaults applied. The
+//! crate does no I/O and never reads the clock. Error messages match kube-apiserver's byte for
+//! byte.
 
 pub mod field;
 pub mod flowcontrol;
@@ -14,7 +19,7 @@ pub mod rules;
 pub mod text;
 mod view;
 
-/// Items for the other crates of this workspace. They may change in any commit.
+/// Internal API for the other crates in this workspace, with no stability guarantee.
 #[doc(hidden)]
 pub mod internal {
     pub use validation_tags::{Format, info};
@@ -32,7 +37,7 @@ pub mod internal {
     ///
     /// # Errors
     ///
-    /// kube-apiserver's message for an invalid selector.
+    /// Returns the same error message as kube-apiserver if the selector is invalid.
     pub fn label_requirements(selector: &str) -> Result<Vec<api::selector::Requirement>, String> {
         crate::label_selector::requirements(selector)
     }
@@ -50,8 +55,8 @@ pub mod internal {
 #[doc = include_str!("../../docs/development/adding-a-validation-tag.md")]
 pub struct Documentation;
 
-/// Checks that a misplaced tag is a compile error. `api-derive` tests the text and position of each
-/// such error.
+/// Checks that a validation tag on a field of the wrong type is a compile error. The tests in
+/// `api-derive` check the text and position of each such error.
 ///
 /// ```
 /// #[derive(serde::Serialize, api::Schema)]

@@ -1,5 +1,5 @@
-//! Borrowing accessors for objects in canonical form. Handwritten rules use them because
-//! deserializing an object into Rust types would cost more than validating it.
+//! Helpers that read fields directly from a decoded JSON object, without copying. Handwritten rules
+//! use them because deserializing an object into Rust types would cost more than validating it.
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -7,8 +7,9 @@ use serde_json::{Map, Value};
 /// The value returned for an absent field.
 pub(crate) static NULL: Value = Value::Null;
 
-/// Binds a variable to each named field of an object, or to `null` if it is absent. It makes one
-/// pass: structs have few fields, and comparing with constant names is faster than hashing.
+/// Destructures a JSON object: binds one variable to each listed field, or to `null` if the field
+/// is absent. It loops over the object's entries once. Objects have few fields, so that is faster
+/// than a hash lookup for each field.
 macro_rules! fields {
     ($object:expr => $($variable:ident: $name:literal),+ $(,)?) => {
         $(let mut $variable = &$crate::view::NULL;)+

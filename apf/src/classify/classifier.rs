@@ -1,5 +1,6 @@
-//! Finds the FlowSchema that matches a request without scanning them all. Rules are indexed by
-//! subject, because most rules apply to other users.
+//! Finds the FlowSchema that matches a request without scanning all FlowSchemas. Rules are indexed
+//! by subject (user, group or service account), so only rules that apply to the requesting user are
+//! evaluated.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -21,15 +22,15 @@ pub struct Classifier {
 /// The FlowSchema that matches a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Claim {
-    /// The FlowSchema's index in matching order.
+    /// The FlowSchema's index in the list of FlowSchemas, which is sorted by matching precedence.
     pub position: usize,
     /// Whether all resource requests from this user are known to match this FlowSchema. That is the
     /// case if none of the evaluated rules depends on the verb, resource or namespace.
     pub of_all_resources: bool,
 }
 
-/// This many of a subject's rules are scanned linearly. If none of them matches, the rest are
-/// searched through a [`TargetIndex`].
+/// The number of rules per subject that are scanned linearly. If none of them matches, the
+/// remaining rules are looked up in a [`TargetIndex`].
 const FEW_RULES: Tunable = Tunable::new(16).at_least(0);
 
 #[derive(Debug, Default)]
@@ -44,9 +45,9 @@ struct IndexedRule {
     /// The index of the FlowSchema; `number` is the index of the rule within it.
     schema: usize,
     number: usize,
-    /// `Some(true)` if the rule matches every resource request, `Some(false)` if it matches none,
-    /// and `None` if that depends on the request. This spares most rules an evaluation, which takes
-    /// about ten dependent memory reads.
+    /// The precomputed result for resource requests: `Some(true)` if the rule matches all of them,
+    /// `Some(false)` if it matches none, and `None` if it must be evaluated. This avoids evaluating
+    /// most rules, which would mean following about ten pointers each.
     of_resources: Option<bool>,
     is_too_large_to_index: bool,
 }
@@ -64,8 +65,8 @@ struct SubjectIndex {
     groups: RulesByName,
 }
 
-/// Rules keyed by name length, then by name. Most names begin with `system:`, so comparing lengths
-/// first avoids most string comparisons.
+/// Maps a user or group name to its rules. The outer map is keyed by the name's length. Most names
+/// share the prefix `system:`, so comparing lengths first avoids most string comparisons.
 #[derive(Debug, Default)]
 struct RulesByName(BTreeMap<usize, BTreeMap<String, SubjectRules>>);
 
@@ -125,7 +126,7 @@ impl Classifier {
         first.map(|position| Claim { position, of_all_resources })
     }
 
-    /// The FlowSchemas in matching order.
+    /// Returns the FlowSchemas, sorted by matching precedence.
     #[must_use]
     pub fn schemas(&self) -> &[Arc<FlowSchema>] {
         &self.schemas
@@ -165,6 +166,8 @@ impl Classifier {
     }
 }
 
+/// Returns `Some(true)` if the rule matches every resource request, `Some(false)` if it has no
+/// resource rules, and `None` if the result depends on the request.
 fn constant_resource_match(rule: &PolicyRulesWithSubjects) -> Option<bool> {
     let matches_all = rule.resource_rules.iter().any(|rule| {
         let lists = [&rule.verbs, &rule.api_groups, &rule.resources, &rule.namespaces];
@@ -273,7 +276,8 @@ mod tests {
                 "/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e",
             ]),
         );
-        // Many copies make the rule too large to index (see `is_too_large_to_index`).
+        // Occasionally repeat the subjects and verbs 20 times, to also test rules for which
+        // `is_too_large_to_index` is true.
         let copies = prop_oneof![9 => Just(1_usize), 1 => Just(20)];
         (lists, any::<bool>(), copies).prop_map(|(lists, scope, copies)| {
             let (verbs, groups, resources, namespaces, paths) = lists;

@@ -14,7 +14,8 @@ use crate::shuffle_shard::flow_hash;
 #[derive(Debug, Default)]
 pub struct Router {
     classifier: Classifier,
-    /// Each FlowSchema's distinguisher method; `None` if its level has fewer than two queues.
+    /// Each FlowSchema's distinguisher method. It is `None` if the priority level has fewer than
+    /// two queues, because there is then no queue to choose and no need to tell flows apart.
     methods: Vec<Option<DistinguisherMethod>>,
     /// The index of the `catch-all` FlowSchema.
     catch_all: usize,
@@ -23,9 +24,10 @@ pub struct Router {
 /// The FlowSchema and flow of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Route {
-    /// The FlowSchema's index in matching order.
+    /// The FlowSchema's index in the list of FlowSchemas, which is sorted by matching precedence.
     pub position: usize,
-    /// The distinguisher method; `None` if the priority level has fewer than two queues.
+    /// How the FlowSchema divides requests into flows. It is `DistinguisherMethod::None` if the
+    /// priority level has fewer than two queues, because flows then make no difference.
     pub distinguished: DistinguisherMethod,
     /// The flow's hash. Shuffle sharding uses it to select the queues that the flow may join.
     pub flow_hash: u64,
@@ -49,7 +51,7 @@ impl Router {
         Self { classifier: Classifier::new(schemas), methods, catch_all }
     }
 
-    /// The FlowSchemas in matching order.
+    /// Returns the FlowSchemas, sorted by matching precedence.
     #[must_use]
     pub fn schemas(&self) -> &[Arc<FlowSchema>] {
         self.classifier.schemas()

@@ -1,4 +1,5 @@
-//! Indexes a long list of rules for one subject by verb, API group, resource, namespace and path.
+//! An index that speeds up classification when one user or group has many rules. It looks up rules
+//! by verb, API group, resource, namespace or path.
 
 use std::collections::BTreeMap;
 

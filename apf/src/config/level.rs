@@ -27,7 +27,7 @@ pub struct LevelSpec {
 pub enum LevelKind {
     /// Every request executes immediately.
     Exempt,
-    /// Seats are limited.
+    /// The level has a concurrency limit.
     Limited {
         /// The borrowing cap, as a percentage of the nominal seats; unlimited if unset.
         borrowing_limit_percent: Option<u32>,

@@ -2,7 +2,7 @@
 
 use super::level::{LevelKind, LevelSpec};
 
-/// The largest fraction of its level's nominal seats that one request may occupy.
+/// A single request may use at most this fraction of its priority level's nominal seats.
 const MAX_SEATS_FRACTION: f64 = 0.15;
 
 /// A level's limits, in seats.
@@ -16,7 +16,7 @@ pub struct Limits {
     pub max: u64,
 }
 
-/// The sum of the shares of all levels.
+/// Returns the sum of `nominalConcurrencyShares` over all given levels.
 #[must_use]
 #[doc(hidden)]
 pub fn share_sum<'a>(specs: impl IntoIterator<Item = &'a LevelSpec>) -> u64 {
@@ -43,8 +43,9 @@ impl Limits {
         Self { nominal, min: nominal.saturating_sub(lendable), max: nominal + borrowing }
     }
 
-    /// The most seats that one request may occupy in this level. `None` if the level has no queues,
-    /// in which case only the per-verb caps apply.
+    /// Returns the maximum number of seats for a single request in this level. Returns `None` if
+    /// the level has no queues. Only the work estimator's own maximums for lists and writes apply
+    /// then.
     #[must_use]
     pub fn max_seats(&self, spec: &LevelSpec) -> Option<u64> {
         spec.queuing().map(|queuing| max_seats(self.nominal, queuing.dealer.hand_size()))

@@ -1,9 +1,9 @@
 //! Computes the active configuration from the stored FlowSchemas and PriorityLevelConfigurations,
 //! without I/O. Upstream: `lockAndDigestConfigObjects`.
 //!
-//! Two quirks of kube-apiserver are kept. An exempt level without `spec.exempt` is treated as
-//! absent, although API validation accepts it. A mandatory level whose object was deleted keeps
-//! using that object, including its UID, until it is recreated.
+//! We reproduce two quirks of kube-apiserver. An exempt level without `spec.exempt` is ignored,
+//! although API validation accepts it. And if the object of a mandatory level is deleted, the level
+//! keeps running with the deleted object's spec and UID until the object is recreated.
 
 mod level;
 mod limits;
@@ -29,7 +29,8 @@ pub struct LevelInUse {
     pub object: Arc<PriorityLevelConfiguration>,
     /// The parsed spec.
     pub spec: LevelSpec,
-    /// Whether the level was deleted and is draining its requests. It keeps its shares meanwhile.
+    /// Whether the level was deleted but is still finishing its remaining requests. It keeps its
+    /// share of the server's seats until it is removed.
     pub quiescing: bool,
 }
 
@@ -94,8 +95,8 @@ pub fn digest(
     Digested { condition_updates, ..activate(flow_schemas, levels, previous, is_idle) }
 }
 
-/// Like [`digest`], but does not compute the status conditions. Requests wait for a new
-/// configuration to take effect, and do not need the conditions.
+/// Like [`digest`], but skips computing the FlowSchemas' status conditions. This is faster, which
+/// matters when requests are blocked until the new configuration takes effect.
 pub(crate) fn activate(
     flow_schemas: Vec<Arc<FlowSchema>>,
     levels: BTreeMap<String, LevelInUse>,

@@ -1,4 +1,4 @@
-//! Admission of a request: classification, work estimation and waiting for seats.
+//! Decides when a request may execute: classifies it, estimates its work and waits for seats.
 //! Upstream: `configController.Handle`.
 
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use crate::observe::ExecutionType;
 use crate::queue_wait_limit::QueueWaitLimit;
 use crate::queueset::RejectReason;
 
-/// A request that asks flow control for seats.
+/// The description of an incoming request that is passed to `FlowController::admit`.
 pub struct Request<'a> {
     /// The user and target of the request.
     pub digest: RequestDigest<'a>,
-    /// The classification of an earlier request with the same user name and groups. It is only a
-    /// cache and never changes the result.
+    /// The cached classification of an earlier request with the same user name and groups. Passing
+    /// it can speed up classification, but never changes the result.
     pub precedent: Option<Precedent>,
     /// The raw query string, without the question mark.
     pub query: &'a str,
@@ -108,13 +108,13 @@ impl FlowController {
                 return submitted;
             }
             drop(in_use);
-            // A configuration change has removed the level. That change holds this lock until it
-            // has published the new configuration, so taking the lock waits for it.
+            // A concurrent configuration change has removed the level. It holds this lock until the
+            // new configuration is published, so wait for the lock before retrying.
             drop(self.levels.lock());
         }
     }
 
-    /// Estimates the request's work, and submits it to the gate of its FlowSchema's priority level.
+    /// Estimates the request's work and submits the request to its priority level.
     fn enter_level(
         &self,
         now: Moment,
@@ -136,7 +136,8 @@ impl FlowController {
         Ok(SubmittedRequest { classification, work, entered })
     }
 
-    /// Estimates how many seats the request needs and for how long, and records that in the metrics.
+    /// Estimates how many seats the request needs and for how long, and records that in the
+    /// metrics.
     fn estimate(&self, schema: &ActiveSchema, request: &Request<'_>) -> WorkEstimate {
         let estimator = Estimator {
             config: self.options.estimator,

@@ -17,8 +17,8 @@ const QUEUING: &str = "/levels/0/spec/limited/limitResponse/queuing";
 
 type PendingRequest = Pin<Box<dyn Future<Output = Result<Admitted, Rejected>>>>;
 
-/// A server whose level `busy` has all its 5 seats taken, and 2 requests in its only queue.
-/// The level `idle` has 10 seats.
+/// A test fixture with two priority levels. In `busy`, all 5 seats are taken and 2 requests wait in
+/// the only queue. `idle` has 10 unused seats.
 struct SaturatedServer {
     harness: Arc<ControllerHarness>,
     objects: Value,

@@ -1,5 +1,5 @@
-//! The APF controller: owns the priority levels and the active configuration, and admits requests.
-//! Upstream: `configController`.
+//! The APF controller. It owns the priority levels and the active configuration, and decides when
+//! each request may execute. Upstream: `configController`.
 //!
 //! Requests share no global lock: the configuration is swapped atomically, and each level has its
 //! own lock.
@@ -76,7 +76,8 @@ struct PriorityLevels {
     in_use: BTreeMap<String, LevelInUse>,
     seating: Seating,
     states: BTreeMap<String, LevelState>,
-    /// The histograms of removed levels. A new level with the same name takes them over.
+    /// The utilization histograms of removed levels. If a level is recreated with the same name, it
+    /// continues to use its old histograms.
     ratios: BTreeMap<String, LevelRatios>,
 }
 
@@ -129,7 +130,7 @@ impl FlowController {
         self
     }
 
-    /// Finds the FlowSchema and priority level of a request without admitting it.
+    /// Finds the FlowSchema and priority level of a request, without queuing it or taking seats.
     #[must_use]
     pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<Classification> {
         self.in_use.load().classify(digest, None).map(|(_, classification)| classification)
@@ -170,8 +171,8 @@ impl FlowController {
         all.into_iter().map(|(name, ratios)| ratios.snapshot(now, &name)).collect()
     }
 
-    /// Updates each level's fair queuing gauges: its virtual time, now and at the last dispatch.
-    /// Call this before the metrics are scraped.
+    /// Reports each level's current virtual time, and the virtual times of its last dispatch, to
+    /// the metrics observer. Call this before the metrics are scraped.
     pub fn tell_progress(&self) {
         for (_, gate) in self.gates() {
             gate.tell_progress();

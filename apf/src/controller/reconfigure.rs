@@ -18,8 +18,8 @@ use crate::queueset::Totals;
 use crate::ratios::{LevelRatios, Phase};
 use crate::seating::Allotment;
 
-/// Utilization metrics divide by a level's limit. If that limit is 0, they use the server's total
-/// seats divided by this constant instead.
+/// Utilization metrics are relative to a level's concurrency limit. To avoid dividing by zero, a
+/// level with a limit of 0 is measured against a tenth of the server's seats instead.
 const DENOMINATOR_WITHOUT_SEATS: f64 = 10.0;
 
 /// The limits of a level, in seats.
@@ -56,8 +56,8 @@ impl FlowController {
         let is_idle = |name: &str| states.get(name).is_none_or(|state| state.gate.retire_if_idle());
         let digested = config::activate(flow_schemas, usable, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
-            // Keep the level's histograms, but record zero usage from now on. Seats that finished
-            // requests still hold are dropped with the level.
+            // Keep reporting the removed level's histograms, but set its usage to zero. Finished
+            // requests may still hold seats for a moment; those seats are no longer counted.
             ratios
                 .entry(name)
                 .or_insert(state.gate.ratios())
@@ -75,7 +75,8 @@ impl FlowController {
         self.adjust_levels(&mut self.levels.lock());
     }
 
-    /// Sets every level's limits before borrowing, and creates gates for new levels.
+    /// Computes every level's nominal, lower and upper limit, and creates a `LevelGate` for each
+    /// new level.
     fn configure_levels(&self, levels: &mut PriorityLevels) {
         let PriorityLevels { in_use, seating, states, ratios } = levels;
         seating.configure(in_use);

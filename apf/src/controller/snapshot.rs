@@ -16,8 +16,8 @@ use crate::observe::Observer;
 #[derive(Default)]
 pub(super) struct ActiveConfig {
     router: Router,
-    /// One entry for each of the router's FlowSchemas, built on first use. Building them all up
-    /// front would delay the requests that wait for a new snapshot, and most would never be used.
+    /// The runtime data of each FlowSchema, in the same order as in `router`. Entries are built
+    /// lazily, because most are never used and requests may be waiting for the new snapshot.
     schemas: Vec<OnceLock<ActiveSchema>>,
     levels: BTreeMap<String, ActiveLevel>,
     /// Incremented by each configuration change.
@@ -44,7 +44,7 @@ impl ActiveLevel {
     }
 }
 
-/// An active FlowSchema and the gate of its priority level.
+/// An active FlowSchema, together with the priority level that its requests are submitted to.
 pub(super) struct ActiveSchema {
     pub(super) flow: Arc<SchemaAndLevel>,
     pub(super) gate: Arc<LevelGate>,
@@ -116,7 +116,8 @@ impl ActiveConfig {
 }
 
 impl Classification {
-    /// The cache entry for the same user's next request; see [`super::Request::precedent`].
+    /// Returns a cacheable form of this classification. Pass it as [`super::Request::precedent`]
+    /// with the same user's next request.
     #[must_use]
     pub const fn precedent(&self) -> Precedent {
         self.precedent
@@ -128,7 +129,8 @@ impl Classification {
         &self.flow.flow_schema.name
     }
 
-    /// The FlowSchema's UID; empty for a built-in fallback.
+    /// The FlowSchema's UID. It is empty if a built-in default stands in for a missing mandatory
+    /// FlowSchema.
     #[must_use]
     pub fn flow_schema_uid(&self) -> &str {
         &self.flow.flow_schema.uid
@@ -140,7 +142,8 @@ impl Classification {
         &self.flow.priority_level.name
     }
 
-    /// The PriorityLevelConfiguration's UID; empty for a built-in fallback.
+    /// The PriorityLevelConfiguration's UID. It is empty if a built-in default stands in for a
+    /// missing mandatory level.
     #[must_use]
     pub fn priority_level_uid(&self) -> &str {
         &self.flow.priority_level.uid

@@ -40,7 +40,8 @@ const QUEUE_COLUMNS: [&str; 9] = [
     "MaxSeatsSum",
     "TotalWorkSum",
 ];
-/// The misspelling `FlowDistingsher` is kube-apiserver's.
+/// The columns of `dump_requests`. `FlowDistingsher` is deliberately misspelled, to match
+/// kube-apiserver.
 const REQUEST_COLUMNS: [&str; 10] = [
     "PriorityLevelName",
     "FlowSchemaName",
@@ -84,7 +85,8 @@ impl FlowController {
                 totals.executing.to_string(),
                 totals.dispatched.to_string(),
                 totals.rejected.to_string(),
-                // `TimedoutRequests`, which kube-apiserver never increments.
+                // The `TimedoutRequests` column is always 0, because kube-apiserver never
+                // increments it.
                 0.to_string(),
                 totals.cancelled.to_string(),
             ]);

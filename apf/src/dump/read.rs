@@ -1,12 +1,12 @@
-//! Parses the three debug dumps of any server. Columns are found by name, because they differ
-//! between versions of kube-apiserver.
+//! Parses the output of the three APF debug endpoints, from this server or from kube-apiserver.
+//! Columns are looked up by name, because they differ between versions of kube-apiserver.
 
 use jiff::Timestamp;
 
 use super::NO_TIME;
 
-/// The flow distinguisher column, misspelled as in kube-apiserver. Clients control its values, so
-/// they may contain commas. No other column can, unless the dump has request details.
+/// The name of the flow distinguisher column, misspelled as in kube-apiserver. Its values come from
+/// clients and may contain commas. In a dump without request details, it is the only such column.
 const DISTINGUISHER: &str = "FlowDistingsher";
 
 const REQUEST: [&str; 7] = [
@@ -19,10 +19,11 @@ const REQUEST: [&str; 7] = [
     "StartTime",
 ];
 
-/// The cap on parsed counts: above any real value, and low enough that sums cannot overflow.
+/// Parsed counts are clamped to this value so that summing them cannot overflow. Real counts are
+/// far lower.
 const COUNT_MAX: u64 = 1 << 40;
 
-/// The input lacks a column of the expected dump.
+/// The error returned when the input is not the expected dump. It names the missing column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a dump of API Priority and Fairness: it has no column {0}")]
 pub struct NoDump(&'static str);
@@ -62,7 +63,8 @@ pub struct RequestRow {
     pub distinguisher: String,
     /// The arrival time, by the server's clock.
     pub arrived: Timestamp,
-    /// The larger of its initial and final seats.
+    /// The number of seats that the request needs: the maximum of the `InitialSeats` and
+    /// `FinalSeats` columns.
     pub seats: u64,
     /// Whether the request is executing rather than waiting.
     pub is_executing: bool,
@@ -176,8 +178,8 @@ fn parse_count(cell: &str) -> u64 {
     cell.parse().map_or(0, |count: u64| count.min(COUNT_MAX))
 }
 
-/// Parses the columns `names` of each row. Malformed rows are skipped, such as both halves of a row
-/// whose user name contains a line break.
+/// Extracts the columns `names` from each line and converts them with `row`. Malformed lines are
+/// skipped. For example, a line break in a user name splits a row into two malformed lines.
 fn parse_rows<const N: usize, T>(
     text: &str,
     names: [&'static str; N],

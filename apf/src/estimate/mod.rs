@@ -1,4 +1,6 @@
-//! Work estimation: how many seats a request occupies, and for how long after its response.
+//! Estimates the cost of a request in seats, APF's unit of concurrency. A request needs its
+//! *initial seats* while it executes. A write also needs *final seats* after its response, to
+//! account for notifying watchers; that extra time is its *additional latency*.
 //! Upstream: `workEstimator`.
 
 mod list;
@@ -26,14 +28,16 @@ pub struct WorkEstimate {
     pub initial_seats: u64,
     /// The seats needed after the response, to deliver watch events.
     pub final_seats: u64,
-    /// How long the final seats are occupied.
+    /// How long the request keeps its seats after the response, to account for delivering watch
+    /// events.
     pub additional_latency: Duration,
 }
 
 /// The feature gates and storage capabilities that affect estimates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EstimatorConfig {
-    /// `SizeBasedListCostEstimate`: lists are charged by bytes instead of by object count.
+    /// Whether the cost of a list is estimated from its size in bytes instead of its object count
+    /// (feature gate `SizeBasedListCostEstimate`).
     pub size_based_list_cost_estimate: bool,
     /// The `WatchList` feature gate: a watch that sends initial events needs seats like a list
     /// does.
@@ -45,7 +49,7 @@ pub struct EstimatorConfig {
 /// The count and size of a resource's stored objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ObjectStatistics {
-    /// There are no statistics; another server may serve the resource.
+    /// There are no statistics, for example because an aggregated API server serves the resource.
     Unknown,
     /// The statistics are out of date.
     Stale,
@@ -160,8 +164,8 @@ impl Estimator<'_> {
         Estimated { work, watch_count }
     }
 
-    /// The most seats that a request may get: the lower of the priority level's cap and `of_verb`,
-    /// the cap for the request's verb.
+    /// Returns the maximum number of seats for one request. `of_verb` is the maximum for the
+    /// request's verb. If the priority level has a lower maximum, that is returned instead.
     fn seat_cap(&self, of_verb: u64) -> u64 {
         self.level_max_seats.filter(|seats| (1..=of_verb).contains(seats)).unwrap_or(of_verb)
     }

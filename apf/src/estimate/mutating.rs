@@ -9,7 +9,7 @@ use crate::seat_seconds::SeatSeconds;
 
 const MAX_SEATS: u64 = 10;
 const WATCHES_PER_SEAT: u64 = 10;
-/// The time one seat needs to notify [`WATCHES_PER_SEAT`] watches.
+/// The estimate assumes that notifying [`WATCHES_PER_SEAT`] watches keeps one seat busy this long.
 const EVENT_DURATION: Duration = Duration::from_millis(5);
 
 impl Estimator<'_> {

@@ -8,7 +8,7 @@ use crate::digest::RequestKind;
 use crate::observe::{ExecutionType, FlowObserver, Observer};
 
 /// A FlowSchema and its priority level, as they were when a request was classified.
-#[repr(align(64))] // Keeps the fields off the cache line of the `Arc`'s reference count.
+#[repr(align(64))] // Avoids false sharing between the fields and the `Arc`'s reference count.
 pub(crate) struct SchemaAndLevel {
     pub(crate) flow_schema: NameAndUid,
     pub(crate) priority_level: NameAndUid,
@@ -36,7 +36,8 @@ impl SchemaAndLevel {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NameAndUid {
     pub(crate) name: String,
-    /// Empty for built-in fallback objects.
+    /// The object's UID. It is empty if a built-in default stands in for a missing mandatory
+    /// object.
     pub(crate) uid: String,
 }
 
@@ -88,10 +89,11 @@ impl RequestDetails for RequestDescription {
     }
 }
 
-/// The attributes of a request that a gate needs for metrics and dumps.
+/// The attributes of a request that are kept for metrics and debug dumps.
 pub(crate) struct RequestAttributes {
     pub(crate) flow: Arc<SchemaAndLevel>,
-    /// The distinguisher method, from which dumps recompute the flow distinguisher.
+    /// How the FlowSchema divides requests into flows. `dump_requests` uses this to recompute the
+    /// request's flow distinguisher.
     pub(crate) distinguished: DistinguisherMethod,
     pub(crate) kind: RequestKind,
     pub(crate) execution: ExecutionType,

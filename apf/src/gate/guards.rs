@@ -10,14 +10,14 @@ use super::LevelGate;
 use crate::moment::Moment;
 use crate::queueset::RequestId;
 
-/// Identifies a waiting or executing request: its priority level's gate, and its ID there.
+/// Identifies a waiting or executing request by its priority level and its ID within that level.
 pub(crate) struct RequestHandle {
     pub(crate) gate: Arc<LevelGate>,
     pub(crate) id: RequestId,
 }
 
-/// The seats of an executing request. Dropping them ends its execution; they become free
-/// immediately, or after the additional latency of its work estimate.
+/// A guard for the seats of an executing request. Dropping it marks the request as finished. The
+/// seats are freed immediately, or after a delay if the work estimate has an `additional_latency`.
 #[must_use = "dropping them frees the seats"]
 pub struct Seats {
     /// The request that holds the seats; `None` once they have been freed.
@@ -28,7 +28,7 @@ pub struct Seats {
 /// meantime, frees its seats.
 #[must_use = "dropping it leaves the queue"]
 pub(crate) struct QueueTicket {
-    /// The queued request; `None` once [`Self::wait`] has taken over responsibility for it.
+    /// The queued request. [`Self::wait`] takes it out, so that `drop` does not cancel it as well.
     held: Option<RequestHandle>,
     dispatched: oneshot::Receiver<()>,
 }
@@ -80,8 +80,8 @@ impl QueueTicket {
         // `held` is always set here: only this method and `drop` take it, and both consume the
         // ticket.
         let Some(handle) = self.held.take() else { return Err(0) };
-        // The request may be dispatched just after its deadline. `cancel` then finds it in no queue,
-        // and it executes after all.
+        // The request may be dispatched between the timeout and this call. In that case `cancel`
+        // returns `None`, and the request is allowed to execute.
         if !dispatched && let Some(retry_after_seconds) = handle.gate.cancel(handle.id) {
             return Err(retry_after_seconds);
         }
@@ -94,7 +94,7 @@ impl Drop for QueueTicket {
         let Some(handle) = self.held.take() else { return };
         let was_dispatched = handle.gate.cancel(handle.id).is_none();
         if was_dispatched {
-            // Nobody will use the seats, so the request is finished at once.
+            // The request got its seats just before it was cancelled, so free them again.
             Seats::new(handle).release();
         }
     }

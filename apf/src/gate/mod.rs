@@ -5,8 +5,8 @@
 //! on a oneshot channel that fires on dispatch. Drop guards ensure that a request leaves its queue
 //! and frees its [`Seats`] exactly once, even if its task is cancelled or panics.
 //!
-//! Contention: a level's lock is held for a time that is linear in the hand size and in the
-//! non-empty queues. Adding or dumping queues is linear in their number.
+//! The time for which a request holds the lock grows linearly with `handSize` and with the number
+//! of non-empty queues. Adding or dumping queues takes time linear in the number of queues.
 
 mod flow;
 mod guards;
@@ -39,14 +39,15 @@ pub(crate) use self::guards::{QueueTicket, RequestHandle};
 
 /// The thread-safe wrapper of one priority level. A request calls [`enter`](Self::enter) to get
 /// seats or a place in a queue, and gives them up by dropping the returned guard.
-#[repr(C)] // Puts the lock next to the `Arc`'s reference count: every request writes both.
+#[repr(C)] // Keeps the lock near the `Arc`'s refcount for cache locality: requests write both.
 pub(crate) struct LevelGate {
     state: Mutex<GateState>,
     listeners: GateListeners,
     name: String,
 }
 
-/// The metrics and the controller notification that a gate updates as requests come and go.
+/// Everything that a `LevelGate` reports to: the level's metrics, the server-wide request counts
+/// and the controller.
 pub(crate) struct GateListeners {
     pub(crate) observer: Arc<dyn LevelObserver>,
     pub(crate) in_flight: Arc<InFlight>,
@@ -72,7 +73,7 @@ enum RemovalStage {
     Retired,
 }
 
-/// The data that a gate stores with each waiting or executing request.
+/// The data that a `LevelGate` keeps for each waiting or executing request.
 struct TrackedRequest {
     attributes: RequestAttributes,
     arrived: Moment,
@@ -80,7 +81,7 @@ struct TrackedRequest {
     dispatched: Option<oneshot::Sender<()>>,
 }
 
-/// The result of submitting a request to a gate.
+/// The result of submitting a request to a priority level.
 pub(crate) enum EntryOutcome {
     Executing(Seats),
     Waiting(QueueTicket),
@@ -108,8 +109,8 @@ impl LevelGate {
         Self { state: Mutex::new(state), listeners, name: name.to_owned() }
     }
 
-    /// Dispatches, queues or rejects a request. `hash` identifies its flow, and selects the queues that
-    /// shuffle sharding offers it.
+    /// Dispatches, queues or rejects a request. `hash` is the hash of the request's flow, which
+    /// determines the queues that it may join.
     pub(crate) fn enter(
         self: &Arc<Self>,
         now: Moment,
@@ -191,8 +192,8 @@ impl LevelGate {
         }
     }
 
-    /// Frees the seats of a finished request later. A write keeps them for its additional latency, which
-    /// stands for the work of notifying watchers.
+    /// Schedules the seats of a finished request to be freed at `until`. A write keeps its seats
+    /// for a while after the response, to account for the work of notifying watchers.
     fn free_seats_at(self: &Arc<Self>, until: Moment) {
         let gate = Arc::clone(self);
         match tokio::runtime::Handle::try_current() {
@@ -208,7 +209,8 @@ impl LevelGate {
         }
     }
 
-    /// Frees the seats whose additional latency has passed, and dispatches the requests that then fit.
+    /// Frees the seats that finished requests were due to hold until `now`, and dispatches waiting
+    /// requests into the freed seats.
     fn free_lingering_seats(&self, now: Moment) {
         let mut state = self.state.lock();
         let level = &mut state.level;
@@ -217,7 +219,8 @@ impl LevelGate {
         self.report_and_unlock(state, now, effects);
     }
 
-    /// Reports `effects` to observers and waiting tasks, then unlocks. Every operation ends here.
+    /// Updates the metrics and wakes tasks according to `effects`, then releases the lock. Every
+    /// method that changes the queue set calls this last.
     fn report_and_unlock(
         &self,
         mut state: MutexGuard<'_, GateState>,
@@ -239,7 +242,8 @@ impl LevelGate {
         }
     }
 
-    /// Records one effect of the queue set in the metrics. For a dispatch, this also wakes the request.
+    /// Records one queue set event in the metrics. If a request was dispatched, this also wakes its
+    /// task.
     fn report_effect(
         &self,
         effect: &Effect<TrackedRequest>,
@@ -278,8 +282,8 @@ impl LevelGate {
         }
     }
 
-    /// Counts a request as executing, and wakes its task if that is waiting. `seats_waited_for` is `None`
-    /// if the level has no queues.
+    /// Records in the metrics that a request began to execute, and wakes its task if it was queued.
+    /// `seats_waited_for` is `None` if the level has no queues.
     fn report_dispatched(
         &self,
         request: &mut TrackedRequest,
@@ -296,7 +300,8 @@ impl LevelGate {
             (Some(queued_seats), Some(sender)) => {
                 observer.dequeued(queued_seats);
                 in_flight.advance(now, kind);
-                // If the task is gone, dropping its ticket frees the seats.
+                // Sending fails if the task was cancelled. That is fine, because dropping its
+                // `QueueTicket` frees the seats.
                 let _gone = sender.send(());
             }
             // The request was enqueued and dispatched in the same call, so it never waited.
@@ -316,7 +321,8 @@ impl LevelGate {
         self.state.lock().level.end_period(now)
     }
 
-    /// Applies a new configuration. Utilization ratios become relative to `denominator` seats.
+    /// Applies new limits and queue settings. `denominator` is the number of seats that the
+    /// utilization metrics treat as 100%.
     pub(crate) fn reconfigure(&self, allotment: &Allotment, denominator: u64) {
         let now = Moment::now();
         let mut state = self.state.lock();
@@ -329,8 +335,8 @@ impl LevelGate {
         self.report_and_unlock(state, now, effects);
     }
 
-    /// Marks the level as removed from the configuration, or as part of it again. A removed level still
-    /// serves its requests, and notifies the controller when it is idle.
+    /// Sets whether the level is part of the configuration. An inactive level still serves its
+    /// remaining requests, and notifies the controller when it has none left.
     pub(crate) fn set_active(&self, active: bool) {
         let stage = if active { RemovalStage::Active } else { RemovalStage::Quiescing };
         let now = Moment::now();
@@ -339,7 +345,7 @@ impl LevelGate {
         self.report_and_unlock(state, now, &Effects::new());
     }
 
-    /// Retires the level if it is idle, and returns whether it did.
+    /// If the level has no requests, permanently closes it to new ones and returns `true`.
     pub(crate) fn retire_if_idle(&self) -> bool {
         let mut state = self.state.lock();
         let idle = state.level.queue_set.is_idle();
@@ -350,7 +356,8 @@ impl LevelGate {
         idle
     }
 
-    /// Updates the level's fair queuing gauges: its virtual time, now and at the last dispatch.
+    /// Reports the level's current virtual time, and the virtual times of its last dispatch, to the
+    /// metrics observer.
     pub(crate) fn tell_progress(&self) {
         self.report_virtual_times(&self.state.lock());
     }

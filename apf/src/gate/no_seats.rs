@@ -15,7 +15,7 @@ pub(super) enum NoSeatsCause {
     NoShares,
 }
 
-/// Decides when to warn that requests wait in a level without seats: at most once a minute.
+/// Rate-limits the warning about requests that wait in a level without seats to once a minute.
 #[derive(Debug, Default)]
 pub(super) struct NoSeatsWarning {
     cause: Option<NoSeatsCause>,

@@ -22,7 +22,7 @@ pub struct Metric {
     pub meaning: &'static str,
     /// The label names, in alphabetical order.
     pub labels: &'static [&'static str],
-    /// Labels with one value for all series.
+    /// Constant labels, which have the same value in every time series of the metric.
     pub const_labels: &'static [(&'static str, &'static str)],
 }
 
@@ -49,7 +49,8 @@ pub enum Kind {
     Gauge,
     /// A histogram with these inclusive, ascending bucket bounds.
     Histogram(&'static [f64]),
-    /// A histogram that observes a variable once per nanosecond, with these bucket bounds.
+    /// A time-weighted histogram with these bucket bounds. Each bucket counts the nanoseconds that
+    /// a value spent in its range.
     TimingHistogram(&'static [f64]),
 }
 
@@ -67,7 +68,7 @@ pub enum Stability {
 }
 
 impl Stability {
-    /// The level as written in help texts.
+    /// Returns the stability level as it appears at the start of a metric's help text.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

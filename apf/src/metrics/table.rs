@@ -3,13 +3,14 @@
 use super::{Kind, Metric, Stability};
 use crate::ratios::{DEMAND_BOUNDS, KIND_BOUNDS, REQUEST_BOUNDS, SEAT_BOUNDS};
 
-/// The histogram buckets of `request_queue_length_after_enqueue`.
+/// The bucket bounds of the metric `request_queue_length_after_enqueue`.
 pub const QUEUE_LENGTH_BOUNDS: &[f64; 8] = &[0.0, 10.0, 25.0, 50.0, 100.0, 250.0, 500.0, 1e3];
-/// The histogram buckets of `watch_count_samples`.
+/// The bucket bounds of the metric `watch_count_samples`.
 pub const WATCHES_BOUNDS: &[f64; 6] = &[0.0, 1.0, 10.0, 100.0, 1e3, 1e4];
-/// The histogram buckets of `work_estimated_seats`.
+/// The bucket bounds of the metric `work_estimated_seats`.
 pub const ESTIMATE_BOUNDS: &[f64; 8] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 100.0];
-/// The histogram buckets of `request_wait_duration_seconds` and `request_execution_seconds`.
+/// The bucket bounds of the metrics `request_wait_duration_seconds` and
+/// `request_execution_seconds`.
 pub const WAIT_BOUNDS: &[f64; 13] =
     &[0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0];
 const LEVEL: &[&str] = &["priority_level"];

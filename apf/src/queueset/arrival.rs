@@ -17,7 +17,7 @@ pub struct Arrival<T> {
     pub work: WorkEstimate,
     /// The flow's hash.
     pub hash: u64,
-    /// The caller's data for the request.
+    /// The data that the caller attached to the request.
     pub data: T,
 }
 
@@ -136,14 +136,15 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// Of the queues that shuffle sharding assigns to the flow, picks the queue with the least
-    /// waiting work (kube-apiserver's `shuffleShardLocked`). The search starts at a different queue
-    /// each time, so that ties spread evenly.
+    /// Picks the queue with the least waiting work among the queues that the flow may join
+    /// (kube-apiserver's `shuffleShardLocked`). The search starts at a different queue each time,
+    /// so that ties do not always go to the same queue.
     fn choose_queue(&mut self, dealer: Dealer, hash: u64) -> usize {
         let offset = (self.enqueues % u64::from(dealer.hand_size())) as usize;
         self.enqueues += 1;
         if self.totals.waiting == 0 {
-            // All queues are empty, so skip reading them and avoid the cache misses.
+            // All queues are empty, so the first candidate would win. Return it without reading the
+            // queues, to avoid CPU cache misses.
             return dealer.queue_index_at(hash, offset) as usize;
         }
         let hand = dealer.deal(hash);

@@ -1,5 +1,5 @@
-//! Completion of requests. A finished request's seats are freed immediately, or after the
-//! additional latency of its work estimate.
+//! Handles requests that finish executing. Their seats are freed immediately, or after a delay if
+//! the work estimate has an `additional_latency`.
 
 use super::request::RequestPhase;
 use super::{Effect, Effects, Intake, QueueRef, QueueSet, RequestId};
@@ -14,7 +14,8 @@ pub enum Finished {
     NotExecuting,
     /// The request's seats were freed.
     SeatsFreed,
-    /// The seats stay occupied for the additional latency. Call [`QueueSet::advance`] at `until`.
+    /// The request keeps its seats a little longer, to account for notifying watchers. Call
+    /// [`QueueSet::advance`] at `until` to free them.
     Lingering {
         /// The time at which the seats are due to be freed.
         until: Moment,
@@ -22,9 +23,9 @@ pub enum Finished {
 }
 
 impl<T> QueueSet<T> {
-    /// Ends a request's execution and dispatches waiting requests (kube-apiserver's
-    /// `finishRequestLocked`). The request's queue was charged for an estimated duration, so this
-    /// also corrects the queue's virtual start time to reflect the actual one.
+    /// Marks a request as finished and dispatches waiting requests (kube-apiserver's
+    /// `finishRequestLocked`). Dispatching the request advanced its queue's virtual start time by
+    /// an estimated execution time. That estimate is now replaced with the actual execution time.
     pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
         self.sync_virtual_time(now, effects);
         let Some(request) = self.requests.get_mut(id) else { return Finished::NotExecuting };
@@ -57,7 +58,8 @@ impl<T> QueueSet<T> {
         finished
     }
 
-    /// Frees the seats of finished requests whose additional latency has passed by `now`.
+    /// Frees the seats that finished requests were due to hold until `now`, and dispatches waiting
+    /// requests into the freed seats.
     pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
         while let Some(entry) = self.lingering.first_entry().filter(|entry| entry.key().0 <= now) {
             let id = entry.remove();

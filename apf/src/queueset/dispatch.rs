@@ -39,9 +39,9 @@ impl<T> QueueSet<T> {
         true
     }
 
-    /// Picks the head of a queue with the earliest virtual finish time (kube-apiserver's
-    /// `findDispatchQueueToBoundLocked`). The scan starts after the last queue dispatched from, so
-    /// ties are broken round-robin.
+    /// Compares the first request of every queue, and picks the request with the earliest virtual
+    /// finish time (kube-apiserver's `findDispatchQueueToBoundLocked`). The scan starts after the
+    /// most recently served queue, so ties are broken round-robin.
     fn choose_request(&self) -> Option<(DispatchChoice, DispatchOrder)> {
         let first = (self.robin_index + 1).cast_unsigned();
         let mut starts = None;
@@ -74,7 +74,8 @@ impl<T> QueueSet<T> {
         let Some(request) = self.requests.get_mut(choice.id) else { return };
         let estimated = request.work;
         if estimated.final_seats > limit {
-            // Cap the final seats at the limit, and extend the latency to keep the work equal.
+            // The request needs more seats after its response than the level has. Give it fewer
+            // seats for proportionally longer, so that its total work stays the same.
             request.work.additional_latency =
                 estimated.final_work().duration_per_seat(limit as f64);
             request.work.final_seats = limit;

@@ -23,15 +23,15 @@ pub enum Effect<T> {
     Dispatched {
         /// The request.
         id: RequestId,
-        /// The seats that the request added to the waiting total while it was queued; `None` if the
-        /// level has no queues.
+        /// The number of seats that the request asked for while it was queued, which can be more
+        /// than `seats`. It is `None` if the level has no queues.
         seats_waited_for: Option<u64>,
-        /// The seats it occupies.
+        /// The number of seats that the request holds while it executes.
         seats: u64,
     },
     /// A request's seats were freed.
     SeatsFreed {
-        /// The caller's data for the request.
+        /// The data that the caller attached to the request.
         data: T,
         /// The number of seats.
         seats: u64,
@@ -41,9 +41,9 @@ pub enum Effect<T> {
         /// The request.
         id: RequestId,
     },
-    /// Virtual time was rewound to avoid overflow.
+    /// A constant was subtracted from all virtual times to keep them from overflowing.
     EpochAdvanced {
-        /// Whether all virtual times could be rewound without underflow.
+        /// False if the subtraction underflowed for any of the virtual times.
         success: bool,
     },
 }
@@ -57,8 +57,9 @@ pub struct DispatchOrder {
     pub chosen: SeatSeconds,
     /// The range of virtual start times over all non-empty queues.
     pub starts: Bounds,
-    /// The same range after subtracting, for each queue, the estimated work of its seats in use.
-    /// The subtraction wraps on underflow.
+    /// The range for the metric `next_discounted_s_bounds`. It is like `starts`, but the estimated
+    /// work of each queue's running requests is first subtracted from that queue's start time. The
+    /// subtraction wraps on underflow.
     pub discounted_starts: Bounds,
 }
 
@@ -86,7 +87,7 @@ impl RejectReason {
     /// All reasons.
     pub const ALL: [Self; 3] = [Self::QueueFull, Self::ConcurrencyLimit, Self::TimeOut];
 
-    /// The value of the label `reason`.
+    /// The value of the metric label `reason`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -49,9 +49,10 @@ pub struct RequestView<'a, T> {
     pub arrived: Moment,
     /// The dispatch time, if it is executing.
     pub started: Option<Moment>,
-    /// The work estimate. Dispatch may have capped its final seats.
+    /// The request's work estimate. After dispatch from a queue, `final_seats` may have been
+    /// reduced to the level's concurrency limit.
     pub work: WorkEstimate,
-    /// The caller's data for the request.
+    /// The data that the caller attached to the request.
     pub data: &'a T,
 }
 
@@ -76,8 +77,9 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// Lists the requests by queue: first the waiting ones in order, then the executing ones.
-    /// Requests without a queue come last. Finished requests with lingering seats are omitted.
+    /// Lists the requests, grouped by queue. Within a queue, waiting requests come first, in order,
+    /// followed by executing requests. Requests without a queue come last. Finished requests are
+    /// omitted, even if they still hold seats.
     #[must_use]
     pub fn requests(&self) -> Vec<RequestView<'_, T>> {
         let mut views = Vec::new();

@@ -1,17 +1,25 @@
 //! Fair queuing in virtual time for one priority level. Upstream: `queueSet`.
 //!
-//! Virtual time (`progress`, or R in kube-apiserver) is the work, in seat-seconds, that each active
-//! queue would have received if the seats were shared perfectly evenly. A request's seats *linger*
-//! when they stay occupied after its response, for the additional latency of its work estimate.
+//! *Virtual time* (`progress`, or R in kube-apiserver) measures how much work, in seat-seconds,
+//! each active queue would have received if the seats were shared perfectly evenly. A request's
+//! *virtual start time* and *virtual finish time* say when it would run under such ideal sharing.
+//! The request with the earliest virtual finish time is dispatched first.
+//!
+//! A finished request is *lingering* if it still holds its seats. Writes linger for the
+//! `additional_latency` of their work estimate, to account for notifying watchers.
 //!
 //! This module reads no clock and wakes no task. Callers pass in the time, and get back [`Effects`]
 //! that tell them which tasks to wake.
 //!
-//! kube-apiserver has three quirks here. It leaks waiting seats when it caps a request's final
-//! seats on dispatch; we subtract what was added. After it removes a queue, a lingering request can
-//! hold a stale index and remove an unrelated queue; we mark such requests. Its discounted dispatch
-//! bounds wrap when the work of a queue's seats in use exceeds its virtual time; so do ours, as
-//! they only appear in metrics.
+//! kube-apiserver has three quirks here. First, when it reduces a request's `final_seats` on
+//! dispatch, it subtracts only the reduced number from the count of waiting seats, so that count
+//! drifts upwards. We subtract the original number.
+//!
+//! Second, after it removes a queue, a lingering request can still hold that queue's index and
+//! cause an unrelated queue to be removed. We clear the index in such requests.
+//!
+//! Third, the subtraction behind the metric `next_discounted_s_bounds` can underflow and wrap. We
+//! keep that behaviour, because it affects only the metric.
 
 mod arrival;
 mod completion;
@@ -52,7 +60,7 @@ pub enum Intake {
     Reject,
     /// Requests are queued when no seats are free.
     Queue {
-        /// Selects the queues that each flow may join. Its deck size is the configured number of
+        /// Selects the queues that each flow may join, and also holds the configured number of
         /// queues.
         dealer: Dealer,
         /// How many requests may wait in a queue while all seats are taken.
@@ -76,13 +84,13 @@ pub struct Totals {
     pub waiting: u64,
     /// Executing requests.
     pub executing: u64,
-    /// Seats in use, including seats that finished requests hold for their additional latency.
+    /// The number of seats in use, including seats that finished requests have not freed yet.
     pub seats_in_use: u64,
-    /// Seats that the waiting requests will occupy.
+    /// The total number of seats that the waiting requests need.
     pub seats_waiting: u64,
     /// Requests that have been dispatched so far.
     pub dispatched: u64,
-    /// Requests that have been rejected so far, the cancelled ones included.
+    /// The number of requests rejected so far. This includes the requests counted in `cancelled`.
     pub rejected: u64,
     /// Requests that timed out or were cancelled in a queue so far.
     pub cancelled: u64,
@@ -90,13 +98,14 @@ pub struct Totals {
 
 /// The queues and requests of one priority level. `T` is the caller's data for each request.
 #[derive(Debug)]
-// Fields that every request writes are grouped apart from those it only reads, because each written
-// cache line must be fetched from the core that served the previous request.
+// The field order matters for performance. Fields that every request writes are adjacent, so that
+// as few cache lines as possible move between CPU cores from one request to the next.
 #[repr(C)]
 pub struct QueueSet<T> {
     totals: Totals,
     active_queues: u64,
-    /// The sum of all queues' seats in use, which excludes requests without a queue.
+    /// The sum of `seats_in_use` over all queues. Unlike `totals.seats_in_use`, it does not count
+    /// requests that belong to no queue.
     queues_seats_in_use: u64,
     progress: SeatSeconds,
     synced: Moment,
@@ -111,8 +120,8 @@ pub struct QueueSet<T> {
     non_empty: NonEmptyQueues,
     lingering: BTreeMap<(Moment, u64), RequestId>,
     lingering_counter: u64,
-    /// The most recently configured queue length limit. It is kept when the level switches to
-    /// `Reject`, for the utilization metrics.
+    /// The most recently configured queue length limit. The utilization metrics still need it after
+    /// the level switches from `Queue` to `Reject`.
     queue_length_limit: u64,
     configuration: Configuration,
     queues: Vec<FairQueue>,
@@ -167,12 +176,13 @@ impl<T> QueueSet<T> {
         self.order.as_ref()
     }
 
-    /// The caller's data for a request.
+    /// Returns the data that the caller attached to a request.
     pub fn data_mut(&mut self, id: RequestId) -> Option<&mut T> {
         self.requests.get_mut(id).map(|request| &mut request.data)
     }
 
-    /// The caller's data for a request, and the larger of its initial and final seats.
+    /// Returns the data that the caller attached to a request, and the number of seats that the
+    /// request needs.
     pub fn data_and_seats(&self, id: RequestId) -> Option<(&T, u64)> {
         self.requests.get(id).map(|request| (&request.data, request.work.max_seats()))
     }
@@ -216,8 +226,8 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// Rewinds all virtual times before they overflow, and returns whether none underflowed
-    /// (kube-apiserver's `advanceEpoch`).
+    /// Subtracts a constant from all virtual times to keep them from overflowing (kube-apiserver's
+    /// `advanceEpoch`). Returns `false` if any subtraction underflowed.
     fn rewind_virtual_times(&mut self) -> bool {
         let mut success = self.progress.rewind();
         for queue in &mut self.queues {

@@ -15,19 +15,19 @@ pub(super) struct FairQueue {
     pub(super) next_dispatch: SeatSeconds,
     /// The number of executing requests dispatched from this queue.
     pub(super) executing: u64,
-    /// The seats held by requests from this queue, including finished requests during their
-    /// additional latency.
+    /// The number of seats held by requests from this queue, including finished requests that have
+    /// not freed their seats yet.
     pub(super) seats_in_use: u64,
 }
 
 /// Sums over the waiting requests of a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct WaitingSums {
-    /// The sum of their initial seats.
+    /// The sum of `initial_seats` over the waiting requests.
     pub initial_seats: u64,
-    /// The sum of their [`WorkEstimate::max_seats`].
+    /// The sum of [`WorkEstimate::max_seats`] over the waiting requests.
     pub max_seats: u64,
-    /// The sum of their work.
+    /// The total estimated work of the waiting requests.
     pub total_work: SeatSeconds,
 }
 
@@ -37,13 +37,15 @@ impl FairQueue {
         !self.waiting.is_empty() || self.executing > 0
     }
 
-    /// The virtual start time minus the estimated work of the seats in use. It is used only in
-    /// metrics, and wraps on underflow.
+    /// Returns this queue's value for the metric `next_discounted_s_bounds`: its virtual start
+    /// time, minus the estimated work of the requests that currently hold seats. Wraps on
+    /// underflow.
     pub(super) fn discounted_start(&self) -> SeatSeconds {
         self.next_dispatch.minus(SeatSeconds::estimated(self.seats_in_use))
     }
 
-    /// Records the dispatch of a request and advances the virtual start time by its work.
+    /// Records that a request from this queue began to execute. The queue's next request then
+    /// starts `total_work` later in virtual time.
     pub(super) fn start(&mut self, seats: u64, total_work: SeatSeconds) {
         self.executing += 1;
         self.seats_in_use += seats;

@@ -6,9 +6,11 @@ use crate::seat_seconds::SeatSeconds;
 
 #[derive(Debug)]
 pub(super) struct RequestEntry<T> {
-    /// The work estimate. Dispatch may cap its final seats at the concurrency limit.
+    /// The request's work estimate. On dispatch, `final_seats` may be reduced to the level's
+    /// concurrency limit.
     pub(super) work: WorkEstimate,
-    /// The total work, which capping the final seats does not change.
+    /// The total estimated work in seat-seconds. It is computed on arrival and stays the same even
+    /// if dispatch adjusts `work`.
     pub(super) total_work: SeatSeconds,
     pub(super) arrived: Moment,
     pub(super) arrival_progress: SeatSeconds,

@@ -48,7 +48,7 @@ impl SeatingFixture {
         self.adjust();
     }
 
-    /// Runs one ten-second period with the demand of a recorded step.
+    /// Simulates one ten-second borrowing period, using the seat demand given in `step`.
     fn run_period(&mut self, step: &Json) {
         let start = self.now;
         for (name, demand) in step["demandSetAtStart"].as_object().into_iter().flatten() {

@@ -24,7 +24,7 @@ pub(crate) fn strings(list: &Json) -> Vec<String> {
     list.as_array().into_iter().flatten().map(|item| item.as_str().unwrap().to_owned()).collect()
 }
 
-/// The current time on tokio's pausable clock, as the start of a test.
+/// Returns the current time on tokio's clock, which tests can pause.
 pub(crate) fn epoch() -> Instant {
     tokio::time::Instant::now().into_std()
 }

@@ -19,7 +19,7 @@ pub enum ErrorType {
     NotSupported,
     /// The field must not be set.
     Forbidden,
-    /// The value duplicates another that must be unique.
+    /// The value must be unique, but appears more than once.
     Duplicate,
     /// The value refers to something that does not exist.
     NotFound,
@@ -36,7 +36,7 @@ pub enum ErrorType {
 }
 
 impl ErrorType {
-    /// The reason in `details.causes`.
+    /// Returns the `reason` that this error type has in the `details.causes` of a Status response.
     #[must_use]
     pub fn reason(self) -> &'static str {
         match self {
@@ -95,8 +95,8 @@ impl ErrorType {
 pub struct Shown(String);
 
 impl Shown {
-    /// Formats the value as JSON. kube-apiserver does this for named string types, structs, lists,
-    /// maps and nil.
+    /// Formats the value as JSON. kube-apiserver does this for structs, lists, maps, nil, and Go
+    /// types defined as strings, such as `type Protocol string`.
     #[must_use]
     pub fn json(value: &impl Serialize) -> Self {
         Self(json(value))
@@ -160,7 +160,8 @@ pub enum Level {
     /// Always enforced. Handwritten rules have this level too.
     #[default]
     Standard,
-    /// Never enforced, only compared with the handwritten errors.
+    /// The error is never returned to the client. It is only compared with the errors of
+    /// handwritten validation, to detect mismatches.
     Alpha,
     /// Enforced if `DeclarativeValidationBeta` is on.
     Beta,
@@ -303,7 +304,8 @@ impl Error {
         self
     }
 
-    /// Marks a handwritten error as one that a validation tag also reports.
+    /// Marks this handwritten error as covered, meaning that a declarative validation tag reports
+    /// the same error.
     #[must_use]
     pub fn covered(mut self) -> Self {
         self.covered = true;

@@ -7,11 +7,13 @@ use api::status::Cause;
 
 use super::{Error, Path, Shown};
 
-/// The most memory that the errors of one list may use. Without a limit, each three-byte list item
-/// in a request could cause kilobytes of errors, which the Status response copies twice more.
+/// The memory limit for one error list. Without it, a small request could use a lot of memory: a
+/// three-byte list item can cause kilobytes of errors, and building the Status response copies them
+/// twice.
 const BYTES_MAX: usize = 1 << 20;
 
-/// A list of validation errors. Past 1 MiB it ends with "too many errors" and drops the rest.
+/// A list of validation errors. Once the errors take up 1 MiB, a final "too many errors" entry is
+/// added and further errors are dropped.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ErrorList {
     errors: Vec<Error>,
@@ -61,14 +63,14 @@ impl ErrorList {
         self.errors.iter()
     }
 
-    /// Removes errors whose message equals that of an earlier error.
+    /// Removes duplicate errors, keeping the first error with each message.
     #[must_use]
     pub fn without_repetitions(self) -> Self {
         let mut seen = BTreeSet::new();
         self.into_iter().filter(|error| seen.insert(error.to_string())).collect()
     }
 
-    /// The errors whose message equals that of an earlier error.
+    /// Returns the duplicate errors: every error that repeats an earlier error's message.
     #[must_use]
     pub fn repetitions(&self) -> Vec<&Error> {
         let mut seen = BTreeSet::new();

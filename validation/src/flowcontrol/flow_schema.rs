@@ -21,8 +21,8 @@ use crate::view::{StringList, get_field};
 
 const PRECEDENCE_MAX: i32 = 10_000;
 
-/// Defines `VERBS` for error messages, and `is_verb`, whose `match` is faster than searching that
-/// list.
+/// Generates two items from one list of verbs: the constant `VERBS`, for error messages, and the
+/// function `is_verb`, which uses a `match` because that is faster than searching `VERBS`.
 macro_rules! verbs {
     ($($verb:literal),+) => {
         const VERBS: &[&str] = &[$($verb),+];

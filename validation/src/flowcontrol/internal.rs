@@ -1,5 +1,6 @@
-//! Formats a spec for the error that rejects a change to a mandatory object. kube-apiserver prints
-//! its internal Go type there, with Go field names and no field omitted.
+//! Formats a spec like kube-apiserver's internal Go struct, with Go field names and no field
+//! omitted. This format appears in the error message when a client tries to change a mandatory
+//! FlowSchema or priority level.
 
 use api::schema::{Described, Field, Presence, Shape, TypeDef};
 use serde_json::{Map, Value};

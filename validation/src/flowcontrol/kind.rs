@@ -1,4 +1,5 @@
-//! Runs the handwritten rules of a flow control kind together with the validation tags of its type.
+//! Validates a FlowSchema or PriorityLevelConfiguration by running both the handwritten rules and
+//! the declarative validation tags.
 
 use std::collections::BTreeMap;
 
@@ -47,8 +48,8 @@ impl FlowControlKind {
         let metadata = Metadata::of(object);
         let mut handwritten = self.run_handwritten_rules(&metadata, object);
         if handwritten.is_empty() {
-            // Of the metadata checks common to all kinds, only one has not run yet: the name must
-            // be a valid URL path segment.
+            // Every object name must also be a valid URL path segment. The handwritten rules have
+            // already run all the other generic metadata checks.
             handwritten = object_meta::validate_names(&metadata, NameRule::PathSegment);
         }
         self.combine(handwritten, (object, None), "", context)
@@ -104,8 +105,9 @@ impl FlowControlKind {
             identifier: Identifier { kind: &self.name, subresource, is_update: old.is_some() },
             observer: context.observer,
         };
-        // Pass no subresource, so that a status update also runs the object's tags in Kubernetes
-        // versions whose type does not declare `/status` as supported.
+        // Always validate as the main resource, even for a status update. In some Kubernetes
+        // versions the type does not declare support for `/status`, so the validator would return
+        // an internal error instead of running the tags.
         let request = Request { object, old, subresource: "", options: &BTreeMap::new() };
         lifecycle.combine(handwritten, || self.validator.validate(request))
     }

@@ -5,10 +5,10 @@
 //! check must stay while the tag is beta: it still applies when `DeclarativeValidationBeta` is off,
 //! or when an update skips the tag because the value is unchanged (ratcheting).
 //!
-//! The other rules are handwritten in kube-apiserver too. Tags would change what clients see: the
-//! messages, their order, and that unchanged values are checked. These rules cover names that imply
-//! a type, bounds with custom messages, bounds that depend on other fields, and the immutable specs
-//! of the mandatory objects.
+//! The remaining rules are handwritten in kube-apiserver too. Replacing them with tags would change
+//! the messages and their order, and updates would no longer check unchanged values. These rules
+//! check that the name agrees with `spec.type`, that numbers are in range (with custom messages, or
+//! relative to other fields), and that the specs of mandatory objects are not changed.
 
 use api::flowcontrol::bootstrap;
 use api::flowcontrol::v1::{
@@ -47,7 +47,7 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
             validate_spec(&mut errors, &spec, metadata.name, &path);
             validate_mandatory_level_spec(&mut errors, &spec, metadata.name, object, &path);
         }
-        // A canonical object always deserializes, so a failure is a bug in the server.
+        // The object was already decoded against its schema, so a failure here is a server bug.
         Err(error) => errors.push(Error::internal(&path, error.to_string())),
     }
     errors.extend(conditions::validate(object));
@@ -150,7 +150,7 @@ fn validate_lendable(errors: &mut ErrorList, percent: Option<i32>, path: &PathRe
 fn validate_limit_response(errors: &mut ErrorList, response: &LimitResponse, path: &PathRef<'_>) {
     let queuing_path = path.child("queuing");
     match (response.response_type.as_str(), &response.queuing) {
-        // Both messages say `Limited` where `Queue` is meant, as kube-apiserver's do.
+        // Both error messages wrongly say `Limited` instead of `Queue`, to match kube-apiserver.
         ("Reject", Some(_)) => errors.push(
             Error::forbidden(
                 &queuing_path,

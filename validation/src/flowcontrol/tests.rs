@@ -1,4 +1,5 @@
-//! Replays recorded requests and compares the causes with kube-apiserver's.
+//! Replays requests recorded from kube-apiserver, and checks that we return the same validation
+//! errors (the `details.causes` of the Status response).
 
 use api::decode::{Tree, decode};
 use api::schema::{Described, TypeDef};
@@ -133,7 +134,7 @@ fn validate_case(case: &Value, context: Context<'_>) -> ErrorList {
     }
 }
 
-/// The causes of `errors`, normalized for comparison with the recorded case.
+/// Converts `errors` to Status causes, normalized so that they can be compared with the test case.
 fn actual_causes(errors: &ErrorList, case: &Value) -> Vec<(String, String, String)> {
     let random = |text: &str| {
         if case.get("dynamicName").is_some() {
@@ -225,7 +226,7 @@ fn accepted_requests_store_the_recorded_object() {
     }
 }
 
-/// The causes of a recorded Status, in comparable form.
+/// Converts the `causes` of a recorded Status response to tuples for comparison.
 fn recorded_causes(causes: &Value) -> Vec<(String, String, String)> {
     let text = |cause: &Value, field: &str| cause[field].as_str().unwrap().to_owned();
     let causes = causes.as_array().into_iter().flatten();

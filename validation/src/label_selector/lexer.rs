@@ -52,7 +52,8 @@ impl<'a> SelectorToken<'a> {
 pub(super) fn tokens(selector: &str) -> Vec<SelectorToken<'_>> {
     let mut tokens = Vec::new();
     let mut rest = selector.trim_start_matches(is_space);
-    // As in kube-apiserver, NUL ends the input, unless it terminates an identifier.
+    // As in kube-apiserver, a NUL character is treated as the end of the input. The exception is a
+    // NUL directly after an identifier, which ends only that identifier.
     while let Some(first) = rest.chars().next().filter(|first| *first != '\0') {
         let (token, length) =
             if is_symbol(first) { lex_symbol(rest) } else { lex_identifier(rest) };

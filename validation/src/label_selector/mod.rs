@@ -28,7 +28,7 @@ impl LabelSelector {
     ///
     /// # Errors
     ///
-    /// kube-apiserver's message for an invalid selector.
+    /// Returns the same error message as kube-apiserver if the selector is invalid.
     pub fn parse(selector: &str) -> Result<Self, String> {
         requirements(selector).map(Selector::from_iter).map(Self)
     }

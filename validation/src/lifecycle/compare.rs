@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 
 use crate::field::{Error, ErrorList, ErrorType, Level, Origin};
 
-/// A part of a field path that declarative and handwritten errors spell differently.
+/// A text replacement for field paths. It is needed when declarative and handwritten validation
+/// report the same field under different paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Normalization {
-    /// The spelling in declarative errors.
+    /// The text to replace in the field path of a declarative error.
     pub from: String,
-    /// The spelling in handwritten errors.
+    /// The replacement text, as it appears in the field path of a handwritten error.
     pub to: String,
 }
 
@@ -36,7 +37,7 @@ fn normalized_path<'e>(field: &'e str, normalizations: &[Normalization]) -> Cow<
     }
 }
 
-/// The keys of a set of declarative errors, for matching handwritten errors against.
+/// A set of declarative errors, used to look up whether a handwritten error has an equivalent.
 pub(super) struct MatchSet<'e>(BTreeSet<MatchKey<'e>>);
 
 impl<'e> MatchSet<'e> {

@@ -1,8 +1,9 @@
 //! Combines handwritten and declarative validation while rules migrate to validation tags.
 //! Upstream: `ValidateDeclarativelyWithMigrationChecks`.
 //!
-//! Both run on every request. A beta declarative error replaces the handwritten error it matches;
-//! an alpha error is only compared. Mismatches and panics are reported to an [`Observer`].
+//! Both kinds of validation run on every request. If beta tags are enforced, an error from a beta
+//! tag replaces the equivalent handwritten error. Errors from alpha tags never reach the client,
+//! and are used only to detect mismatches. Mismatches and panics are reported to an [`Observer`].
 
 mod compare;
 mod observer;
@@ -18,7 +19,7 @@ pub use observer::{Identifier, Observer, Silent};
 
 use compare::{ErrorComparison, MatchSet};
 
-/// The settings for combining the errors of one request.
+/// The settings for merging the handwritten and declarative validation errors of one request.
 #[derive(Clone, Copy)]
 pub struct Lifecycle<'a> {
     /// Whether to report mismatches between handwritten and declarative errors (feature gate
@@ -26,10 +27,12 @@ pub struct Lifecycle<'a> {
     pub compare: bool,
     /// `DeclarativeValidationBeta`: whether beta validation tags are enforced.
     pub enforce_beta: bool,
-    /// Rewrites the field paths of declarative errors to the spelling of handwritten errors.
+    /// Replacements that convert the field paths of declarative errors to the paths that
+    /// handwritten validation uses.
     pub normalizations: &'a [Normalization],
-    /// Whether a declarative error that stops the validation of a field also accounts for
-    /// handwritten errors below that field, so that they are not reported as mismatches.
+    /// Whether to tolerate handwritten errors in fields that declarative validation skipped because
+    /// of an error in a parent field. For example, if a `required` tag fails on `spec`, a
+    /// handwritten error in `spec.type` is then not reported as a mismatch.
     pub ancestors_match: bool,
     /// Identifies the request in metrics.
     pub identifier: Identifier<'a>,
@@ -108,8 +111,9 @@ impl Lifecycle<'_> {
             matched.covered = true;
             matched.origin = declared.origin;
         }
-        // Compare only the errors that were paired above. Otherwise a paired error could be dropped
-        // as a duplicate of an earlier error with the same type and field.
+        // Compare only the handwritten errors that were paired above. The comparison removes
+        // duplicates, so an earlier unpaired error with the same type and field could otherwise
+        // hide a paired error.
         self.merge(handwritten.into_iter().collect(), declarative, |error| error.covered)
     }
 

@@ -14,7 +14,7 @@ const PREFIX: &str = "apiserver_validation_declarative_validation";
 /// The capacity of the observer's channel. No test case sends this many reports.
 const REPORTS_MAX: usize = 16;
 
-/// The metrics that an event increments, and its log message.
+/// What the test observer records for one call: the metrics to increment and the log message.
 struct ObserverReport {
     metrics: [String; 2],
     log: Option<String>,

@@ -50,8 +50,9 @@ impl NameRule {
     }
 }
 
-/// Makes a `generateName` prefix checkable as a name, by replacing a trailing dash and the
-/// character before it with `a` (Kubernetes' `maskTrailingDash`).
+/// Prepares a `generateName` prefix for name validation. A prefix may end with a dash but a name
+/// may not, so a trailing dash and the character before it are replaced with `a`: `web-` becomes
+/// `wea` (Kubernetes' `maskTrailingDash`).
 #[must_use]
 pub fn masked(prefix: &str) -> String {
     if prefix.len() > 1 && prefix.ends_with('-') {
@@ -175,7 +176,8 @@ fn lowercase(text: &str) -> Cow<'_, str> {
 fn validate_owners(errors: &mut ErrorList, owners: &[Value], path: &PathRef<'_>) {
     let mut controller: Option<OwnerReference<'_>> = None;
     for (index, value) in owners.iter().enumerate() {
-        // Stop early, because each error prints the whole list of owner references.
+        // Stop once the error list is full. These errors are expensive to build, because each
+        // prints the whole list of owner references.
         if errors.is_truncated() {
             break;
         }

@@ -89,7 +89,7 @@ impl<'a> From<&'a Value> for OwnerReference<'a> {
     }
 }
 
-/// An item of `managedFields`, without its field set.
+/// A borrowed view of a `managedFields` entry. It leaves out `fieldsV1`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ManagedFieldsEntry<'a> {
     pub(super) name: &'a str,

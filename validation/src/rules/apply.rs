@@ -58,8 +58,9 @@ impl RuleEngine<'_> {
         match self.options.get(option) {
             Some(enabled) if *enabled == wanted => self.apply(payload, node),
             Some(_) => RuleOutcome::default(),
-            // A condition on an undefined option is normally an error. `optional` never reports
-            // errors, so it only skips the remaining rules.
+            // The `ifEnabled` or `ifDisabled` tag names an unknown option, which is normally an
+            // error. But a nested `optional` tag never reports errors, so just skip the field's
+            // remaining rules.
             None if *payload.unconditional() == Rule::Optional => RuleOutcome::stop(),
             None => undefined_option_error(option, node.path).into(),
         }
@@ -251,8 +252,8 @@ impl RuleEngine<'_> {
         Some(Error::not_supported(node.path, shown, &supported))
     }
 
-    /// Whether an enum constant's `rules` exclude it from the allowed values. If they depend on an
-    /// undefined option, its name is returned as the error.
+    /// Returns whether an enum value is disallowed by the `enumExclude` tags in `rules`. If a tag
+    /// is conditional on an unknown option, returns `Err` with the option's name.
     fn is_excluded<'r>(&self, rules: &'r [Rule]) -> Result<bool, &'r str> {
         let mut excluded = false;
         for rule in rules {

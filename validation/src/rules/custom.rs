@@ -22,13 +22,14 @@ pub trait CustomTag: Send + Sync + 'static {
     /// The prefixed name, such as `example:even`. In attributes it is written `example::even`.
     fn name(&self) -> &'static str;
 
-    /// Validates `new`. `tag` holds the arguments and payload as written; `old` is the previous
-    /// value on update, if there was one.
+    /// Validates the value `new`. `tag` holds the tag's arguments and the value after its `=`. In
+    /// an update, `old` is the previous value, if there was one.
     fn check(&self, tag: &Tag, path: &PathRef<'_>, new: &Value, old: Option<&Value>) -> ErrorList;
 }
 
-/// The user-defined tags and `customValidation` functions available to a validator. A function is
-/// registered as `Type` or `Type_Field`, with the field name capitalized.
+/// The user-defined tags and `customValidation` functions available to a validator. A function's
+/// registered name says what it validates: `Widget` for that type, or `Widget_Size` for its field
+/// `size`.
 #[derive(Clone, Default)]
 pub struct CustomRules {
     functions: BTreeMap<&'static str, CustomRule>,

@@ -17,7 +17,8 @@ pub struct DescribedRule {
 }
 
 impl DescribedRule {
-    /// The descriptions of the tag and of the tags nested in it, from the table of built-in tags.
+    /// Returns a human-readable description of this tag and of each tag nested in it. Only built-in
+    /// tags have a description.
     pub fn meanings(&self) -> impl Iterator<Item = &'static str> {
         self.tag.chain().filter_map(|tag| validation_tags::info(&tag.name)).map(|info| info.meaning)
     }

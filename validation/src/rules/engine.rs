@@ -162,8 +162,9 @@ impl<'a> RuleEngine<'a> {
         errors
     }
 
-    /// Reports each `null` item in a list of pointers. They are accepted if the item type has no
-    /// checks and the list has none in `checks.then`.
+    /// Reports a `Required` error for each `null` item in a list of pointers. `null` items are
+    /// allowed if the item type has no validation rules and the list has no regular checks
+    /// (`checks.then`).
     fn check_nil_items(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let (Kind::List(item), Some(list)) = (self.plan.model.kind(node.value_type), node.new)
         else {
@@ -184,7 +185,8 @@ impl<'a> RuleEngine<'a> {
         errors
     }
 
-    /// Runs the short-circuiting checks, and returns whether the others must be skipped.
+    /// Runs the checks that can end a value's validation early, such as `required` and `optional`.
+    /// Returns `true` if the remaining checks must be skipped.
     fn run_short_circuiting(
         &self,
         checks: &ValueChecks,
@@ -326,8 +328,9 @@ impl<'a> RuleEngine<'a> {
         }
     }
 
-    /// The key that identifies a list item: the whole item in a set, or its key fields in a map
-    /// list. `None` for other lists.
+    /// Returns the key that identifies a list item. For `listType=set` this is the whole item, and
+    /// for `listType=map` it is the item's `listMapKey` fields. Returns `None` if items have no
+    /// identity.
     pub(super) fn key(
         &self,
         identity: &ItemIdentity,
@@ -383,7 +386,7 @@ impl<'a> RuleEngine<'a> {
     }
 }
 
-/// The items of a list, indexed by their key fields or, in a set, by their whole value.
+/// Looks up list items by key: the `listMapKey` fields, or the whole item for `listType=set`.
 pub(super) struct ItemIndex<'a>(BTreeMap<String, NonNil<'a>>);
 
 impl<'a> ItemIndex<'a> {

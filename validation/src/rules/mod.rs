@@ -1,8 +1,9 @@
 //! Declarative validation: the engine that runs validation tags.
 //! Upstream: `k8s.io/apimachinery/pkg/api/validate`.
 //!
-//! A [`Validator`] is built once per type, from a `TypeDef` or from a model of types known only at
-//! run time, and then validates objects in canonical form.
+//! Build a [`Validator`] once per type, and use it for all objects of that type. It can be built
+//! from a `TypeDef`, or from a `Model` that describes types known only at run time. Objects must be
+//! in canonical form, as returned by `api::decode`.
 
 mod apply;
 mod built_in;
@@ -36,9 +37,9 @@ use value::NonNil;
 /// The input of one validation.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
-    /// The object, in canonical form with defaults filled in.
+    /// The object to validate, as returned by `api::decode` and with defaults applied.
     pub object: &'a Value,
-    /// The stored object, in an update.
+    /// The currently stored object for an update, or `None` for a create.
     pub old: Option<&'a Value>,
     /// The subresource, such as `status`; empty for the object itself.
     pub subresource: &'a str,
@@ -60,8 +61,8 @@ impl Validator {
     ///
     /// # Errors
     ///
-    /// Returns the first misplaced tag. The derive macro rejects most of them at compile time, but
-    /// it sees only one struct at a time.
+    /// Fails if a tag is on a field or type that it cannot apply to. The derive macro catches most
+    /// such mistakes at compile time, but not all, because it sees only one struct at a time.
     pub fn new(type_def: &TypeDef, custom: CustomRules) -> Result<Self, CheckError> {
         Self::of_model(&type_def::model(type_def), TypeId(0), custom)
     }
@@ -70,7 +71,7 @@ impl Validator {
     ///
     /// # Errors
     ///
-    /// Returns the first misplaced tag, as [`Self::new`] does.
+    /// Fails if a tag is on a field or type that it cannot apply to, as [`Self::new`] does.
     pub fn of_model(
         model: &Model<Tag>,
         root: TypeId,

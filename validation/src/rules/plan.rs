@@ -29,17 +29,20 @@ pub(super) struct FieldPlan {
     pub(super) is_validated: bool,
 }
 
-/// The checks of one value, in order.
+/// The checks to run on one field or type, in execution order.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct ValueChecks {
-    /// The short-circuiting checks. All of them run; if any fails, the other checks are skipped.
+    /// The short-circuiting checks, such as `required`. They all run first. If any of them fails or
+    /// asks to stop, the value's other checks are skipped.
     pub(super) first: Vec<ValueCheck>,
     pub(super) then: Vec<ValueCheck>,
-    /// The checks of `item` and `subfield` tags, grouped by the item or subfield that they select.
-    /// A short-circuiting check skips only the rest of its own group.
+    /// The checks from `item` and `subfield` tags, with one group for each list item or subfield
+    /// that they apply to. A failed short-circuiting check in one group does not affect the other
+    /// groups.
     pub(super) groups: Vec<CheckGroup>,
     pub(super) identity: ItemIdentity,
-    /// Whether the rules of the item or map value type are skipped (`eachVal = opaqueType`).
+    /// Whether to ignore the tags declared on the type of the list items or map values. It is set
+    /// by `eachVal = opaqueType`.
     pub(super) values_are_opaque: bool,
     pub(super) keys_are_opaque: bool,
     pub(super) is_opaque: bool,
@@ -49,16 +52,19 @@ pub(super) struct ValueChecks {
 pub(super) enum ValueCheck {
     Rule(Rule),
     Unique(Level),
-    /// A union whose members are list items, selected by their keys.
+    /// Checks a union of list items, for example that at most one of the conditions `Approved` and
+    /// `Denied` is present.
     ItemUnion(structs::ItemUnion),
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct CheckGroup {
-    /// Identifies the group: the `item` or `subfield` rule, with a placeholder as its nested rule.
+    /// The `item` or `subfield` rule that says which value this group checks. Its nested rule is
+    /// replaced with a placeholder, so that all rules for the same value compare equal.
     selector: Rule,
-    /// The short-circuiting rules declared on the subfield itself. If one of them stops validation,
-    /// the rules in `then` are skipped. Their errors are not reported here.
+    /// The short-circuiting rules, such as `required`, from the subfield's own declaration. They
+    /// run here only to decide whether to skip `then`. Their errors are reported when the subfield
+    /// itself is validated.
     pub(super) inherited: Vec<Rule>,
     pub(super) first: Vec<Rule>,
     pub(super) then: Vec<Rule>,
@@ -169,9 +175,9 @@ fn contains_validated_type(known: &impl Fn(TypeId) -> bool, value_type: &Type) -
     }
 }
 
-/// Returns the field's rules, adjusted for its default. Defaulting always sets such a field, so
-/// `optional` becomes `required`. If the default is a zero value that cannot be told from unset,
-/// `optional` is dropped instead.
+/// Returns the field's rules, adjusted if the field has a default. Such a field is always set after
+/// defaulting, so `optional` becomes `required`. The exception is a non-pointer default like `0` or
+/// `""`, which looks the same as an unset field. In that case `optional` is removed.
 fn rules_adjusted_for_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
     let Some(default) = field.default else { return field.rules.clone() };
     let nilable =
@@ -274,7 +280,8 @@ impl ValueChecks {
     }
 }
 
-/// The short-circuiting rules declared on the subfield itself, wrapped in `subfield`.
+/// If `selector` is a `subfield` rule, returns the short-circuiting rules from that field's own
+/// declaration. Each is wrapped in `Rule::Subfield`, so that it can run on the parent struct.
 fn inherited_short_circuit_rules(
     model: &Model<Rule>,
     value_type: &Type,
@@ -298,7 +305,8 @@ fn has_rule(rules: &[Rule], wanted: &Rule) -> bool {
 fn item_identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> ItemIdentity {
     let own = item_identity_from_rules(rules);
     match (own, value_type) {
-        // The field has no tags that identify its items, so use the tags on its named list type.
+        // The field has no `listType=set` or `listMapKey` tag of its own, so fall back to the tags
+        // declared on its type.
         (ItemIdentity::None, Type::Named(id)) => model
             .get(*id)
             .map_or(ItemIdentity::None, |named| item_identity_from_rules(&named.rules)),
@@ -336,8 +344,9 @@ fn in_execution_order(rules: &[Rule]) -> Vec<&Rule> {
     rules
 }
 
-/// A rule's rank in the execution order; lower ranks come first. Each tag that depends on other
-/// tags, such as `eachVal` or `listType`, adds 1, also when it is nested in another tag.
+/// Returns the sort key for the execution order; lower values run first. Tags such as `eachVal` and
+/// `listType` depend on other tags and must run later. The key is the number of such tags in the
+/// rule, including nested tags.
 fn execution_rank(rule: &Rule) -> usize {
     let own = match rule {
         Rule::EachVal(_)

@@ -1,4 +1,4 @@
-//! Plans the checks that relate several fields of a struct or items of a list.
+//! Compiles the validation tags that involve several struct fields or list items, such as unions.
 
 use std::collections::BTreeMap;
 
@@ -39,14 +39,14 @@ pub(super) struct UnionMember {
     pub(super) value: String,
 }
 
-/// A field with `ifMode` rules, each of which applies for one value (mode) of a discriminator
-/// field.
+/// A field whose validation depends on another field, the discriminator. Each of its `ifMode` rules
+/// applies only when the discriminator has a certain value, called the mode.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct ModeMember {
     pub(super) field: FieldRef,
     pub(super) rules: Vec<(String, Rule)>,
-    /// The stability level of the `Forbidden` error that is reported if the field is set in a mode
-    /// for which it has no rules.
+    /// Setting the field is forbidden if none of its `ifMode` rules matches the discriminator's
+    /// value. This is the stability level of that error.
     pub(super) level: Level,
 }
 
@@ -54,7 +54,8 @@ pub(super) struct ModeMember {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct ItemUnion {
     pub(super) kind: UnionKind,
-    /// For each member, its name in error messages and its keys.
+    /// The members of the union. Each has a name for error messages, and the key fields and values
+    /// that identify its list item.
     pub(super) members: Vec<(String, Vec<(String, Literal)>)>,
     pub(super) level: Level,
 }
@@ -84,7 +85,7 @@ pub(super) fn is_union_member(rule: &Rule) -> bool {
     matches!(rule.without_level(), Rule::UnionMember { .. } | Rule::ZeroOrOneOfMember { .. })
 }
 
-/// Plans the cross-field checks of a struct, ordered by the field that declares each.
+/// Builds the cross-field checks of a struct, in the order of the fields that declare them.
 pub(super) fn plan(model: &Model<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
     let mut checks: Vec<(usize, StructCheck)> = Vec::new();
     for (index, field) in fields.iter().enumerate() {
@@ -124,8 +125,9 @@ struct UnionDeclaration {
     levels: Vec<Level>,
 }
 
-/// Builds the checks for a struct's unions, sorted by union kind and name. All get the same
-/// position in the execution order: the index of the first field that belongs to any union.
+/// Builds the checks for a struct's unions, sorted by union kind and name. Each check is returned
+/// with a sort key for the execution order. That key is the same for all unions: the index of the
+/// first field that belongs to any union.
 fn plan_union_checks(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
     let mut unions: BTreeMap<(UnionKind, &str), UnionDeclaration> = BTreeMap::new();
     for (index, field) in fields.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Replays the recorded cases of every validation tag.
+//! Tests every validation tag against recorded inputs and expected errors.
 
 use std::sync::LazyLock;
 
@@ -16,7 +16,8 @@ fn document(text: &str) -> Value {
     serde_json::from_str(text).unwrap()
 }
 
-/// The `+k8s:` tags of a recorded type, field or constant, without markers for other tools.
+/// Parses the `+k8s:` validation tags of a type, field or constant in the test data. Tags that are
+/// meant for other code generators are skipped.
 fn tags(recorded: &Value) -> Vec<Tag> {
     let texts = recorded["tags"].as_array().into_iter().flatten().map(|tag| tag.as_str().unwrap());
     texts.filter(|text| text.starts_with("+k8s:")).map(|text| text.parse().unwrap()).collect()
@@ -127,7 +128,7 @@ fn summarize_recorded_error(error: &Value) -> ErrorSummary {
     )
 }
 
-/// The validator of every recorded type, by name.
+/// A validator for each type in the test data, keyed by type name.
 static VALIDATORS: LazyLock<BTreeMap<String, Validator>> = LazyLock::new(|| {
     let (model, names) = recorded_model();
     let of =
@@ -153,7 +154,7 @@ fn an_update_that_changes_nothing_is_never_rejected() {
     }
 }
 
-/// Arbitrary JSON with the field names of the recorded types.
+/// Generates arbitrary JSON whose object keys are field names from the test data.
 fn any_json() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Null),

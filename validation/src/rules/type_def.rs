@@ -1,4 +1,5 @@
-//! Converts a `TypeDef` to the model that validation tags are checked against.
+//! Converts a `TypeDef` to a `Model`, the Go-like description of types that the validation engine
+//! works with.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use api::schema::{Field, Presence, Shape, TypeDef, ValueType};
 use validation_tags::Model;
 use validation_tags::model::{self, Constant, Default, Definition, Int, NamedType, Type, TypeId};
 
-/// The model of a type and its nested types. The type itself has index 0.
+/// Builds a `Model` that contains `type_def` and all types nested in it. `type_def` gets index 0.
 pub(super) fn model(type_def: &TypeDef) -> Model<Tag> {
     let mut builder = ModelBuilder { types: Vec::new(), known: BTreeMap::new() };
     builder.add(type_def);

@@ -1,4 +1,4 @@
-//! Runs the checks that relate several fields of a struct or items of a list.
+//! Runs the checks that involve several struct fields or list items, such as unions.
 
 use validation_tags::model::Kind;
 

@@ -60,7 +60,8 @@ impl RuleEngine<'_> {
         }
     }
 
-    /// The indexes of the items in `these` for which `others` has no item with the same key.
+    /// Returns the indexes of the items in `these` that are missing from `others`. Items are
+    /// compared by key.
     fn missing_item_indexes<'v>(
         &'v self,
         node: &'v ValueNode<'_>,

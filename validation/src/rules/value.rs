@@ -8,8 +8,8 @@ use validation_tags::{Literal, Rule};
 use crate::field::Shown;
 use crate::view::get_field;
 
-/// A value that would not be a nil pointer in Go. It holds `None` if the JSON omits it, and its
-/// accessors then return the zero value.
+/// A JSON value that corresponds to a non-nil value in Go. The inner `Option` is `None` if the
+/// field is absent or `null`. The accessors then return Go's zero value, such as `0` or `""`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct NonNil<'a>(Option<&'a Value>);
 
@@ -66,13 +66,13 @@ impl<'a> NonNil<'a> {
     }
 }
 
-/// Reads and compares JSON values according to the types of a model.
+/// Reads and compares JSON values as Go would, using the type definitions in a `Model`.
 #[derive(Clone, Copy)]
 pub(super) struct TypedValues<'a>(pub(super) &'a Model<Rule>);
 
 impl<'a> TypedValues<'a> {
-    /// Wraps a field, list item or map value. If it is absent, the result is nil for a pointer
-    /// type, and the zero value for any other type.
+    /// Interprets a JSON field, list item or map value as a Go value of `element_type`. An absent
+    /// value becomes nil (`None`) for a pointer type, and the zero value for any other type.
     pub(super) fn element<'v>(self, element_type: &Type, value: Option<&'v Value>) -> MaybeNil<'v> {
         let non_nil = NonNil(value.filter(|value| !value.is_null()));
         match (self.0.kind(element_type), non_nil.0) {
@@ -146,7 +146,8 @@ impl<'a> TypedValues<'a> {
         }
     }
 
-    /// The value as Go would serialize it: zero values are included unless the field omits them.
+    /// Returns the value as Go would serialize it. Unset fields appear with their zero value,
+    /// unless they are `omitempty`.
     pub(super) fn json(self, value_type: &Type, slot: MaybeNil<'_>) -> Value {
         let Some(non_nil) = slot else { return Value::Null };
         match self.0.kind(value_type) {
@@ -181,8 +182,9 @@ impl<'a> TypedValues<'a> {
         }
     }
 
-    /// Formats a rejected value for an error message. A plain string is quoted as in Go. Everything
-    /// else, including a named string type, is printed as JSON.
+    /// Formats a rejected value for an error message. A Go `string` is quoted as by `%q`.
+    /// Everything else is printed as JSON, including string-based types such as
+    /// `type Protocol string`.
     pub(super) fn shown(self, value_type: &Type, slot: MaybeNil<'_>) -> Shown {
         let target = match value_type {
             Type::Pointer(target) => target,
@@ -194,7 +196,7 @@ impl<'a> TypedValues<'a> {
         }
     }
 
-    /// Whether a value equals a tag's literal.
+    /// Returns whether a value equals a literal from a validation tag, such as the `1` in `neq=1`.
     pub(super) fn equals_literal(
         self,
         value_type: &Type,

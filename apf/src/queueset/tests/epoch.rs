@@ -29,8 +29,8 @@ fn all_virtual_times_are_rewound_together() {
     assert_eq!(offsets(&set), (300_000, 0));
     effects.clear();
 
-    // Two queues share one seat for two seconds. That advances virtual time to `EPOCH_END`, where
-    // it is rewound.
+    // Two queues share one seat for two seconds. Virtual time then reaches `EPOCH_END`, which
+    // triggers the rewind that prevents overflow.
     set.sync_virtual_time(start + Duration::from_secs(2), &mut effects);
     assert_eq!(effects[..], [Effect::EpochAdvanced { success: true }]);
     let expected = before.plus(SeatSeconds::from_units(100_000_000)).minus(SeatSeconds::EPOCH_STEP);

@@ -37,8 +37,8 @@ fn virtual_start_time_includes_earlier_work_of_the_same_queue() {
 
 #[test]
 fn final_seats_equal_to_the_limit_leave_the_estimate_unchanged() {
-    // Capping the final seats would recompute this latency from seat-seconds and lose the last
-    // nanosecond. An unchanged latency shows that they were not capped.
+    // The extra nanosecond detects whether dispatch adjusts the estimate. An adjustment would
+    // recompute the latency from seat-seconds, which rounds that nanosecond away.
     let additional_latency = Duration::from_nanos(5_000_001);
     let work = WorkEstimate { initial_seats: 3, final_seats: 2, additional_latency };
     let set = queue_set_after_arrivals(work, &[0]);

@@ -345,7 +345,8 @@ proptest! {
         mut arrivals in prop::collection::vec((0..200_u64, 0..5_u64), 1..40),
     ) {
         arrivals.sort_by_key(|(at, _)| *at);
-        // With 0.1 ms steps, a request takes exactly the estimated 3 ms.
+        // With 0.1 ms steps, each request executes for 3 ms, exactly as long as the queue set
+        // assumes.
         let step = Duration::from_micros(100);
         let service = 30;
         let ideal = ideal_finish_times(&arrivals, service);
@@ -356,9 +357,9 @@ proptest! {
     }
 }
 
-/// Shows an exception to `FAIRNESS_BOUND`. Flow 4 is served first, ahead of its fair share. Its
-/// queue then becomes idle for an instant, which resets its virtual start time and forgets that
-/// lead.
+/// Shows an input that exceeds `FAIRNESS_BOUND`. Flow 4 is served first, so it gets ahead of its
+/// fair share. Its queue then becomes idle for an instant, which resets the queue's virtual start
+/// time. As a result, the flow never has to make up for the extra service.
 #[test]
 fn a_briefly_idle_queue_can_get_more_than_its_fair_share() {
     let arrivals = [(4, 4), (4, 2), (4, 0), (7, 1), (9, 1), (34, 4), (34, 4), (122, 2)];
@@ -366,6 +367,6 @@ fn a_briefly_idle_queue_can_get_more_than_its_fair_share() {
     assert_eq!(actual_finish_times(&arrivals, Duration::from_micros(100))[6..], [214, 244]);
 }
 
-/// How much later than under ideal round robin a request may finish, in multiples of one request's
-/// execution time. It is 1 because a request that is already executing is never preempted.
+/// The maximum delay of a request compared with ideal round robin, measured in request execution
+/// times. It is 1 because a request may have to wait for another that is already executing.
 const FAIRNESS_BOUND: u64 = 1;

@@ -124,7 +124,8 @@ impl TraceReplay {
         ] {
             assert_eq!(actual, number(state, field), "{when}: {field}");
         }
-        // kube-apiserver leaks waiting seats when it caps a request's final seats.
+        // kube-apiserver's count of waiting seats stays too high after it reduces a request's
+        // `final_seats`. We do not have that bug, so allow for the difference.
         let leaked = self.leaked_seats();
         let seats_waiting = snapshot.totals.seats_waiting + leaked;
         assert_eq!(seats_waiting, number(state, "seatsWaiting"), "{when}");
@@ -142,8 +143,8 @@ impl TraceReplay {
     }
 }
 
-/// The waiting seats that kube-apiserver leaks in the trace `final-seats-reshaped`, where a request
-/// is queued with ten seats and dispatched with two.
+/// How far kube-apiserver overcounts waiting seats in the trace `final-seats-reshaped`. It adds ten
+/// seats when a request is queued, but subtracts only two when the request is dispatched.
 const LEAKED_WHEN_RESHAPED: u64 = 8;
 
 fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
