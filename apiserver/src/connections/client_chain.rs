@@ -47,14 +47,14 @@ struct ChainValidity {
 }
 
 impl ChainValidity {
-    fn ends(&self) -> [i64; 2] {
+    fn expiry_times(&self) -> [i64; 2] {
         self.ends.each_ref().map(|end| end.load(Ordering::Relaxed))
     }
 }
 
 impl PartialEq for ChainValidity {
     fn eq(&self, other: &Self) -> bool {
-        self.ends() == other.ends()
+        self.expiry_times() == other.expiry_times()
     }
 }
 
@@ -72,7 +72,7 @@ impl ClientCertificate {
     /// open connection, because the certificate can expire or its CA can be removed.
     #[must_use]
     pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
-        let [is_client, is_front_proxy] = self.validity.ends().map(|end| now_unix_seconds <= end);
+        let [is_client, is_front_proxy] = self.validity.expiry_times().map(|end| now_unix_seconds <= end);
         PeerCertificate { holder: &self.holder, is_client, is_front_proxy }
     }
 
@@ -90,7 +90,7 @@ impl ClientCertificate {
 
     /// The Unix second after which the chain must be verified again; `None` if no CA accepts it.
     pub(super) fn earliest_expiry(&self) -> Option<i64> {
-        self.validity.ends().into_iter().filter(|end| *end != NEVER).min()
+        self.validity.expiry_times().into_iter().filter(|end| *end != NEVER).min()
     }
 }
 

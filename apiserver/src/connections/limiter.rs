@@ -15,7 +15,7 @@ pub(super) struct ConnectionLimiter {
 }
 
 impl ConnectionLimiter {
-    pub(super) fn of(bounds: Bounds) -> Self {
+    pub(super) fn from_bounds(bounds: Bounds) -> Self {
         Self::new(bounds.connections_max, bounds.connections_per_address_max)
     }
 

@@ -21,7 +21,7 @@ pub(super) struct LingeringClose(Mutex<Option<Instant>>);
 impl LingeringClose {
     /// Starts the timeout for discarding an unread request body. It is called before the response
     /// is sent, so time spent draining the body before the response counts towards the timeout.
-    pub(super) fn expect_more_data(&self) {
+    pub(super) fn start_discard_timeout(&self) {
         *self.0.lock() = Some(Instant::now() + limits::UNREAD_MAX);
     }
 

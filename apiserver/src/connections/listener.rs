@@ -53,7 +53,7 @@ impl TlsListener {
         Ok(Self {
             socket: socket.listen(limits::BACKLOG)?,
             tls: watch::Sender::new(tls),
-            limiter: ConnectionLimiter::of(Bounds::default()),
+            limiter: ConnectionLimiter::from_bounds(Bounds::default()),
             streams_max: Bounds::default().streams_max,
             workers: ConnectionThreads::default(),
         })
@@ -62,7 +62,7 @@ impl TlsListener {
     /// Replaces the default connection limits.
     #[must_use]
     pub fn with_bounds(mut self, bounds: Bounds) -> Self {
-        self.limiter = ConnectionLimiter::of(bounds);
+        self.limiter = ConnectionLimiter::from_bounds(bounds);
         self.streams_max = bounds.streams_max;
         self
     }

@@ -172,7 +172,7 @@ impl ConnectionInfo {
 
     /// Creates the in-process connection for the manifest loader. Its requests are authenticated as
     /// if it had presented a verified certificate for `holder`.
-    pub(crate) fn in_process(holder: Holder) -> Self {
+    pub(crate) fn for_manifest_loader(holder: Holder) -> Self {
         let certificate = ClientCertificate::new(holder, [Some(i64::MAX), None]);
         Self { is_loader: true, ..Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate)) }
     }

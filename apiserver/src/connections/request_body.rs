@@ -92,7 +92,7 @@ pub(super) fn wrap_body(request: Request<Incoming>) -> (Request<IncomingBody>, U
 
 impl UnreadBody {
     /// Whether part of the body may be unread. That includes a body that is still being proxied.
-    pub(super) fn may_remain(&self) -> bool {
+    pub(super) fn may_have_unread_data(&self) -> bool {
         let Some(left) = &self.left else { return false };
         Arc::strong_count(left) > 1 || !matches!(*left.lock(), BodyRemainder::Nothing)
     }

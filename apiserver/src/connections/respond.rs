@@ -111,8 +111,8 @@ async fn respond(
         };
         response = response.map(|body| Body::new(body.map_frame(hold)));
     }
-    if !is_http_2 && rest.may_remain() {
-        lingering.expect_more_data();
+    if !is_http_2 && rest.may_have_unread_data() {
+        lingering.start_discard_timeout();
     }
     // HTTP/1 must drain the request body before the connection can be reused. HTTP/2 need not,
     // because its streams are independent, but each response needs its own stall timeout.

@@ -74,14 +74,14 @@ impl ReloadedFiles for CertificateFiles {
         let former = Arc::clone(&self.withheld);
         let reloaded = tokio::task::spawn_blocking(move || {
             let (new, failure) = reload(&settings, &old);
-            (with_withheld_proxies(&settings, old, &former, new), failure)
+            (with_refused_proxy_cas(&settings, old, &former, new), failure)
         });
         let (new, failure) = reloaded.await.map_err(|panic| panic.to_string())?;
         let is_changed = new.is_some();
         if let Some((new, tls, left_out)) = new {
             tracing::info!("reloaded the certificates");
-            new.warn_of_broken_blocks();
-            self.reloader.replace(tls.with_withheld_proxy_cas(Arc::clone(&left_out)));
+            new.warn_about_malformed_pem();
+            self.reloader.replace(tls.with_refused_front_proxy_cas(Arc::clone(&left_out)));
             self.published.send_replace(trusted_cas(&new));
             self.pki = new;
             self.withheld = left_out;
@@ -93,14 +93,14 @@ impl ReloadedFiles for CertificateFiles {
 /// Adds to the TLS configuration the list of front proxy CAs that [`reload`] refused to trust, so
 /// that their certificates can be recognized. Returns a new configuration even if only this list
 /// has changed.
-fn with_withheld_proxies(
+fn with_refused_proxy_cas(
     settings: &Settings,
     old: Pki,
     former: &Arc<CaBundle>,
     new: Option<(Pki, ServerTls)>,
 ) -> Option<(Pki, ServerTls, Arc<CaBundle>)> {
     let withheld =
-        new.as_ref().map_or(&old, |(pki, _)| pki).withheld_front_proxies(&settings.config);
+        new.as_ref().map_or(&old, |(pki, _)| pki).refused_front_proxy_cas(&settings.config);
     let withheld = withheld.map_or_else(|_| Arc::clone(former), Arc::new);
     match new {
         Some((pki, tls)) => Some((pki, tls, withheld)),
@@ -129,7 +129,7 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<S
     // of a CA from another file.
     let new = PkiFileGroup::ALL.into_iter().fold(None, |new: Option<(Pki, ServerTls)>, part| {
         let base = new.as_ref().map_or(old, |(pki, _)| pki);
-        accept(base.clone().reread_supported(part, config)).ok().flatten().or(new)
+        accept(base.clone().reload_skipping_unsupported_cas(part, config)).ok().flatten().or(new)
     });
     (new, Some(why))
 }

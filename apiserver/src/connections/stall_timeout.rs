@@ -51,7 +51,7 @@ impl StallTimeout {
     }
 
     /// Starts tracking a response, and returns its ID.
-    fn begin(&self) -> u64 {
+    fn track_response(&self) -> u64 {
         let mut responses = self.responses.lock();
         let number = responses.next;
         responses.next += 1;
@@ -79,7 +79,7 @@ pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) 
         return response;
     }
     let tracked = TrackedResponse {
-        number: connection.stall_timeout.begin(),
+        number: connection.stall_timeout.track_response(),
         connection: Arc::clone(connection),
     };
     response.map(|body| in_chunks(body, move || tracked.record_progress()))

@@ -55,7 +55,7 @@ pub struct ServerTls {
     clients: Arc<ClientVerifier>,
     /// Front proxy CAs that are configured, but that a reload refused to trust, for example because
     /// they overlap with a client CA. kube-apiserver would trust them.
-    withheld_proxies: Arc<CaBundle>,
+    refused_proxy_cas: Arc<CaBundle>,
 }
 
 impl ServerTls {
@@ -108,7 +108,7 @@ impl ServerTls {
         Ok(Self {
             acceptor: TlsAcceptor::from(Arc::new(config)),
             clients,
-            withheld_proxies: Arc::default(),
+            refused_proxy_cas: Arc::default(),
         })
     }
 
@@ -120,15 +120,15 @@ impl ServerTls {
         self
     }
 
-    pub(super) fn with_withheld_proxy_cas(self, withheld_proxies: Arc<CaBundle>) -> Self {
-        Self { withheld_proxies, ..self }
+    pub(super) fn with_refused_front_proxy_cas(self, refused_proxy_cas: Arc<CaBundle>) -> Self {
+        Self { refused_proxy_cas, ..self }
     }
 
     /// Whether the chain was issued by a front proxy CA that a reload refused to trust.
     pub(super) fn is_withheld_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
         let Some((leaf, rest)) = chain.split_first() else { return false };
-        !self.withheld_proxies.is_empty()
-            && self.withheld_proxies.verify(leaf, rest, Usage::ClientAuth, UnixTime::now()).is_ok()
+        !self.refused_proxy_cas.is_empty()
+            && self.refused_proxy_cas.verify(leaf, rest, Usage::ClientAuth, UnixTime::now()).is_ok()
     }
 
     /// Performs the handshake.
@@ -140,7 +140,7 @@ impl ServerTls {
     pub(super) fn has_same_cas(&self, other: &Self) -> bool {
         self.clients.trusted == other.clients.trusted
             && self.clients.proxies == other.clients.proxies
-            && self.withheld_proxies == other.withheld_proxies
+            && self.refused_proxy_cas == other.refused_proxy_cas
     }
 
     /// Verifies a chain against the client CA and against the front proxy CA. For each, returns the

@@ -39,10 +39,10 @@ impl ConnectionThreads {
     ///
     /// The OS error.
     pub fn start() -> io::Result<Self> {
-        Self::of(std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX))
+        Self::with_thread_count(std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX))
     }
 
-    fn of(count: usize) -> io::Result<Self> {
+    fn with_thread_count(count: usize) -> io::Result<Self> {
         // Only the multi-threaded flavor can hand its tasks to another thread during blocking work.
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name("connections").enable_all();
@@ -52,7 +52,7 @@ impl ConnectionThreads {
 
     /// Serves the first few connections on the caller's runtime, which also talks to etcd and
     /// updates the caches. Under light load, this avoids waking another thread for each request.
-    pub(crate) fn only_for_many(self) -> Self {
+    pub(crate) fn keep_first_connections_local(self) -> Self {
         Self { min_connections: FEW_CONNECTIONS.get(), ..self }
     }
 
@@ -87,7 +87,7 @@ mod tests {
 
     #[tokio::test]
     async fn connections_are_spread_evenly() {
-        let workers = ConnectionThreads::of(3).unwrap();
+        let workers = ConnectionThreads::with_thread_count(3).unwrap();
         let counts = [(); 6].map(|()| {
             let worker = workers.choose(0);
             worker.spawn(pending::<()>());
@@ -98,7 +98,7 @@ mod tests {
 
     #[tokio::test]
     async fn few_connections_can_stay_on_the_callers_runtime() {
-        let workers = ConnectionThreads::of(2).unwrap().only_for_many();
+        let workers = ConnectionThreads::with_thread_count(2).unwrap().keep_first_connections_local();
         let stays = |open| workers.choose(open).id() == Handle::current().id();
         assert_eq!(
             [0, FEW_CONNECTIONS.get() - 1, FEW_CONNECTIONS.get()].map(stays),
@@ -108,7 +108,7 @@ mod tests {
 
     #[tokio::test]
     async fn tasks_end_with_their_workers() {
-        let task = ConnectionThreads::of(1).unwrap().choose(0).spawn(pending::<()>());
+        let task = ConnectionThreads::with_thread_count(1).unwrap().choose(0).spawn(pending::<()>());
         assert!(task.await.unwrap_err().is_cancelled());
     }
 }

@@ -19,7 +19,7 @@ pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, O
 /// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for
 /// this store. A later startup step recreates the ConfigMap without that CA. The deletion is needed
 /// because replicas only ever add CAs to the list.
-pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
+pub(crate) async fn unpublish_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
     let Some(keys) = read(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {
         let object: Value = serde_json::from_slice(value).unwrap_or_default();

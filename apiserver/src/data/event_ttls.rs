@@ -13,7 +13,7 @@ use registry::catalog::Catalog;
 use serde_json::{Map, Value, from_value, json};
 use storage::Backend;
 
-use super::installation::{events_expire_since, update_installation_record};
+use super::installation::{get_or_init_event_expiry_start, update_installation_record};
 
 /// The fields of the installation record that hold an [`EventHistory`].
 const EVENT_TTLS: &str = "eventTtls";
@@ -41,16 +41,16 @@ pub(crate) async fn record_ttl_and_load_history(
     // Record when Event expiry was first enabled. The result is not needed here, but the migration
     // and earlier versions of this server read that field.
     if ttl.as_secs() > 0 {
-        events_expire_since(backend, now).await;
+        get_or_init_event_expiry_start(backend, now).await;
     }
     // This fallback is returned if the installation record cannot be read. Its TTL of 0 means that
     // the Events already stored do not expire.
     let mut history = EventHistory { seen: None, periods: vec![(0, 0), (newest, ttl.as_secs())] };
-    let noted = update_installation_record(backend, |note| {
-        history.periods = record_ttl_period(note, newest, ttl.as_secs(), backend.is_shared());
-        history.seen = oldest.map(|oldest| record_event_age(note, oldest, newest, now));
+    let recorded = update_installation_record(backend, |record| {
+        history.periods = record_ttl_period(record, newest, ttl.as_secs(), backend.is_shared());
+        history.seen = oldest.map(|oldest| record_event_age(record, oldest, newest, now));
     });
-    if let Err(error) = noted.await {
+    if let Err(error) = recorded.await {
         tracing::warn!(%error, "the value of --event-ttl cannot be stored");
     }
     history
@@ -59,7 +59,7 @@ pub(crate) async fn record_ttl_and_load_history(
 /// Returns the longest Event TTL that any replica has used, or `None` if the store fails.
 pub(crate) async fn longest_recorded_ttl(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
-    update_installation_record(backend, |note| ttl = longest_ttl_of(&recorded_ttl_periods(note)))
+    update_installation_record(backend, |record| ttl = longest_ttl_of(&recorded_ttl_periods(record)))
         .await
         .ok()?;
     Some(Duration::from_secs(ttl))
@@ -69,23 +69,23 @@ fn longest_ttl_of(periods: &[(u64, u64)]) -> u64 {
     periods.iter().map(|&(_, ttl)| ttl).max_by_key(|&ttl| (ttl == 0, ttl)).unwrap_or(0)
 }
 
-fn recorded_ttl_periods(note: &Map<String, Value>) -> Vec<(u64, u64)> {
-    note.get(EVENT_TTLS)
+fn recorded_ttl_periods(record: &Map<String, Value>) -> Vec<(u64, u64)> {
+    record.get(EVENT_TTLS)
         .and_then(|periods| from_value(periods.clone()).ok())
         .unwrap_or_else(|| vec![DEFAULT_PERIOD])
 }
 
 fn record_ttl_period(
-    note: &mut Map<String, Value>,
+    record: &mut Map<String, Value>,
     newest: u64,
     ttl: u64,
     is_shared: bool,
 ) -> Vec<(u64, u64)> {
-    let mut periods = recorded_ttl_periods(note);
+    let mut periods = recorded_ttl_periods(record);
     if is_shared {
         // On etcd, keep only the longest TTL. An Event's revision does not show which TTL applies,
         // because replicas write concurrently and an import renumbers the revisions.
-        let is_first = newest == 0 && !note.contains_key(EVENT_TTLS);
+        let is_first = newest == 0 && !record.contains_key(EVENT_TTLS);
         periods.push((newest, ttl));
         periods = vec![(0, if is_first { ttl } else { longest_ttl_of(&periods) })];
     } else if periods.last().is_some_and(|&(_, last)| last == ttl) {
@@ -94,23 +94,23 @@ fn record_ttl_period(
         periods.retain(|&(after, _)| after < newest);
         periods.push((newest, ttl));
     }
-    note.insert(EVENT_TTLS.to_owned(), json!(periods));
+    record.insert(EVENT_TTLS.to_owned(), json!(periods));
     periods
 }
 
 fn record_event_age(
-    note: &mut Map<String, Value>,
+    record: &mut Map<String, Value>,
     oldest: u64,
     newest: u64,
     now: i64,
 ) -> (u64, i64) {
-    let noted: Option<(u64, i64)> =
-        note.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
+    let recorded: Option<(u64, i64)> =
+        record.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
     // Keep the recorded revision and time until the Events up to that revision are gone. Otherwise
     // each restart would reset their age, and with frequent restarts no Event would expire.
-    let kept = noted.filter(|&(revision, second)| oldest <= revision && second <= now);
+    let kept = recorded.filter(|&(revision, second)| oldest <= revision && second <= now);
     let seen = kept.unwrap_or((newest, now));
-    note.insert(EVENTS_SEEN.to_owned(), json!(seen));
+    record.insert(EVENTS_SEEN.to_owned(), json!(seen));
     seen
 }
 
@@ -120,19 +120,19 @@ mod tests {
 
     #[test]
     fn a_changed_ttl_starts_a_new_period_and_drops_later_periods_without_events() {
-        let note = &mut Map::new();
-        assert_eq!(record_ttl_period(note, 3, 3600, false), [DEFAULT_PERIOD]);
-        assert_eq!(record_ttl_period(note, 5, 0, false), [DEFAULT_PERIOD, (5, 0)]);
-        assert_eq!(record_ttl_period(note, 8, 2, false), [DEFAULT_PERIOD, (5, 0), (8, 2)]);
-        assert_eq!(record_ttl_period(note, 8, 4, false), [DEFAULT_PERIOD, (5, 0), (8, 4)]);
-        assert_eq!(record_ttl_period(note, 0, 2, false), [(0, 2)]);
+        let record = &mut Map::new();
+        assert_eq!(record_ttl_period(record, 3, 3600, false), [DEFAULT_PERIOD]);
+        assert_eq!(record_ttl_period(record, 5, 0, false), [DEFAULT_PERIOD, (5, 0)]);
+        assert_eq!(record_ttl_period(record, 8, 2, false), [DEFAULT_PERIOD, (5, 0), (8, 2)]);
+        assert_eq!(record_ttl_period(record, 8, 4, false), [DEFAULT_PERIOD, (5, 0), (8, 4)]);
+        assert_eq!(record_ttl_period(record, 0, 2, false), [(0, 2)]);
     }
 
     #[test]
-    fn a_shared_store_keeps_its_longest_ttl_also_from_before_an_import() {
-        let note = &mut Map::new();
+    fn etcd_keeps_the_longest_ttl_including_imported_ttls() {
+        let record = &mut Map::new();
         for (ttl, longest) in [(2, 2), (3600, 3600), (2, 3600), (0, 0), (9, 0)] {
-            assert_eq!(record_ttl_period(note, 0, ttl, true), [(0, longest)]);
+            assert_eq!(record_ttl_period(record, 0, ttl, true), [(0, longest)]);
         }
         let imported = &mut Map::new();
         record_ttl_period(imported, 5, 2, false);
@@ -141,10 +141,10 @@ mod tests {
 
     #[test]
     fn the_recorded_age_is_kept_until_its_events_are_gone_or_the_clock_is_set_back() {
-        let note = &mut Map::new();
-        assert_eq!(record_event_age(note, 3, 5, 10), (5, 10));
-        assert_eq!(record_event_age(note, 5, 8, 20), (5, 10));
-        assert_eq!(record_event_age(note, 8, 9, 30), (9, 30));
-        assert_eq!(record_event_age(note, 8, 9, 25), (9, 25));
+        let record = &mut Map::new();
+        assert_eq!(record_event_age(record, 3, 5, 10), (5, 10));
+        assert_eq!(record_event_age(record, 5, 8, 20), (5, 10));
+        assert_eq!(record_event_age(record, 8, 9, 30), (9, 30));
+        assert_eq!(record_event_age(record, 8, 9, 25), (9, 25));
     }
 }

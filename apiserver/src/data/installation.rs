@@ -18,7 +18,7 @@ const UPGRADES: &str = "upgrades";
 
 /// If the store is new, writes its metadata entry (the installation record) and returns true. The
 /// write also consumes a revision, so that no object has revision 1, as on kube-apiserver.
-pub(crate) async fn record_installation(
+pub(crate) async fn initialize_store_if_new(
     backend: &dyn Backend,
     now: i64,
     release: Release,
@@ -27,13 +27,13 @@ pub(crate) async fn record_installation(
     let entries_when_new = usize::from(backend.is_shared());
     let is_new = backend.status().keys <= entries_when_new;
     if is_new {
-        let note = serde_json::json!({
+        let record = serde_json::json!({
             "version": env!("CARGO_PKG_VERSION"),
             "unixSeconds": now,
             EVENTS_EXPIRE_SINCE: now,
             RELEASES: [release.to_string()],
         });
-        get_or_create(backend, INSTALLATION_KEY, note.to_string().into()).await?;
+        get_or_create(backend, INSTALLATION_KEY, record.to_string().into()).await?;
     }
     Ok(is_new)
 }
@@ -46,15 +46,15 @@ pub(crate) async fn record_kubernetes_version(backend: &dyn Backend, release: Re
     let only_first = || BTreeSet::from(["1.37".to_owned()]);
     let mut releases = only_first();
     // Ignore a failed write: the next startup tries again.
-    let _noted = update_installation_record(backend, |note| {
-        let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
-        releases = noted.unwrap_or_else(only_first);
+    let _recorded = update_installation_record(backend, |record| {
+        let recorded = record.get(RELEASES).and_then(|recorded| serde_json::from_value(recorded.clone()).ok());
+        releases = recorded.unwrap_or_else(only_first);
         if releases.insert(release.to_string()) {
-            note.insert(RELEASES.to_owned(), releases.iter().cloned().collect());
+            record.insert(RELEASES.to_owned(), releases.iter().cloned().collect());
         }
     })
     .await;
-    if let Some(newest) = releases.iter().rfind(|noted| !release.includes(noted)) {
+    if let Some(newest) = releases.iter().rfind(|recorded| !release.includes(recorded)) {
         tracing::warn!(
             "the store was used as Kubernetes {newest}: at its next write, an object loses the \
              fields that {release} does not know"
@@ -66,15 +66,15 @@ pub(crate) async fn record_kubernetes_version(backend: &dyn Backend, release: Re
 /// Records whether this server simulates nodes, and returns whether the store has ever been used
 /// with simulated nodes. The flag makes calls to Services with simulated pods fail. It is therefore
 /// not kept in an API object, where a user could set it to block webhook calls.
-pub(crate) async fn record_simulation(
+pub(crate) async fn record_node_simulation_flag(
     backend: &dyn Backend,
     simulates: bool,
 ) -> Result<bool, OpenStoreError> {
     let mut was_simulated = simulates;
-    update_installation_record(backend, |note| {
-        was_simulated |= note.contains_key(SIMULATED);
+    update_installation_record(backend, |record| {
+        was_simulated |= record.contains_key(SIMULATED);
         if simulates {
-            note.insert(SIMULATED.to_owned(), true.into());
+            record.insert(SIMULATED.to_owned(), true.into());
         }
     })
     .await?;
@@ -89,10 +89,10 @@ pub(crate) async fn record_simulation(
 /// Returns the Unix time at which Event expiry was first enabled for this store, and records `now`
 /// if there is none yet. Earlier versions of this server kept Events forever, so their Events get a
 /// full TTL counted from the upgrade.
-pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
+pub(crate) async fn get_or_init_event_expiry_start(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
-    let _noted = update_installation_record(backend, |note| {
-        since = note.entry(EVENTS_EXPIRE_SINCE).or_insert(now.into()).as_i64();
+    let _recorded = update_installation_record(backend, |record| {
+        since = record.entry(EVENTS_EXPIRE_SINCE).or_insert(now.into()).as_i64();
     })
     .await;
     since.unwrap_or(now)
@@ -104,9 +104,9 @@ pub(crate) async fn record_upgrade(backend: &dyn Backend, now: &str) -> Option<S
     const VERSION: &str = env!("CARGO_PKG_VERSION");
     let mut upgraded_at = None;
     // Ignore a failed write: the next startup tries again.
-    let _noted = update_installation_record(backend, |note| {
-        if note.get("version").and_then(Value::as_str) != Some(VERSION)
-            && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())
+    let _recorded = update_installation_record(backend, |record| {
+        if record.get("version").and_then(Value::as_str) != Some(VERSION)
+            && let Value::Object(upgrades) = record.entry(UPGRADES).or_insert(Map::new().into())
         {
             upgraded_at = upgrades.entry(VERSION).or_insert(now.into()).as_str().map(str::to_owned);
         }
@@ -127,12 +127,12 @@ pub(crate) async fn update_installation_record(
             .as_ref()
             .and_then(|stored| serde_json::from_slice(&stored.value).ok())
             .unwrap_or_default();
-        let mut note = before.clone();
-        update(&mut note);
-        if note == before {
+        let mut record = before.clone();
+        update(&mut record);
+        if record == before {
             return Ok(());
         }
-        let value = Value::Object(note).to_string().into();
+        let value = Value::Object(record).to_string().into();
         let change = match stored {
             Some(stored) => Change::Update { key, value, expected: stored.modified },
             None => Change::Create { key, value },
@@ -140,7 +140,7 @@ pub(crate) async fn update_installation_record(
         match backend.commit(change).await {
             // Another replica that is starting has written the record, so read it again.
             Err(storage::Error::Conflict(_) | storage::Error::KeyExists { .. }) => {}
-            noted => return Ok(noted.map(drop)?),
+            recorded => return Ok(recorded.map(drop)?),
         }
     }
 }
@@ -152,10 +152,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_the_first_start_on_the_store_of_another_version_is_an_upgrade() {
+    async fn an_upgrade_is_recorded_only_when_a_new_server_version_first_starts() {
         let new = Memory::new();
         let released = Memory::new();
-        record_installation(&new, 10, Release::LATEST).await.unwrap();
+        initialize_store_if_new(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
         for now in ["first", "second"] {
             assert_eq!(record_upgrade(&new, now).await, None);
@@ -167,11 +167,11 @@ mod tests {
     async fn event_ttls_count_from_the_first_start_of_a_server_that_supports_expiry() {
         let new = Memory::new();
         let released = Memory::new();
-        record_installation(&new, 10, Release::LATEST).await.unwrap();
+        initialize_store_if_new(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
         for now in [20, 30] {
-            assert_eq!(events_expire_since(&new, now).await, 10);
-            assert_eq!(events_expire_since(&released, now).await, 20);
+            assert_eq!(get_or_init_event_expiry_start(&new, now).await, 10);
+            assert_eq!(get_or_init_event_expiry_start(&released, now).await, 20);
         }
     }
 }

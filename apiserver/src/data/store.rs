@@ -51,7 +51,7 @@ pub(crate) enum OpenStoreError {
 impl OpenStoreError {
     /// Adapts the error for cluster mode: if etcd holds another server's data, the message advises
     /// going back to kube-apiserver instead of choosing another prefix.
-    pub(crate) fn with_real_cluster_advice(self) -> Self {
+    pub(crate) fn with_cluster_mode_hint(self) -> Self {
         match self {
             Self::Etcd(OpenError::Foreign(data)) => Self::ExistingCluster(data),
             other => other,
@@ -79,7 +79,7 @@ enum StoreLocation {
 
 impl LazyStore {
     /// Opens the store if it exists. Otherwise only checks that it can be created.
-    pub(crate) async fn find(settings: &Settings) -> Result<Self, OpenStoreError> {
+    pub(crate) async fn open_if_exists(settings: &Settings) -> Result<Self, OpenStoreError> {
         if let Some(store) = Self::open_under_envtest(settings).await? {
             return Ok(store);
         }

@@ -38,7 +38,7 @@ fn socket_name() -> Option<String> {
 }
 
 /// Starts serving health checks in the background, if `APISERVER_HEALTH_SOCKET` is set.
-pub(super) fn start_answering(server: &Arc<Server>) {
+pub(super) fn spawn_health_listener(server: &Arc<Server>) {
     let Some(name) = socket_name() else { return };
     match listen(&name) {
         Ok(listener) => drop(tokio::spawn(answer_health_checks(listener, Arc::clone(server)))),

@@ -41,7 +41,7 @@ impl commands::Server for Program {
     ) -> Result<(), String> {
         let on_start = |ready: &Ready| {
             if answers_health_checks {
-                health_check::start_answering(&ready.server);
+                health_check::spawn_health_listener(&ready.server);
             }
             ready.log_start();
         };

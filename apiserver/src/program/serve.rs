@@ -35,7 +35,7 @@ pub(super) fn serve(
         let stop = shutdown.initiated.clone();
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
         let (ready, started) = started.map_err(|error| error.to_string())?;
-        tokio::spawn(super::free_memory::return_periodically());
+        tokio::spawn(super::free_memory::purge_periodically());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
         on_start(&ready);

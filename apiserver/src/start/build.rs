@@ -138,7 +138,7 @@ pub(super) async fn build(
     catalog.modes.collects_garbage = settings.collects_garbage;
     catalog.modes.imitated_etcd_limit = imitated_etcd_limit(settings).await;
     catalog.modes.simulates_webhooks = settings.simulates_webhooks;
-    let (catalog, faults) = with_faults(catalog, config, &clock).await?;
+    let (catalog, faults) = add_fault_resource(catalog, config, &clock).await?;
 
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
     let flow_control =
@@ -153,7 +153,7 @@ pub(super) async fn build(
     let has_kubeconfig = settings.cluster_mode.is_none();
     let token_metrics = Arc::new(metrics.tokens());
     let mut access =
-        Access::with(parts.access, config, &keys, &catalog, &token_metrics, has_kubeconfig);
+        Access::from_files(parts.access, config, &keys, &catalog, &token_metrics, has_kubeconfig);
     access.authenticator.tokens.extend(parts.tokens);
 
     let dynamic = match run {
@@ -248,10 +248,10 @@ async fn open_catalog(
 ) -> Result<Catalog, StartError> {
     let features = config.features();
     let simulates = config.controllers.simulates();
-    let is_new = installation::record_installation(&**backend, now, features.release()).await?;
+    let is_new = installation::initialize_store_if_new(&**backend, now, features.release()).await?;
     let has_other_releases =
         installation::record_kubernetes_version(&**backend, features.release()).await;
-    let was_simulated = installation::record_simulation(&**backend, simulates).await?;
+    let was_simulated = installation::record_node_simulation_flag(&**backend, simulates).await?;
     // Objects written under a different Kubernetes version or different feature gates may have a
     // different set of fields.
     let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
@@ -264,7 +264,7 @@ async fn open_catalog(
 }
 
 /// Adds the `Fault` resource to the catalog, if fault injection is enabled.
-async fn with_faults(
+async fn add_fault_resource(
     catalog: Catalog,
     config: &Config,
     clock: &Arc<dyn Clock>,
@@ -327,7 +327,7 @@ pub(super) async fn populate(
 pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, StartError> {
     let missing = || StartError::certificate("the administrator has no certificate");
     let holder = pki.administrator().ok_or_else(missing)?;
-    Ok(Arc::new(ConnectionInfo::in_process(holder)))
+    Ok(Arc::new(ConnectionInfo::for_manifest_loader(holder)))
 }
 
 /// The start time, build and feature gates that the metrics report.

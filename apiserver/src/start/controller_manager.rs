@@ -87,7 +87,7 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Lets the simulated controllers issue tokens, and sign certificates with `authority`.
-    pub(crate) fn signing_with(self, authority: Option<Arc<Authority>>) -> Self {
+    pub(crate) fn with_signing_ca(self, authority: Option<Arc<Authority>>) -> Self {
         let Some(authority) = authority else { return self };
         let server = Arc::clone(self.server);
         let root_ca = self.root_ca.to_owned();
@@ -109,7 +109,7 @@ impl<'a> ControllerManager<'a> {
 
         // Some default roles are namespaced, so the namespaces come first.
         let has_kubeconfig = self.server.settings.cluster_mode.is_none();
-        let keeps_account = has_kubeconfig && access::kubeconfig_account::is_created(self.config);
+        let keeps_account = has_kubeconfig && access::kubeconfig_account::is_created_by_server(self.config);
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
         let started = internal::start_system_objects(&self.client, &self.cluster, optional, cas);
         let endpoints = started.await.map_err(StartError::controller)?;
@@ -353,7 +353,7 @@ fn store_files(config: &Config) -> Option<StoreFiles> {
 /// levels.
 async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
     if let Some(controller) = server.flow_control.controller() {
-        let count = |resource: &Resource, initial| count_watch(&server.metrics, resource, initial);
+        let count = |resource: &Resource, initial| register_watch_metrics(&server.metrics, resource, initial);
         let controller = Arc::clone(controller);
         let in_force = &server.rules.flow_control;
         internal::start_flow_control_consumer(&client, controller, &count, in_force).await?;
@@ -366,7 +366,7 @@ async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(),
 
 /// Reports one of the flow control controller's watches in the metrics, as kube-apiserver does for
 /// its own informers. Returns a callback to call for each event.
-fn count_watch(metrics: &Metrics, resource: &Resource, initial: usize) -> EventCounter {
+fn register_watch_metrics(metrics: &Metrics, resource: &Resource, initial: usize) -> EventCounter {
     let kind = &resource.kind;
     let endpoint = Endpoint::watch_of(&kind.group, &kind.version, &resource.described.plural);
     let watching = metrics.requests.watching(&endpoint, Instant::now());

@@ -85,7 +85,7 @@ pub(crate) async fn start_program(
     let mut workers = ConnectionThreads::start().map_err(StartError::Threads)?;
     if settings.cluster_mode.is_some() {
         // The first few connections stay on this runtime, which saves waking another thread.
-        workers = workers.only_for_many();
+        workers = workers.keep_first_connections_local();
     }
     start_with(settings, shutdown, ServerSetup { clock, workers, tokens: None }).await
 }
@@ -121,7 +121,7 @@ async fn prepare_and_build(
     let backend = prepared.encryption.wrap(&raw);
     if settings.cluster_mode.is_some() {
         // A CA that a standalone server once generated for this store must not stay trusted.
-        cluster_keys::withdraw_generated_ca(&*backend).await?;
+        cluster_keys::unpublish_generated_ca(&*backend).await?;
     }
     share_keys_with_replicas(settings, &mut prepared, &*backend).await?;
 
@@ -134,7 +134,7 @@ async fn prepare_and_build(
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
     let controllers =
         ControllerManager::new(&server, config, &pki, address.port(), StartMode::Real)
-            .signing_with(authority.clone());
+            .with_signing_ca(authority.clone());
     let (endpoints, reloader) =
         Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
@@ -177,9 +177,9 @@ async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, St
         // `prepare` found no store, but another replica may have created one since.
         None => encryption.check(&*raw).await.map_err(StartError::store)?,
     };
-    unreadable.set_aside(&*raw).await.map_err(StartError::store)?;
+    unreadable.quarantine(&*raw).await.map_err(StartError::store)?;
     // Restore the objects before `--load` runs, because a manifest may recreate their CRD.
-    encryption.restore_leftovers(&*raw).await;
+    encryption.restore_quarantined(&*raw).await;
     Ok(raw)
 }
 

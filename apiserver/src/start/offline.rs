@@ -36,7 +36,7 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
     let config = &settings.config;
     let files = ConfigFiles::read(&settings)?;
     config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(StartError::file)?;
-    let pki = Pki::of_flags(config).map_err(StartError::certificate)?;
+    let pki = Pki::from_configured_files(config).map_err(StartError::certificate)?;
     let keys = TokenKeys::new(config, &pki).map_err(StartError::certificate)?;
     secure_serving::tls(&settings, &pki).map_err(StartError::certificate)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);

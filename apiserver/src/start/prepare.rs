@@ -13,7 +13,7 @@ use super::load::LoadPlan;
 use super::{ServerSetup, StartError, trial};
 use crate::connections::{Shutdown, TlsListener, secure_serving};
 use crate::data::cluster_keys;
-use crate::data::encryption::{StoreEncryption, UnreadableLeftovers};
+use crate::data::encryption::{StoreEncryption, UndecryptableObjects};
 use crate::data::store::LazyStore;
 use crate::identity::access::{AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, UnsavedFiles};
@@ -27,7 +27,7 @@ pub(super) struct PreparedStart {
     pub(super) store: LazyStore,
     pub(super) encryption: Arc<StoreEncryption>,
     /// The objects of deleted CRDs that cannot be decrypted. `None` if there is no store yet.
-    pub(super) unreadable: Option<UnreadableLeftovers>,
+    pub(super) unreadable: Option<UndecryptableObjects>,
     pub(super) certificates: ServerCertificates,
     /// The CA and token key that this replica proposes if etcd has none yet. Another replica may
     /// store its own keys first.
@@ -55,7 +55,7 @@ impl ConfigFiles {
             files::admission::complete(settings).map_err(StartError::file)?;
         let plan = LoadPlan::read(&config.load)?;
         let encryption =
-            StoreEncryption::configured(settings.encryption.as_ref()).map_err(StartError::file)?;
+            StoreEncryption::from_flags(settings.encryption.as_ref()).map_err(StartError::file)?;
         let access = AccessFiles::read(config)?;
         let aggregator =
             files::outgoing::aggregator(&config.aggregation).map_err(StartError::file)?;
@@ -92,8 +92,8 @@ pub(super) async fn prepare(
     let plan = Arc::new(plan);
 
     let is_real_cluster = settings.cluster_mode.is_some();
-    let store = match LazyStore::find(settings).await {
-        Err(error) if is_real_cluster => return Err(error.with_real_cluster_advice().into()),
+    let store = match LazyStore::open_if_exists(settings).await {
+        Err(error) if is_real_cluster => return Err(error.with_cluster_mode_hint().into()),
         found => found?,
     };
     let mut unreadable = None;
@@ -107,7 +107,7 @@ pub(super) async fn prepare(
     // flags.
     let mut offered_keys = None;
     if config.etcd.is_some() && !is_real_cluster && stored_keys.is_none() {
-        offered_keys = Some(ClusterKeys::offer(config).map_err(StartError::certificate)?);
+        offered_keys = Some(ClusterKeys::load_or_generate(config).map_err(StartError::certificate)?);
     }
     let now = setup.clock.timestamp().unix_seconds();
     let shared_keys = stored_keys.or(offered_keys.clone());
@@ -212,7 +212,7 @@ impl ServerCertificates {
                      and its ClusterRoleBindings apiserver:* grant nothing unless you have edited them"
                 );
             }
-            let pki = Pki::of_flags(&settings.config).map_err(StartError::certificate)?;
+            let pki = Pki::from_configured_files(&settings.config).map_err(StartError::certificate)?;
             return Ok(Self { pki, authority: None, unsaved: UnsavedFiles::default() });
         }
         let config = settings.config.clone();

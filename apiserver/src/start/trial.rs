@@ -63,7 +63,7 @@ pub(super) async fn run(
     let parts = ServerParts {
         resources: real.resources.clone(),
         keys: real.keys.clone(),
-        access: real.access.masters_only(),
+        access: real.access.for_trial_server(),
         tokens: None,
         admission: real.admission.clone(),
         restrictions: real.restrictions.clone(),

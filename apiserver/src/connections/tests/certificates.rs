@@ -227,7 +227,7 @@ async fn a_certificate_becomes_valid_on_an_open_connection() {
 }
 
 #[tokio::test]
-async fn a_chain_of_unusual_length_is_verified_too() {
+async fn a_long_certificate_chain_is_verified() {
     let pki = new_pki();
     let other = new_pki();
     let server = RunningListener::start(pki.tls());
@@ -279,7 +279,7 @@ fn start_with_openssl_ca(pki: &TestPki) -> RunningListener {
 }
 
 #[tokio::test]
-async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
+async fn an_x509_v1_certificate_authenticates_only_the_owner_of_its_key() {
     let pki = new_pki();
     let server = start_with_openssl_ca(&pki);
     let holder = Pair { certificate: VERSION_1.to_owned(), key: VERSION_1.to_owned() };

@@ -67,7 +67,7 @@ async fn plain_http_is_rejected() {
 }
 
 #[tokio::test]
-async fn garbage_closes_the_connection_and_nothing_else() {
+async fn invalid_bytes_close_only_their_own_connection() {
     let pki = new_pki();
     let server = RunningListener::start(pki.tls());
     for garbage in [&b"\x00\x01\x02\x03\x04\x05\x06\x07"[..], b"SSH-2.0-client\r\n", &[22, 3, 1]] {

@@ -155,7 +155,7 @@ async fn a_client_that_reads_nothing_is_closed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_timeout_waiver_lasts_for_one_response() {
+async fn disabling_the_write_timeout_affects_only_one_response() {
     let pki = new_pki();
     let (stream, _shutdown, served) = serve_pipe(&pki);
     let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;
@@ -173,7 +173,7 @@ async fn a_write_timeout_waiver_lasts_for_one_response() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
+async fn shutdown_aborts_a_response_that_the_client_is_not_reading() {
     let pki = new_pki();
     let (stream, shutdown, served) = serve_pipe(&pki);
     let mut stream = tls_handshake(&pki.connector("http/1.1", None), stream).await;

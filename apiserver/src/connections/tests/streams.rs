@@ -33,7 +33,7 @@ async fn settle() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_unread_bodies_of_all_other_streams_do_not_starve_the_last() {
+async fn unread_request_bodies_do_not_starve_another_stream() {
     let client = connect(&new_pki()).await;
     let mut queued = Vec::new();
     for _ in 1..STREAMS_MAX {
@@ -80,7 +80,7 @@ async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_response_that_fills_the_socket_arrives_whole_without_a_frame_from_the_client() {
+async fn a_response_larger_than_the_socket_buffer_is_flushed_to_a_silent_client() {
     let pki = new_pki();
     let stream = tls_handshake(&pki.connector("h2", None), serve_pipe(&pki).0).await;
     let mut builder = h2::client::Builder::new();

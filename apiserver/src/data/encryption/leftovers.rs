@@ -34,7 +34,7 @@ fn crd_key_of(key: &str) -> Option<String> {
 }
 
 /// Returns a predicate that is true for the key of a custom resource whose CRD is not in `stored`.
-fn is_leftover(stored: &[KeyValue]) -> impl Fn(&Key) -> bool {
+fn deleted_crd_predicate(stored: &[KeyValue]) -> impl Fn(&Key) -> bool {
     let keys = stored.iter().map(|entry| entry.key.as_str());
     let crds: BTreeSet<_> = keys.filter(|key| key.starts_with(CRDS)).collect();
     move |key| crd_key_of(key.as_str()).is_some_and(|crd| !crds.contains(&*crd))
@@ -61,24 +61,24 @@ where
 /// The objects of deleted CRDs that no configured key can decrypt.
 #[derive(Debug)]
 #[must_use]
-pub(crate) struct UnreadableLeftovers {
+pub(crate) struct UndecryptableObjects {
     values: Vec<KeyValue>,
     seen: Revision,
 }
 
-impl UnreadableLeftovers {
+impl UndecryptableObjects {
     /// Finds the unreadable objects of deleted CRDs. Fails if `keys` cannot decrypt any other
     /// value.
     pub(super) fn find(
         stored: &Snapshot<Vec<KeyValue>>,
         keys: &EncryptionKeys,
     ) -> Result<Self, String> {
-        let is_leftover = is_leftover(&stored.value);
+        let is_crd_deleted = deleted_crd_predicate(&stored.value);
         let mut values = Vec::new();
         for it in &stored.value {
             match keys.read(it.key.as_str(), &it.value) {
                 Ok(_) => {}
-                Err(_) if is_leftover(&it.key) => values.push(it.clone()),
+                Err(_) if is_crd_deleted(&it.key) => values.push(it.clone()),
                 Err(why) => return Err(why),
             }
         }
@@ -86,13 +86,13 @@ impl UnreadableLeftovers {
     }
 
     /// Moves these objects to another key prefix, so that a recreated CRD does not find them.
-    pub(crate) async fn set_aside(self, raw: &dyn Backend) -> Result<(), String> {
+    pub(crate) async fn quarantine(self, raw: &dyn Backend) -> Result<(), String> {
         let Self { values, seen } = self;
         let Some(first) = values.first().map(|entry| entry.key.as_str().to_owned()) else {
             return Ok(());
         };
         let count = values.len();
-        write_concurrently(values, |value| set_aside(raw, value, seen)).await.map_err(|error| {
+        write_concurrently(values, |value| quarantine(raw, value, seen)).await.map_err(|error| {
             format!("objects of deleted CRDs, such as {first}, cannot be set aside: {error}")
         })?;
         tracing::warn!(
@@ -104,7 +104,7 @@ impl UnreadableLeftovers {
     }
 }
 
-async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Result<(), Error> {
+async fn quarantine(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Result<(), Error> {
     let KeyValue { key, value, modified, .. } = stored;
     let aside = Key::new(&format!("{ASIDE_KEY_PREFIX}{modified}{}", key.as_str()));
     let value = bytes::Bytes::from([ASIDE_VALUE_PREFIX, &value].concat());
@@ -128,7 +128,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
         return Ok(());
     }
     let crds = raw.range(CRDS, At::Latest, Page::default()).await?;
-    let is_leftover = is_leftover(&crds.value);
+    let is_crd_deleted = deleted_crd_predicate(&crds.value);
     let seen = crds.revision;
     let readable = aside.into_iter().filter_map(|aside| {
         let former = &aside.key.as_str()[aside.key.as_str().find('/')?..];
@@ -137,7 +137,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
             former,
             &aside.value.slice_ref(aside.value.strip_prefix(ASIDE_VALUE_PREFIX)?),
         );
-        let key = Some(Key::new(former)).filter(&is_leftover)?;
+        let key = Some(Key::new(former)).filter(&is_crd_deleted)?;
         Some((Change::Create { key, value: value.ok()? }, aside))
     });
     let readable = Vec::from_iter(readable);
@@ -152,10 +152,10 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
 }
 
 /// Re-encrypts the objects of deleted CRDs with the current write key.
-pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
+pub(super) async fn reencrypt_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
-    let is_leftover = is_leftover(&stored);
-    let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_leftover(&entry.key)).cloned());
-    write_concurrently(leftovers, |stored| async move { super::rewrite(raw, keys, &stored).await })
+    let is_crd_deleted = deleted_crd_predicate(&stored);
+    let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_crd_deleted(&entry.key)).cloned());
+    write_concurrently(leftovers, |stored| async move { super::reencrypt_if_stale(raw, keys, &stored).await })
         .await
 }

@@ -23,7 +23,7 @@ use storage::{At, Backend, Change, Key, KeyValue, Page};
 
 use self::keys::EncryptionKeys;
 pub(crate) use self::keys::resource_of;
-pub(crate) use self::leftovers::UnreadableLeftovers;
+pub(crate) use self::leftovers::UndecryptableObjects;
 use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::identity::reloading::{self, ReloadedFiles};
 
@@ -53,7 +53,7 @@ impl Transformer for StoreEncryption {
 
 impl StoreEncryption {
     /// Reads the keys from `--encryption-provider-config`. Without that flag, nothing is encrypted.
-    pub(crate) fn configured(flags: Option<&EncryptionFlags>) -> Result<Arc<Self>, String> {
+    pub(crate) fn from_flags(flags: Option<&EncryptionFlags>) -> Result<Arc<Self>, String> {
         let Some(flags) = flags else { return Ok(Arc::default()) };
         let keys = parse(&flags.file, &read(&flags.file)?)?;
         Ok(Arc::new(Self { flags: Some(flags.clone()), keys: ArcSwap::from_pointee(keys) }))
@@ -61,7 +61,7 @@ impl StoreEncryption {
 
     /// Checks that the stored values can be decrypted, without writing. Undecryptable objects of
     /// deleted CRDs are returned; any other undecryptable value is an error.
-    pub(crate) async fn check(&self, raw: &dyn Backend) -> Result<UnreadableLeftovers, String> {
+    pub(crate) async fn check(&self, raw: &dyn Backend) -> Result<UndecryptableObjects, String> {
         check_readable(raw, self.keys.load_full()).await
     }
 
@@ -85,7 +85,7 @@ impl StoreEncryption {
     ) {
         let Some(flags) = self.flags.as_ref().filter(|flags| flags.reloads) else { return };
         let path = flags.file.clone();
-        let file = KeyFile { encryption: self, path, in_use: Vec::new(), raw, followed };
+        let file = EncryptionConfigFile { encryption: self, path, in_use: Vec::new(), raw, followed };
         reloading::keep_reloading(file, None).await;
     }
 
@@ -105,20 +105,20 @@ impl StoreEncryption {
             return Ok(false);
         }
         let keys = Arc::new(parse(path, &text)?);
-        check_readable(raw, Arc::clone(&keys)).await?.set_aside(raw).await?;
+        check_readable(raw, Arc::clone(&keys)).await?.quarantine(raw).await?;
         // Wait for the watch caches before switching keys. They still need the old keys to decrypt
         // the last state of objects that were just deleted.
         caught_up.await;
         self.keys.store(keys);
         *in_use = text;
         tracing::info!("loaded the encryption configuration");
-        self.restore_leftovers(raw).await;
+        self.restore_quarantined(raw).await;
         self.reencrypt_internal_values(raw).await;
         Ok(true)
     }
 
     /// Restores the quarantined objects of deleted CRDs whose encryption key is configured again.
-    pub(crate) async fn restore_leftovers(&self, raw: &dyn Backend) {
+    pub(crate) async fn restore_quarantined(&self, raw: &dyn Backend) {
         if let Err(error) = leftovers::restore(raw, &self.keys.load_full()).await {
             tracing::warn!(%error, "objects of deleted CRDs stay set aside");
         }
@@ -132,9 +132,9 @@ impl StoreEncryption {
         let rewritten = async {
             let own = raw.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
             if let Some(own) = own {
-                rewrite(raw, &keys, &own).await?;
+                reencrypt_if_stale(raw, &keys, &own).await?;
             }
-            if self.flags.is_some() { leftovers::rewrite_all(raw, &keys).await } else { Ok(()) }
+            if self.flags.is_some() { leftovers::reencrypt_all(raw, &keys).await } else { Ok(()) }
         };
         if let Err(error) = rewritten.await {
             tracing::warn!(%error, "values that no client can rewrite keep their former encryption");
@@ -142,7 +142,7 @@ impl StoreEncryption {
     }
 }
 
-struct KeyFile {
+struct EncryptionConfigFile {
     encryption: Arc<StoreEncryption>,
     path: PathBuf,
     in_use: Vec<u8>,
@@ -150,7 +150,7 @@ struct KeyFile {
     followed: Weak<ObjectStore>,
 }
 
-impl ReloadedFiles for KeyFile {
+impl ReloadedFiles for EncryptionConfigFile {
     const INTERVAL: Duration = Duration::from_secs(5);
     const FAILURE: &str = "the encryption configuration is not reloaded";
 
@@ -167,7 +167,7 @@ impl ReloadedFiles for KeyFile {
 }
 
 /// Re-encrypts a stored value with the current write key, unless it already uses that key.
-async fn rewrite(
+async fn reencrypt_if_stale(
     raw: &dyn Backend,
     keys: &EncryptionKeys,
     stored: &KeyValue,
@@ -196,9 +196,9 @@ fn parse(path: &Path, text: &[u8]) -> Result<EncryptionKeys, String> {
 async fn check_readable(
     raw: &dyn Backend,
     keys: Arc<EncryptionKeys>,
-) -> Result<UnreadableLeftovers, String> {
+) -> Result<UndecryptableObjects, String> {
     let stored =
         raw.range("", At::Latest, Page::default()).await.map_err(|error| error.to_string())?;
-    let checked = tokio::task::spawn_blocking(move || UnreadableLeftovers::find(&stored, &keys));
+    let checked = tokio::task::spawn_blocking(move || UndecryptableObjects::find(&stored, &keys));
     checked.await.map_err(|error| error.to_string())?
 }

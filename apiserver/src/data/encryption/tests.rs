@@ -33,7 +33,7 @@ fn keys_for_secrets(providers: &[Value]) -> EncryptionKeys {
 
 /// The cases are values that kube-apiserver 1.34.3 stored in etcd, with each object's UID.
 #[test]
-fn the_values_of_kube_apiserver_are_decrypted() {
+fn values_encrypted_by_kube_apiserver_can_be_decrypted() {
     for (provider, plural, uid, stored) in [
         (
             "aescbc",
@@ -184,11 +184,11 @@ async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
 }
 
 #[tokio::test]
-async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
+async fn a_reload_quarantines_only_objects_of_deleted_crds() {
     const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com";
     let [old, new] = ["old", "new"]
         .map(|name| config_file(&[(&["*.*"], &[provider_with_key("aesgcm", name, SECRET)])]));
-    for (place, is_leftover) in [
+    for (place, is_crd_deleted) in [
         ("/registry/example.com/bs/a", true),
         ("/registry/gateway.networking.k8s.io/gateways/default/a", true),
         ("/registry/example.com/as/a", false),
@@ -207,9 +207,9 @@ async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, &new).unwrap();
         let reloaded = encryption.reload(file.path(), &mut Vec::new(), &raw, async {}).await;
-        assert_eq!(reloaded.is_ok(), is_leftover, "{place}");
+        assert_eq!(reloaded.is_ok(), is_crd_deleted, "{place}");
         let found = raw.get(&Key::new(place), At::Latest).await.unwrap().value;
-        assert_eq!((found.is_none(), raw.status().keys), (is_leftover, 2), "{place}");
+        assert_eq!((found.is_none(), raw.status().keys), (is_crd_deleted, 2), "{place}");
     }
 }
 

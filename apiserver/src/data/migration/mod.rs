@@ -29,8 +29,8 @@ pub(crate) async fn run(backend: &dyn Backend) {
 }
 
 async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
-    let note = backend.get(&Key::new(INSTALLATION_KEY), At::Latest).await?.value;
-    let Some(scope) = Scope::of(note.as_ref()) else { return Ok(()) };
+    let record = backend.get(&Key::new(INSTALLATION_KEY), At::Latest).await?.value;
+    let Some(scope) = Scope::of(record.as_ref()) else { return Ok(()) };
     let mut left = Vec::new();
     let crds = backend.range(CRDS, At::Latest, Page::default()).await?;
     for stored in crds.value {
@@ -47,12 +47,12 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
             left.push(Value::from(crd.name));
         }
     }
-    installation::update_installation_record(backend, |note| {
+    installation::update_installation_record(backend, |record| {
         // Leave out the CRDs that another replica has finished migrating meanwhile.
-        if let Some(Value::Array(noted)) = note.get(UNMIGRATED) {
-            left.retain(|name| noted.contains(name));
+        if let Some(Value::Array(recorded)) = record.get(UNMIGRATED) {
+            left.retain(|name| recorded.contains(name));
         }
-        note.insert(UNMIGRATED.to_owned(), left.clone().into());
+        record.insert(UNMIGRATED.to_owned(), left.clone().into());
     })
     .await
 }

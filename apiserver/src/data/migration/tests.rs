@@ -53,9 +53,9 @@ async fn unmigrated_names(store: &dyn Backend) -> Vec<String> {
     old.map(|entry| entry.key.as_str().rsplit('/').next().unwrap().to_owned()).collect()
 }
 
-async fn store_with_installation_record(note: &str) -> Memory {
+async fn store_with_installation_record(record: &str) -> Memory {
     let store = Memory::new();
-    put(&store, INSTALLATION_KEY, note.to_owned()).await;
+    put(&store, INSTALLATION_KEY, record.to_owned()).await;
     store_v2_crd(&store, "things.a.b", "None").await;
     store_v1_object(&store, "a.b/things/early").await;
     store
@@ -101,7 +101,7 @@ async fn objects_are_migrated_once_even_if_replicas_start_together() {
 }
 
 #[tokio::test]
-async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
+async fn migration_preserves_managed_fields_from_every_api_version() {
     let entry = |manager: &str, version: &str, day: u8, fields: &[&str]| {
         let fields = Value::from_iter(fields.iter().map(|name| (format!("f:{name}"), json!({}))));
         json!({ "manager": manager, "operation": "Update", "apiVersion": format!("a.b/{version}"),
@@ -130,7 +130,7 @@ async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
 }
 
 #[tokio::test]
-async fn objects_written_by_a_later_release_are_not_migrated() {
+async fn objects_written_by_a_later_server_version_are_not_migrated() {
     let store = store_with_installation_record(
         r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#,
     )
@@ -140,7 +140,7 @@ async fn objects_written_by_a_later_release_are_not_migrated() {
     assert_eq!(entries(&store).await, before);
 
     let store = store_with_installation_record(EARLY_NOTE).await;
-    installation::events_expire_since(&store, 20).await;
+    installation::get_or_init_event_expiry_start(&store, 20).await;
     store_v1_object(&store, "a.b/things/late").await;
     run(&store).await;
     assert_eq!(unmigrated_names(&store).await, ["late"]);
@@ -165,14 +165,14 @@ async fn the_next_start_finishes_a_migration_that_was_cut_short() {
     store_v1_object(&store, "a.b/things/second").await;
     let (crd, guard, objects) = read_migration_inputs(&store).await;
     assert_eq!(migrate(&store, &crd, &guard, &objects[..1]).await, Ok(true));
-    installation::events_expire_since(&store, 20).await;
+    installation::get_or_init_event_expiry_start(&store, 20).await;
     assert_eq!(unmigrated_names(&store).await, ["second"]);
     run(&store).await;
     assert!(unmigrated_names(&store).await.is_empty());
 }
 
 #[tokio::test]
-async fn objects_of_a_webhook_or_a_built_in_resource_are_not_touched() {
+async fn migration_skips_built_in_resources_and_crds_with_a_conversion_webhook() {
     let store = store_with_installation_record(EARLY_NOTE).await;
     store_v2_crd(&store, "others.a.b", "Webhook").await;
     store_v1_object(&store, "a.b/others/hooked").await;
@@ -226,7 +226,7 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
 }
 
 #[tokio::test]
-async fn a_malformed_or_oversized_object_stays_as_it_is_and_holds_up_no_other() {
+async fn a_malformed_or_oversized_object_is_skipped_without_blocking_the_migration() {
     let store = Memory::with_options(Options { value_bytes_max: 500, ..Options::default() });
     store_v2_crd(&store, "things.a.b", "None").await;
     let oversized = format!(r#"{{"apiVersion":"a.b/v","pad":"{}"}}"#, "x".repeat(469));

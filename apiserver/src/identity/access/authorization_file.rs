@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_beyond_the_limits_denies_until_it_is_repaired() {
+    async fn requests_are_denied_while_the_config_file_exceeds_the_limits() {
         let path = tempfile::NamedTempFile::new().unwrap();
         let valid = "{apiVersion: apiserver.config.k8s.io/v1, kind: AuthorizationConfiguration, \
                      authorizers: [{type: AlwaysAllow, name: a}]}";

@@ -45,7 +45,7 @@ impl AccessFiles {
 
     /// Returns the settings for the trial server, which does a dry run of startup. It creates the
     /// same default roles, but authorizes only `system:masters` and makes no outgoing calls.
-    pub(crate) fn masters_only(&self) -> Self {
+    pub(crate) fn for_trial_server(&self) -> Self {
         let union = Union::new(Vec::new());
         let chain = Arc::new(union.clone());
         let rbac = self.authorizers.rbac.is_some().then(Arc::default);

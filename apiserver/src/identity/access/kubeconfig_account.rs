@@ -28,16 +28,16 @@ pub(super) fn placeholder_account(stores: &Stores) -> Option<LiveObject> {
 /// Whether the server creates the account. It does if the ServiceAccount controller runs, or if the
 /// ServiceAccount admission plugin would reject pods without it. Otherwise a test may create the
 /// account itself, as on kube-apiserver.
-pub(crate) fn is_created(config: &Config) -> bool {
+pub(crate) fn is_created_by_server(config: &Config) -> bool {
     config.controllers.has(Controller::ServiceAccount)
         || config.admission.plugins.has("ServiceAccount")
 }
 
 /// Accepts a kubeconfig token issued for the [`placeholder_account`], even if the real service
 /// account has been created since.
-pub(super) struct UnstoredAccountTokens(ServiceAccountTokens);
+pub(super) struct PlaceholderAccountTokens(ServiceAccountTokens);
 
-impl UnstoredAccountTokens {
+impl PlaceholderAccountTokens {
     /// Returns `None` if the server creates the real service account, because no placeholder token
     /// is issued in that case.
     pub(super) fn new(
@@ -45,12 +45,12 @@ impl UnstoredAccountTokens {
         usual: &ServiceAccountTokens,
         catalog: &Arc<Catalog>,
     ) -> Option<Self> {
-        let objects = Arc::new(UnstoredAccountLookup(Arc::clone(catalog)));
-        (!is_created(config)).then(|| Self(ServiceAccountTokens { objects, ..usual.clone() }))
+        let objects = Arc::new(PlaceholderAccountLookup(Arc::clone(catalog)));
+        (!is_created_by_server(config)).then(|| Self(ServiceAccountTokens { objects, ..usual.clone() }))
     }
 }
 
-impl TokenAuthenticator for UnstoredAccountTokens {
+impl TokenAuthenticator for PlaceholderAccountTokens {
     /// Never returns an error, so that the usual authenticator reports what is wrong with a token.
     fn authenticate_token(
         &self,
@@ -62,9 +62,9 @@ impl TokenAuthenticator for UnstoredAccountTokens {
     }
 }
 
-struct UnstoredAccountLookup(Arc<Catalog>);
+struct PlaceholderAccountLookup(Arc<Catalog>);
 
-impl ObjectLookup for UnstoredAccountLookup {
+impl ObjectLookup for PlaceholderAccountLookup {
     fn find(&self, kind: ObjectKind, namespace: &str, name: &str) -> Option<LiveObject> {
         let is_account = kind == ObjectKind::ServiceAccount
             && namespace == ACCOUNT.namespace

@@ -35,7 +35,7 @@ use settings::config::{Config, IssuerFlags};
 use self::authorization_file::AuthorizationFile;
 use self::authorizers::{Authorizers, WEBHOOK_TIMEOUT};
 pub(crate) use self::files::{AccessError, AccessFiles};
-use self::kubeconfig_account::{ACCOUNT, UnstoredAccountTokens};
+use self::kubeconfig_account::{ACCOUNT, PlaceholderAccountTokens};
 use self::secret_tokens::SecretTokens;
 use self::stored_objects::StoredObjects;
 use self::token_reports::CountingAuthenticator;
@@ -90,12 +90,12 @@ impl Access {
     /// A one-line message if the token file or a configuration file is invalid.
     pub fn new(config: &Config, keys: &TokenKeys, catalog: &Arc<Catalog>) -> Result<Self, String> {
         let files = AccessFiles::read(config).map_err(|error| error.to_string())?;
-        Ok(Self::with(files, config, keys, catalog, &Arc::default(), true))
+        Ok(Self::from_files(files, config, keys, catalog, &Arc::default(), true))
     }
 
     /// Builds the authenticators and authorizers from files that were already read. If
     /// `has_kubeconfig` is true, the token in the generated kubeconfig is accepted too.
-    pub(crate) fn with(
+    pub(crate) fn from_files(
         files: AccessFiles,
         config: &Config,
         keys: &TokenKeys,
@@ -163,7 +163,7 @@ impl Access {
         // An unknown token yields one error. More errors mean that an authenticator recognized the
         // token and rejected it, perhaps because of a stale cache.
         let is_recognized = error.errors.len() > 1;
-        if self.issuers.fetch_for(token, now).await
+        if self.issuers.fetch_keys_and_claims(token, now).await
             || (is_recognized && self.wait_for_service_account_cache().await)
         {
             error = match review() {
@@ -216,7 +216,7 @@ fn build_authenticator(
         api_audiences: audiences(),
         objects: Arc::new(StoredObjects(Arc::clone(catalog))),
     };
-    let unstored = UnstoredAccountTokens::new(config, &authenticator, catalog);
+    let unstored = PlaceholderAccountTokens::new(config, &authenticator, catalog);
     if has_kubeconfig && let Some(unstored) = unstored {
         tokens.push(Box::new(unstored));
     }
@@ -387,7 +387,7 @@ impl TokenKeys {
         let ServiceAccountName { namespace, name } = ACCOUNT;
         let uid = stored_objects::live_object(stores, "serviceaccounts", namespace, name)
             .or_else(|| {
-                if kubeconfig_account::is_created(config) {
+                if kubeconfig_account::is_created_by_server(config) {
                     None
                 } else {
                     kubeconfig_account::placeholder_account(stores)

@@ -31,7 +31,7 @@ impl SecretTokens {
         Self { objects: StoredObjects(Arc::clone(catalog)), used: Arc::default(), metrics }
     }
 
-    fn label(&self, namespace: &str, name: &str, label: &str) -> Option<String> {
+    fn secret_label(&self, namespace: &str, name: &str, label: &str) -> Option<String> {
         let secret = self.objects.0.peek().stores.peek("", "secrets", namespace, name)?;
         secret.object.metadata.labels.get(label).cloned()
     }
@@ -121,11 +121,11 @@ impl TokenSecrets for SecretTokens {
     }
 
     fn is_marked_invalid(&self, namespace: &str, name: &str) -> bool {
-        self.label(namespace, name, INVALID_SINCE).is_some_and(|since| !since.is_empty())
+        self.secret_label(namespace, name, INVALID_SINCE).is_some_and(|since| !since.is_empty())
     }
 
     /// Records that the token in this Secret was used at `now`.
     fn note_use(&self, namespace: &str, name: &str, now: i64) {
-        self.used.note(namespace, name, self.label(namespace, name, LAST_USED).as_deref(), now);
+        self.used.note(namespace, name, self.secret_label(namespace, name, LAST_USED).as_deref(), now);
     }
 }

@@ -66,7 +66,7 @@ impl Issuers {
 
     /// Fetches the issuer's newest keys and the token's distributed claim, as needed. Returns
     /// whether authentication should be retried.
-    pub(crate) async fn fetch_for(&self, token: &str, now: i64) -> bool {
+    pub(crate) async fn fetch_keys_and_claims(&self, token: &str, now: i64) -> bool {
         let running = self.running.load_full();
         let url = claimed_issuer(token);
         let issuer = running.iter().find(|known| Some(&known.config.issuer.url) == url.as_ref());

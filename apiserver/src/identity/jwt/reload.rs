@@ -66,7 +66,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
             return Err("it is too large or deep, so no issuer is trusted".to_owned());
         }
         let text = content.map_err(|error| format!("{}: {error}", file.path.display()))?;
-        let config = match file.configuration(&text, *has_egress) {
+        let config = match file.parse_and_validate(&text, *has_egress) {
             Ok(config) => config,
             Err(why) => {
                 file.text = text;
@@ -83,7 +83,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
 }
 
 impl AuthenticationReload {
-    fn configuration(&self, text: &[u8], has_egress: bool) -> Result<AuthenticationConfig, String> {
+    fn parse_and_validate(&self, text: &[u8], has_egress: bool) -> Result<AuthenticationConfig, String> {
         let config = AuthenticationConfig::from_text_for_version(
             text,
             &self.path,

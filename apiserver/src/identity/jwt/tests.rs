@@ -133,7 +133,7 @@ async fn key_fetch_error(config: &IssuerConfig) -> String {
 
 /// Authenticates a token as a request would, and returns the user's groups.
 async fn authenticated_groups(issuers: &Issuers, token: &str) -> Result<Vec<String>, String> {
-    issuers.fetch_for(token, NOW).await;
+    issuers.fetch_keys_and_claims(token, NOW).await;
     issuers.tokens().authenticate_token(token, &[], NOW).map(|found| found.unwrap().user.groups)
 }
 
@@ -241,7 +241,7 @@ async fn a_request_does_not_wait_long_for_an_unresponsive_issuer() {
 }
 
 #[tokio::test]
-async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
+async fn fetching_an_unsupported_key_set_drops_the_old_keys() {
     let check = async |changed: String, is_kept: bool| {
         let key = IssuerKey::new();
         let set = Arc::new(Mutex::new(key.public_key_set().to_string()));

@@ -19,9 +19,9 @@ pub(crate) struct ClusterKeys {
 impl ClusterKeys {
     /// Returns the keys that this replica proposes for a new etcd store. It reuses its local keys,
     /// so that they survive a move to etcd, and generates the missing ones.
-    pub(crate) fn offer(config: &Config) -> Result<Self, Error> {
+    pub(crate) fn load_or_generate(config: &Config) -> Result<Self, Error> {
         let (Pair { certificate, key }, token_key) =
-            PkiDirectory::of(config).load_or_generate_keys()?;
+            PkiDirectory::from_config(config).load_or_generate_keys()?;
         Ok(Self { ca_certificate: certificate, ca_key: key, token_key })
     }
 

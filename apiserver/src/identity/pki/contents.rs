@@ -72,7 +72,7 @@ impl PemFile {
 
     /// Whether trusting `other` would also trust certificates from a CA in this file. That is the
     /// case if the CA has the same key as a CA in `other`, or was issued by a CA in `other`.
-    pub(super) fn is_covered_by(&self, other: &Self) -> Result<bool, Error> {
+    pub(super) fn has_ca_trusted_by(&self, other: &Self) -> Result<bool, Error> {
         let ders = [self.certificates()?, other.certificates()?];
         let [own, others] = ders.each_ref().map(|ders| {
             ders.iter().filter_map(|der| Certificate::parse(der).ok()).collect::<Vec<_>>()
@@ -112,7 +112,7 @@ impl PemFile {
     }
 
     /// Logs the malformed blocks, which kube-apiserver skips silently.
-    pub(super) fn warn_of_broken_blocks(&self) {
+    pub(super) fn warn_about_malformed_pem(&self) {
         for broken in pem::blocks(&self.text).into_iter().filter_map(Result::err) {
             tracing::warn!("{}: {broken}; it is skipped", self.path.display());
         }

@@ -49,7 +49,7 @@ pub(super) fn client_file_stem(context: &str) -> String {
 }
 
 impl PkiDirectory {
-    pub(super) fn of(config: &Config) -> Self {
+    pub(super) fn from_config(config: &Config) -> Self {
         if config.keeps_pki {
             Self::find(&config.cert_dir, &config.data_dir)
         } else {

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_listens_everywhere_is_reached_on_the_loopback() {
+    fn a_wildcard_bind_address_is_replaced_with_loopback() {
         for (listening, reached) in [
             ("127.0.0.1:6443", "127.0.0.1:6443"),
             ("0.0.0.0:1", "127.0.0.1:1"),

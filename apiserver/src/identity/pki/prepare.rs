@@ -79,8 +79,8 @@ impl Pki {
         shared: Option<ClusterKeys>,
     ) -> Result<(Self, Authority, UnsavedFiles), Error> {
         let mut home =
-            if shared.is_some() { PkiDirectory::default() } else { PkiDirectory::of(config) };
-        let operators = operators_serving_certificate(config)?;
+            if shared.is_some() { PkiDirectory::default() } else { PkiDirectory::from_config(config) };
+        let operators = user_provided_serving_certificate(config)?;
         let authority = match &shared {
             Some(shared) => Authority::from_pair(shared.authority(), PairFiles::default())?,
             None => home.authority()?,
@@ -106,16 +106,16 @@ impl Pki {
             made_authority: authority.certificate.clone(),
         };
         pki.check_front_proxies(config)?;
-        pki.warn_of_broken_blocks();
+        pki.warn_about_malformed_pem();
         Ok((pki, authority, home.unsaved))
     }
 
     /// Reads only the files given by flags. Generates neither a CA nor client certificates.
-    pub(crate) fn of_flags(config: &Config) -> Result<Self, Error> {
+    pub(crate) fn from_configured_files(config: &Config) -> Result<Self, Error> {
         let missing =
             |flag: &str| Error::Content { path: flag.into(), why: "is required".to_owned() };
         let IssuedCertificate { certificate, key } =
-            operators_serving_certificate(config)?.ok_or_else(|| missing("--tls-cert-file"))?;
+            user_provided_serving_certificate(config)?.ok_or_else(|| missing("--tls-cert-file"))?;
         if config.service_account_signing_key_file.is_none() {
             return Err(missing("--service-account-signing-key-file"));
         }
@@ -132,7 +132,7 @@ impl Pki {
             made_authority: String::new(),
         };
         pki.check_front_proxies(config)?;
-        pki.warn_of_broken_blocks();
+        pki.warn_about_malformed_pem();
         Ok(pki)
     }
 
@@ -147,7 +147,7 @@ impl Pki {
         let takes_any =
             config.front_proxy.as_ref().is_some_and(|flags| flags.proxy.allowed_names.is_empty());
         match self.client_cas().zip(self.front_proxy_authorities.as_ref()) {
-            Some((clients, proxies)) if takes_any && clients.is_covered_by(proxies)? => {
+            Some((clients, proxies)) if takes_any && clients.has_ca_trusted_by(proxies)? => {
                 let why = "--requestheader-client-ca-file and --client-ca-file contain overlapping \
                     certificates; --requestheader-allowed-names must be specified to ensure regular \
                     client certificates cannot set authenticating proxy headers for arbitrary users";
@@ -158,10 +158,10 @@ impl Pki {
     }
 
     /// Logs the malformed PEM blocks in all files.
-    pub(crate) fn warn_of_broken_blocks(&self) {
+    pub(crate) fn warn_about_malformed_pem(&self) {
         let always = [&self.certificate, &self.client_authorities].into_iter();
         let files = always.chain(&self.front_proxy_authorities).chain(&self.token_keys);
-        files.for_each(PemFile::warn_of_broken_blocks);
+        files.for_each(PemFile::warn_about_malformed_pem);
     }
 
     /// Reloads the files and generates nothing. The clients' trust anchor and the token signing key
@@ -180,7 +180,7 @@ impl Pki {
     /// Reloads one group of files, skipping CAs that kube-apiserver would accept but this server
     /// cannot use. Failing the reload instead would mean that a CA removed from the file stays
     /// trusted.
-    pub(crate) fn reread_supported(
+    pub(crate) fn reload_skipping_unsupported_cas(
         mut self,
         part: PkiFileGroup,
         config: &Config,
@@ -213,7 +213,7 @@ impl Pki {
     }
 
     /// Returns the CAs in `--requestheader-client-ca-file` that a reload refused to trust.
-    pub(crate) fn withheld_front_proxies(&self, config: &Config) -> Result<CaBundle, Error> {
+    pub(crate) fn refused_front_proxy_cas(&self, config: &Config) -> Result<CaBundle, Error> {
         let named = match front_proxy_authorities(config) {
             Ok(None) => Vec::new(),
             Ok(Some(file)) => certificates(&file.supported_cas()?.text),
@@ -271,7 +271,7 @@ impl Pki {
 }
 
 /// Loads the user-provided serving certificate, if any, from `--tls-cert-file` or `--cert-dir`.
-fn operators_serving_certificate(config: &Config) -> Result<Option<IssuedCertificate>, Error> {
+fn user_provided_serving_certificate(config: &Config) -> Result<Option<IssuedCertificate>, Error> {
     if let Some((certificate, key)) = &config.tls {
         return Ok(Some(IssuedCertificate {
             certificate: store::read(certificate)?,

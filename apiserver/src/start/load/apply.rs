@@ -262,7 +262,7 @@ impl<'a> ManifestLoader<'a> {
         match manifest.group_kind() {
             CRD => self.check_established(manifest.name()),
             NAMESPACE => self.wait_for_service_account(manifest.name()).await,
-            RESOURCE_QUOTA => self.wait_for_usage(manifest).await,
+            RESOURCE_QUOTA => self.wait_for_quota_status(manifest).await,
             _ => Ok(()),
         }
     }
@@ -349,7 +349,7 @@ impl<'a> ManifestLoader<'a> {
 
     /// Waits until the quota's status is filled in. Until then, admission rejects every create that
     /// the quota covers.
-    async fn wait_for_usage(&self, quota: &Manifest) -> Result<(), ManifestFault> {
+    async fn wait_for_quota_status(&self, quota: &Manifest) -> Result<(), ManifestFault> {
         self.wait_for(Controller::ResourceQuota, "count the quota's usage", || {
             let stored = self.stored_object("", "resourcequotas", quota.namespace(), quota.name());
             stored.is_none_or(|quota| quota["status"]["hard"] == quota["spec"]["hard"])

@@ -9,7 +9,7 @@ use api::json::Fields as _;
 use kinds::admission::quota::Counted;
 
 use super::apply::ObjectChange;
-use super::effects::StoredRules;
+use super::effects::AdmissionSnapshot;
 use super::order::{API_SERVICE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestLoader, ObjectKey};
 use crate::serving::holds::HeldRequests;
@@ -17,7 +17,7 @@ use crate::serving::holds::HeldRequests;
 /// The manifests that have been deferred so far in the current pass over the load plan.
 pub(super) struct WaitingManifests<'a> {
     loader: &'a ManifestLoader<'a>,
-    rules: StoredRules,
+    rules: AdmissionSnapshot,
     /// The deferred objects. The value is true if the object does not exist yet.
     objects: BTreeMap<ObjectKey, bool>,
     kinds: BTreeSet<String>,
@@ -31,7 +31,7 @@ impl<'a> WaitingManifests<'a> {
     pub(super) fn new(loader: &'a ManifestLoader<'a>) -> Self {
         Self {
             loader,
-            rules: StoredRules::read(loader.catalog.now()),
+            rules: AdmissionSnapshot::read(loader.catalog.now()),
             objects: BTreeMap::new(),
             kinds: BTreeSet::new(),
             api_versions: BTreeSet::new(),
@@ -49,14 +49,14 @@ impl<'a> WaitingManifests<'a> {
             let may_add_usage = |[_, group, plural]: &[String; 3]| {
                 is_new || Counted { group, plural }.is_measured()
             };
-            self.resources.extend(self.resource(manifest).filter(may_add_usage));
+            self.resources.extend(self.namespace_group_plural(manifest).filter(may_add_usage));
             self.held.extend(self.rules.affected_by(manifest, change));
         }
     }
 
     /// Whether the manifest refers to an object or owner that is unavailable until a deferred
     /// manifest is applied, or an earlier manifest for the same object is still deferred.
-    pub(super) fn is_incomplete(&self, manifest: &Manifest) -> bool {
+    pub(super) fn needs_deferred_object(&self, manifest: &Manifest) -> bool {
         let is_missing = |key: ObjectKey| self.objects.get(&key) == Some(&true);
         let lacks_target = manifest.references.iter().any(|target| {
             is_missing(self.key(&target.api_version, &target.kind, &target.namespace, &target.name))
@@ -106,7 +106,7 @@ impl<'a> WaitingManifests<'a> {
             _ => false,
         };
         is_related
-            || self.resource(manifest).is_some_and(|[namespace, group, plural]| {
+            || self.namespace_group_plural(manifest).is_some_and(|[namespace, group, plural]| {
                 self.held.iter().any(|held| held.has_resource(&namespace, &group, &plural, ""))
             })
     }
@@ -121,7 +121,7 @@ impl<'a> WaitingManifests<'a> {
         ObjectKey::new((group, kind), namespace, name)
     }
 
-    fn resource(&self, manifest: &Manifest) -> Option<[String; 3]> {
+    fn namespace_group_plural(&self, manifest: &Manifest) -> Option<[String; 3]> {
         let served = self.loader.catalog.now();
         let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
         let ObjectKey { namespace, group, .. } = self.key_of_manifest(manifest);

@@ -38,7 +38,7 @@ fn bound_kind_and_field(manifest: &Manifest) -> Option<(&'static str, &'static s
 }
 
 /// Marks each pod or claim whose node or volume is also among the manifests.
-pub(super) fn find_bindings(manifests: &mut [Manifest]) {
+pub(super) fn mark_bound_pods_and_claims(manifests: &mut [Manifest]) {
     let key = |kind: &str, name: &str| (kind.to_owned(), name.to_owned());
     let loaded =
         BTreeSet::from_iter(manifests.iter().map(|manifest| key(manifest.kind(), manifest.name())));

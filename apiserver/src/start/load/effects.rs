@@ -21,12 +21,12 @@ use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
 use crate::serving::holds::HeldRequests;
 
 /// A snapshot of the resources, and of the webhook configurations, policies and bindings.
-pub(super) struct StoredRules {
+pub(super) struct AdmissionSnapshot {
     served: Arc<Served>,
     rules: Vec<Value>,
 }
 
-impl StoredRules {
+impl AdmissionSnapshot {
     pub(super) fn read(served: Arc<Served>) -> Self {
         let plurals = admission::dynamic::PLURALS.iter();
         let rules = plurals
@@ -59,7 +59,7 @@ impl StoredRules {
             }
             _ => Vec::new(),
         };
-        affected.extend(self.affected_as_parameter(manifest, change));
+        affected.extend(self.affected_by_policy_param(manifest, change));
         affected
     }
 
@@ -134,7 +134,7 @@ impl StoredRules {
 
     /// Returns the writes that are checked by an admission policy with this object as its
     /// parameter.
-    fn affected_as_parameter(
+    fn affected_by_policy_param(
         &self,
         manifest: &Manifest,
         change: &ObjectChange,

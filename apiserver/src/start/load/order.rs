@@ -111,7 +111,7 @@ impl LoadPlan {
         let mut manifests = read::all(sources)?;
         references::find(&mut manifests);
         let mut manifests = deduplicate_manifests(manifests);
-        dump::find_bindings(&mut manifests);
+        dump::mark_bound_pods_and_claims(&mut manifests);
         let aggregated = aggregated_versions(&manifests);
         let mut places = Vec::new();
         for (manifest, depth) in manifests.iter().zip(references::depths(&manifests)) {

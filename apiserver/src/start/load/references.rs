@@ -70,7 +70,7 @@ impl ManifestIndex<'_> {
                         .map(|(at, item)| (format!("{field}/{at}"), item, value)),
                 ),
                 Value::String(text) => {
-                    references.extend(self.reference(manifest, field, text, parent));
+                    references.extend(self.detect_reference(manifest, field, text, parent));
                 }
                 _ => {}
             }
@@ -78,7 +78,7 @@ impl ManifestIndex<'_> {
         references
     }
 
-    fn reference(
+    fn detect_reference(
         &self,
         from: &Manifest,
         field: String,

@@ -4,7 +4,7 @@
 //! The first pass runs before the server accepts requests. It calls no admission webhook, because a
 //! webhook may depend on the API. Later passes run while requests are served. To keep those
 //! requests from being allowed by rules that a pending manifest will replace, access is restricted
-//! in the meantime: see [`PendingManifestLoader::withhold_replaced_rules`].
+//! in the meantime: see [`PendingManifestLoader::restrict_access_while_pending`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::apply::CONTROLLER_TIMEOUT;
 use super::controller_waits::ControllerWaits;
 use super::dependencies::WaitingManifests;
-use super::effects::StoredRules;
+use super::effects::AdmissionSnapshot;
 use super::order::{CRD, NAMESPACE, POD, RBAC_GROUP};
 use super::pending::{PendingManifest, WAY_OUT};
 use super::{LoadPlan, Manifest, ManifestError, ManifestFault, ManifestLoader, dump};
@@ -165,7 +165,7 @@ impl PendingManifestLoader {
             self.pending.push(next);
         }
         self.wait_until_all_usable(&loader, &applied).await?;
-        self.withhold_replaced_rules().await;
+        self.restrict_access_while_pending().await;
         Ok(())
     }
 
@@ -198,10 +198,10 @@ impl PendingManifestLoader {
         waits: &mut ControllerWaits,
     ) -> Result<(), ApplyFailure> {
         pending.webhooks.clear();
-        let is_incomplete = waiting.is_incomplete(&pending.manifest);
+        let needs_deferred_object = waiting.needs_deferred_object(&pending.manifest);
         let is_rule = pending.manifest.is_admission_rule();
         let must_wait =
-            is_incomplete || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
+            needs_deferred_object || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
         let held_up = || {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
@@ -227,7 +227,7 @@ impl PendingManifestLoader {
             }
             self.write(loader, &manifest, &mut pending.webhooks, waits).await?;
         }
-        if is_incomplete { held_up() } else { Ok(()) }
+        if needs_deferred_object { held_up() } else { Ok(()) }
     }
 
     /// Applies one manifest. Sets `unanswered` to the webhooks that failed or were not called.
@@ -264,8 +264,8 @@ impl PendingManifestLoader {
     /// Restricts access while manifests are pending. RBAC stops granting permissions that a pending
     /// role or binding will remove. Requests whose result any other pending manifest could change
     /// are rejected.
-    async fn withhold_replaced_rules(&mut self) {
-        let stored = StoredRules::read(self.server.catalog.now());
+    async fn restrict_access_while_pending(&mut self) {
+        let stored = AdmissionSnapshot::read(self.server.catalog.now());
         let mut permissions = Vec::new();
         let mut holds = Vec::new();
         for PendingManifest { manifest, change, .. } in &self.pending {

@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn odd_urls_get_the_recorded_errors() {
+    fn errors_for_unusual_urls_match_kube_apiserver() {
         for line in include_str!("../../../../tests/data/urls.jsonl").lines() {
             let case: serde_json::Value = serde_json::from_str(line).unwrap();
             let url = case["url"].as_str().unwrap();

@@ -88,7 +88,7 @@ impl JwtConfigValidator<'_> {
 
     /// Records an error. `is_restriction` means that kube-apiserver would accept the value. During
     /// a reload, such an error only disables the current issuer.
-    fn reject(&mut self, error: Error, is_restriction: bool) {
+    fn record_error(&mut self, error: Error, is_restriction: bool) {
         match self.occasion {
             ConfigLoadReason::Reload { .. } if is_restriction => self.restrictions.push(error),
             _ => self.errors.push(error),
@@ -150,7 +150,7 @@ impl JwtConfigValidator<'_> {
                     .iter()
                     .all(|der| Certificate::parse(der).is_ok() || is_certificate_restriction(der));
             let at = path.child("certificateAuthority");
-            self.reject(Error::invalid(&at, "<omitted>", NO_CERTIFICATES), is_restriction);
+            self.record_error(Error::invalid(&at, "<omitted>", NO_CERTIFICATES), is_restriction);
         }
         if !issuer.egress_selector_type.is_empty() {
             let detail = "egress selectors are not supported by this server";
@@ -158,7 +158,7 @@ impl JwtConfigValidator<'_> {
             let kind = issuer.egress_selector_type.as_str();
             let is_restriction = matches!(kind, "controlplane" | "cluster")
                 && matches!(self.occasion, ConfigLoadReason::Reload { has_egress: true });
-            self.reject(Error::invalid(&at, kind, detail), is_restriction);
+            self.record_error(Error::invalid(&at, kind, detail), is_restriction);
         }
     }
 
@@ -217,7 +217,7 @@ impl JwtConfigValidator<'_> {
             Ok(expression) => Some(expression),
             Err(why) => {
                 let is_restriction = is_compile_limit(&why);
-                self.reject(Error::invalid(path, text, why), is_restriction);
+                self.record_error(Error::invalid(path, text, why), is_restriction);
                 None
             }
         }

@@ -74,7 +74,7 @@ fn the_serving_certificate_covers_every_name_of_the_server() {
 }
 
 #[test]
-fn the_operators_files_are_used_and_none_is_made_in_their_place() {
+fn user_provided_files_are_used_instead_of_generating_new_ones() {
     let theirs = tempfile::tempdir().unwrap();
     let ours = tempfile::tempdir().unwrap();
     let made = prepare(theirs.path(), &[]);
@@ -120,7 +120,7 @@ fn errors_name_the_invalid_file() {
 }
 
 #[test]
-fn the_kubeconfig_has_a_context_for_everybody() {
+fn the_kubeconfig_has_a_context_for_each_identity() {
     let data = tempfile::tempdir().unwrap();
     let tokens = vec![(crate::identity::pki::SERVICE_ACCOUNT_CONTEXT, "token".to_owned())];
     let kubeconfig =
@@ -156,7 +156,7 @@ fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 #[test]
-fn an_operators_files_in_the_cert_dir_are_neither_signed_with_nor_replaced() {
+fn user_files_in_the_cert_dir_are_not_used_for_signing_or_overwritten() {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let certificate = made.cert.pem();
     let key = made.signing_key.serialize_pem();
@@ -279,7 +279,7 @@ fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
 }
 
 #[test]
-fn an_oversized_file_keeps_no_ca_of_clients_or_front_proxies() {
+fn reloading_an_oversized_ca_file_drops_its_old_cas() {
     let data = tempfile::tempdir().unwrap();
     let path = data.path().join("both");
     std::fs::write(&path, rcgen::generate_simple_self_signed([]).unwrap().cert.pem()).unwrap();
@@ -290,11 +290,11 @@ fn an_oversized_file_keeps_no_ca_of_clients_or_front_proxies() {
     ];
     let pki = prepare(data.path(), &flags);
     let config = config(data.path(), &flags);
-    assert!(pki.withheld_front_proxies(&config).unwrap().is_empty());
+    assert!(pki.refused_front_proxy_cas(&config).unwrap().is_empty());
     std::fs::File::create(&path).unwrap().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
-    let pki = pki.reread_supported(PkiFileGroup::FrontProxyCas, &config).unwrap();
+    let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::FrontProxyCas, &config).unwrap();
     assert_eq!(pki.front_proxy_authorities, None);
-    assert!(!pki.withheld_front_proxies(&config).unwrap().is_empty());
-    let pki = pki.reread_supported(PkiFileGroup::ClientCas, &config).unwrap();
+    assert!(!pki.refused_front_proxy_cas(&config).unwrap().is_empty());
+    let pki = pki.reload_skipping_unsupported_cas(PkiFileGroup::ClientCas, &config).unwrap();
     assert_eq!(pki.client_authorities.text, pki.made_authority);
 }
