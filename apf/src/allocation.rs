@@ -97,7 +97,7 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
     } else {
         find_scale_factor(required_sum, lower_sum, items)
     };
-    let parts = items.iter().map(|item| item.part_at_factor(fair_prop)).collect();
+    let parts = items.iter().map(|item| item.scaled_and_clamped_target(fair_prop)).collect();
     Ok(Allocation { parts, fair_prop })
 }
 
@@ -130,7 +130,7 @@ impl Item {
         self.upper / self.effective_target()
     }
 
-    fn part_at_factor(&self, factor: f64) -> f64 {
+    fn scaled_and_clamped_target(&self, factor: f64) -> f64 {
         (factor * self.effective_target()).min(self.upper).max(self.lower)
     }
 }
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn allocations_are_as_recorded() {
+    fn allocations_match_upstream() {
         for case in load_test_vectors("allocation").as_array().unwrap() {
             let number = |item: &Json, field: &str| item[field].as_f64().unwrap();
             let items: Vec<Item> = case["items"]
@@ -226,14 +226,14 @@ mod tests {
     }
 
     #[test]
-    fn a_sum_may_exceed_the_upper_bounds_by_the_tolerance() {
+    fn the_required_sum_may_exceed_the_upper_bounds_by_epsilon() {
         let items = [Item { target: 0.0, lower: 0.0, upper: 0.0 }];
         assert_eq!(allocate(EPSILON, &items).unwrap().parts, [0.0]);
         assert!(matches!(allocate(2.0 * EPSILON, &items), Err(AllocationError::SumTooHigh(..))));
     }
 
     #[test]
-    fn a_surplus_over_the_lower_bounds_is_divided_once_it_reaches_the_tolerance() {
+    fn an_amount_below_epsilon_is_not_allocated() {
         let items = [Item { target: 1.0, lower: 0.0, upper: 1.0 }];
         assert_eq!(allocate(EPSILON / 2.0, &items).unwrap().parts, [0.0]);
         assert_eq!(allocate(EPSILON, &items).unwrap().parts, [EPSILON]);

@@ -84,15 +84,15 @@ pub fn flow_schemas_in(release: Release) -> impl Iterator<Item = BootstrapObject
         serde_json::from_str(include_str!("removed_flow_schemas.json")).expect("FlowSchemas")
     });
     let removed = if release.has(Change::FewerFlowSchemas) { &[][..] } else { &REMOVED };
-    in_order_of_creation(removed).chain(in_order_of_creation(flow_schema_specs()))
+    in_creation_order(removed).chain(in_creation_order(flow_schema_specs()))
 }
 
 /// The bootstrap PriorityLevelConfigurations in creation order: suggested, then mandatory.
 pub fn priority_levels() -> impl Iterator<Item = BootstrapObject<PriorityLevelConfigurationSpec>> {
-    in_order_of_creation(level_specs())
+    in_creation_order(level_specs())
 }
 
-fn in_order_of_creation<Spec>(
+fn in_creation_order<Spec>(
     objects: &'static [Bootstrap<Spec>],
 ) -> impl Iterator<Item = BootstrapObject<Spec>> {
     let of_class = |mandatory| objects.iter().filter(move |object| object.mandatory == mandatory);
@@ -142,7 +142,7 @@ impl<Spec: BootstrapSpec> BootstrapObject<Spec> {
     /// the generation is still 1.
     #[must_use]
     pub fn decide(&self, metadata: &ObjectMeta, spec: &Spec) -> Decision<Spec> {
-        let annotation = autoupdate(metadata);
+        let annotation = autoupdate_annotation(metadata);
         let wanted = self.mandatory || annotation.unwrap_or(metadata.generation == 1);
         let replace_spec = wanted && !self.spec.is_current(self.name, spec);
         let spec = replace_spec.then(|| self.spec.clone());
@@ -158,7 +158,7 @@ impl<Spec: BootstrapSpec> BootstrapObject<Spec> {
 /// bootstrap object of the emulated Kubernetes version.
 #[must_use]
 pub fn is_obsolete_flow_schema_in(release: Release, metadata: &ObjectMeta) -> bool {
-    autoupdate(metadata) == Some(true)
+    autoupdate_annotation(metadata) == Some(true)
         && flow_schemas_in(release).all(|object| object.name != metadata.name)
 }
 
@@ -166,12 +166,12 @@ pub fn is_obsolete_flow_schema_in(release: Release, metadata: &ObjectMeta) -> bo
 /// not one of the bootstrap objects.
 #[must_use]
 pub fn is_obsolete_priority_level(metadata: &ObjectMeta) -> bool {
-    autoupdate(metadata) == Some(true)
+    autoupdate_annotation(metadata) == Some(true)
         && priority_levels().all(|object| object.name != metadata.name)
 }
 
 /// Returns the value of the autoupdate annotation, or `None` if it is missing or invalid.
-pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
+pub(crate) fn autoupdate_annotation(metadata: &ObjectMeta) -> Option<bool> {
     match metadata.annotations.get(AUTOUPDATE_ANNOTATION)?.as_str() {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
         "0" | "f" | "F" | "FALSE" | "false" | "False" => Some(false),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn bootstrap_objects_are_as_recorded() {
+    fn bootstrap_objects_match_upstream() {
         let recorded = load_test_vectors("bootstrap-objects");
         let schemas = flow_schemas().map(|object| {
             let mut json = without_status(object.build());
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_objects_are_reconciled_as_recorded() {
+    fn reconciliation_of_stored_objects_matches_upstream() {
         for case in load_test_vectors("bootstrap-ensurer")["existingObject"].as_array().unwrap() {
             let mandatory = case["class"] == "mandatory";
             let object = bootstrap_level(if mandatory { "catch-all" } else { "workload-low" });
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn obsolete_objects_are_deleted_as_recorded() {
+    fn deletion_of_obsolete_objects_matches_upstream() {
         for case in load_test_vectors("bootstrap-ensurer")["deletion"].as_array().unwrap() {
             let metadata = stored_metadata(case["name"].as_str().unwrap(), case);
             let expected = case["expectDeleted"].as_bool().unwrap();

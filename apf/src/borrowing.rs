@@ -3,7 +3,7 @@
 //!
 //! kube-apiserver has two quirks here. First, when there are enough seats for every level's minimum
 //! demand, it distributes all of the server's seats among the limited levels, even the seats that
-//! the exempt level is using. We do the same (see `EXEMPT_SEATS_ARE_SHARED_OUT_TOO`).
+//! the exempt level is using. We do the same (see `DISTRIBUTE_EXEMPT_SEATS`).
 //!
 //! Second, its `target_seats` metric for the exempt level shows the value of a different level. We
 //! report the exempt level's own minimum demand instead.
@@ -15,7 +15,7 @@ use crate::integrator::SeatDemandStatistics;
 /// If true, seats that the exempt level is using are still distributed to the limited levels,
 /// provided that there are enough seats for every level's minimum demand. kube-apiserver behaves
 /// this way, although its design says to subtract those seats first.
-const EXEMPT_SEATS_ARE_SHARED_OUT_TOO: bool = true;
+const DISTRIBUTE_EXEMPT_SEATS: bool = true;
 
 /// The limits and seat demand of one priority level, from which its new limit is computed.
 #[derive(Debug, Clone, Copy)]
@@ -86,8 +86,8 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
         )
     } else {
         let required_sum =
-            if EXEMPT_SEATS_ARE_SHARED_OUT_TOO { nominal_sum as f64 } else { remaining };
-        limits_by_target(required_sum, &limited().collect::<Vec<_>>())
+            if DISTRIBUTE_EXEMPT_SEATS { nominal_sum as f64 } else { remaining };
+        distribute_seats_by_target(required_sum, &limited().collect::<Vec<_>>())
     };
     let mut currents = currents.into_iter();
     let adjusted = levels.iter().map(|level| {
@@ -114,7 +114,7 @@ fn limit_when_seats_are_scarce(
     min + ((level.minimum_demand() - min) as f64 * share).round() as u64
 }
 
-fn limits_by_target(required_sum: f64, levels: &[&Borrower]) -> (Vec<u64>, f64) {
+fn distribute_seats_by_target(required_sum: f64, levels: &[&Borrower]) -> (Vec<u64>, f64) {
     let items: Vec<Item> = levels
         .iter()
         .map(|level| Item {

@@ -32,14 +32,14 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
 
     /// Sets the value at time `now`. If that fills the buffer, its entries are passed to the
     /// callback `count`, as in [`Self::flush`].
-    pub(crate) fn change(&mut self, now: Moment, value: T, count: impl FnMut(T, u64)) {
+    pub(crate) fn set_value(&mut self, now: Moment, value: T, count: impl FnMut(T, u64)) {
         if value == self.value {
             return;
         }
         self.record_elapsed_time(now);
         self.value = value;
         if self.buffer.len() >= VALUES_MAX {
-            self.count(count);
+            self.drain_buffer(count);
         }
     }
 
@@ -47,7 +47,7 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
     /// it was held.
     pub(crate) fn flush(&mut self, now: Moment, count: impl FnMut(T, u64)) {
         self.record_elapsed_time(now);
-        self.count(count);
+        self.drain_buffer(count);
     }
 
     fn record_elapsed_time(&mut self, now: Moment) {
@@ -60,7 +60,7 @@ impl<T: Copy + PartialEq> ValueDurations<T> {
         }
     }
 
-    fn count(&mut self, mut count: impl FnMut(T, u64)) {
+    fn drain_buffer(&mut self, mut count: impl FnMut(T, u64)) {
         for (value, nanos) in self.buffer.drain(..) {
             count(value, nanos);
         }
@@ -78,7 +78,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_nanosecond_is_counted_once_with_its_value(
+        fn flushed_durations_add_up_to_the_time_each_value_was_held(
             changes in proptest::collection::vec((0..100_u64, 0..40_u8), 0..200),
         ) {
             let start = Moment::now();
@@ -90,7 +90,7 @@ mod tests {
             for (pause, value) in changes {
                 *expected.entry(durations.value()).or_insert(0) += pause;
                 passed += pause;
-                durations.change(at(passed), value, |value, nanos| {
+                durations.set_value(at(passed), value, |value, nanos| {
                     *counted.entry(value).or_insert(0) += nanos;
                 });
                 prop_assert!(durations.buffer.len() < VALUES_MAX);
@@ -109,7 +109,7 @@ mod tests {
         let at = |nanos| start + Duration::from_nanos(nanos);
         let mut durations = ValueDurations::new(at(10), 'a');
         let mut counted = Vec::new();
-        durations.change(at(0), 'b', |value, nanos| counted.push((value, nanos)));
+        durations.set_value(at(0), 'b', |value, nanos| counted.push((value, nanos)));
         durations.flush(at(12), |value, nanos| counted.push((value, nanos)));
         assert_eq!(counted, [('a', 0), ('b', 2)]);
     }

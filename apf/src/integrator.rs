@@ -56,7 +56,7 @@ impl Integrator {
     }
 
     /// Records that the variable held `value` for `nanos` nanoseconds.
-    pub(crate) fn count(&mut self, value: f64, nanos: u64) {
+    pub(crate) fn record_duration(&mut self, value: f64, nanos: u64) {
         let elapsed = Duration::from_nanos(nanos);
         let weighted = value * elapsed.as_secs_f64();
         self.elapsed += elapsed;
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn integrals_are_as_recorded() {
+    fn time_weighted_statistics_match_upstream() {
         for case in load_test_vectors("integrator").as_array().unwrap() {
             let start = Moment::now();
             let mut durations = ValueDurations::new(start, 0.0);
@@ -131,11 +131,11 @@ mod tests {
             for event in case["events"].as_array().unwrap() {
                 let at = start + seconds(&event["atSecond"]);
                 let value = event["set"].as_f64().unwrap();
-                durations.change(at, value, |value, nanos| integrator.count(value, nanos));
+                durations.set_value(at, value, |value, nanos| integrator.record_duration(value, nanos));
             }
             let end = start + seconds(&case["resetAtSecond"]);
             for period in ["result", "immediatelyAfterReset"] {
-                durations.flush(end, |value, nanos| integrator.count(value, nanos));
+                durations.flush(end, |value, nanos| integrator.record_duration(value, nanos));
                 assert_statistics(&integrator.reset(), &case[period], case);
             }
         }

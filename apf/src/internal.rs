@@ -14,5 +14,5 @@ pub fn activate(
     flow_schemas: Vec<Arc<FlowSchema>>,
     levels: Vec<Arc<PriorityLevelConfiguration>>,
 ) {
-    controller.activate(flow_schemas, config::usable_levels(levels));
+    controller.activate(flow_schemas, config::parse_valid_levels(levels));
 }

@@ -115,7 +115,7 @@ impl<T> Level<T> {
         change: impl FnOnce(&mut QueueSet<T>) -> R,
     ) -> R {
         let result = change(&mut self.queue_set);
-        self.ratios.set(now, self.queue_set.totals());
+        self.ratios.record_totals(now, self.queue_set.totals());
         result
     }
 }

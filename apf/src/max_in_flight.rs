@@ -69,7 +69,7 @@ impl MaxInFlight {
         match Arc::clone(semaphore).try_acquire_owned() {
             Ok(permit) => {
                 let in_flight = Arc::clone(&self.in_flight);
-                in_flight.enter(Moment::now(), Phase::Executing, kind);
+                in_flight.increment(Moment::now(), Phase::Executing, kind);
                 Ok(Permit { counted: Some((permit, in_flight, kind)) })
             }
             Err(_) if groups.iter().any(|group| group == PRIVILEGED_GROUP) => {
@@ -83,7 +83,7 @@ impl MaxInFlight {
 impl Drop for Permit {
     fn drop(&mut self) {
         if let Some((permit, in_flight, kind)) = self.counted.take() {
-            in_flight.leave(Moment::now(), Phase::Executing, kind);
+            in_flight.decrement(Moment::now(), Phase::Executing, kind);
             drop(permit);
         }
     }

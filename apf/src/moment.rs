@@ -86,7 +86,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn moments_are_as_far_apart_as_their_instants(one in instants(), other in instants()) {
+        fn moment_and_instant_subtraction_agree(one in instants(), other in instants()) {
             let distance = Moment::from(one).since(other.into());
             prop_assert_eq!(distance, one.saturating_duration_since(other));
         }

@@ -50,12 +50,12 @@ impl QueueWaitLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{epoch, load_test_vectors, seconds};
+    use crate::test_support::{tokio_now, load_test_vectors, seconds};
 
     #[test]
-    fn waits_are_limited_as_recorded() {
+    fn queue_deadlines_match_upstream() {
         for case in load_test_vectors("queue-wait-limit").as_array().unwrap() {
-            let start = epoch();
+            let start = tokio_now();
             if case["contextDone"] == true {
                 let limit = QueueWaitLimit::without_deadline(Duration::MAX);
                 let limit = QueueWaitLimit { request_deadline: Some(start), ..limit };

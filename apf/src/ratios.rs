@@ -52,12 +52,12 @@ struct LevelHistograms {
 }
 
 impl LevelHistograms {
-    fn count(&mut self, level: RatioNumerators, nanos: u64) {
-        self.demand_of_period.count(level.demand.into(), nanos);
-        self.demand.count(level.demand.into(), nanos);
-        self.waiting.count(level.waiting.into(), nanos);
-        self.executing.count(level.executing.into(), nanos);
-        self.seats.count(level.seats_in_use.into(), nanos);
+    fn record_duration(&mut self, level: RatioNumerators, nanos: u64) {
+        self.demand_of_period.record_duration(level.demand.into(), nanos);
+        self.demand.record_duration(level.demand.into(), nanos);
+        self.waiting.record_duration(level.waiting.into(), nanos);
+        self.executing.record_duration(level.executing.into(), nanos);
+        self.seats.record_duration(level.seats_in_use.into(), nanos);
     }
 }
 
@@ -96,11 +96,11 @@ impl LevelRatios {
     /// Flushes the buffered durations and returns the histograms.
     fn flushed_histograms(&mut self, now: Moment) -> &mut LevelHistograms {
         let Self { durations, histograms } = self;
-        durations.flush(now, |level, nanos| histograms.count(level, nanos));
+        durations.flush(now, |level, nanos| histograms.record_duration(level, nanos));
         histograms
     }
 
-    pub(crate) fn set(&mut self, now: Moment, totals: &Totals) {
+    pub(crate) fn record_totals(&mut self, now: Moment, totals: &Totals) {
         let Totals { waiting, executing, seats_in_use, seats_waiting, .. } = *totals;
         let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
         let numerators = RatioNumerators {
@@ -110,7 +110,7 @@ impl LevelRatios {
             demand: small(seats_in_use + seats_waiting),
         };
         let Self { durations, histograms } = self;
-        durations.change(now, numerators, |level, nanos| histograms.count(level, nanos));
+        durations.set_value(now, numerators, |level, nanos| histograms.record_duration(level, nanos));
     }
 
     /// Returns the statistics of seat demand since the last call.
@@ -197,31 +197,31 @@ impl InFlight {
         Self { kinds: [counts(), counts()] }
     }
 
-    fn change(&self, now: Moment, kind: RequestKind, change: impl FnOnce(&mut [u64; 2])) {
-        self.kinds[kind.index()].lock().change(now, change);
+    fn update_counts(&self, now: Moment, kind: RequestKind, change: impl FnOnce(&mut [u64; 2])) {
+        self.kinds[kind.index()].lock().update_counts(now, change);
     }
 
-    pub(crate) fn enter(&self, now: Moment, phase: Phase, kind: RequestKind) {
-        self.change(now, kind, |counts| counts[phase.index()] += 1);
+    pub(crate) fn increment(&self, now: Moment, phase: Phase, kind: RequestKind) {
+        self.update_counts(now, kind, |counts| counts[phase.index()] += 1);
     }
 
-    pub(crate) fn leave(&self, now: Moment, phase: Phase, kind: RequestKind) {
-        self.change(now, kind, |counts| counts[phase.index()] -= 1);
+    pub(crate) fn decrement(&self, now: Moment, phase: Phase, kind: RequestKind) {
+        self.update_counts(now, kind, |counts| counts[phase.index()] -= 1);
     }
 
     /// Counts a request that was enqueued and dispatched at once. It also counts towards the peak
     /// number of waiting requests, because it was briefly in a queue.
-    pub(crate) fn enter_through_queue(&self, now: Moment, kind: RequestKind) {
+    pub(crate) fn record_immediate_dispatch(&self, now: Moment, kind: RequestKind) {
         let mut counts = self.kinds[kind.index()].lock();
         let waiting = Phase::Waiting.index();
         counts.highest[waiting] =
             counts.highest[waiting].max(counts.durations.value()[waiting] + 1);
-        counts.change(now, |counts| counts[Phase::Executing.index()] += 1);
+        counts.update_counts(now, |counts| counts[Phase::Executing.index()] += 1);
     }
 
     /// Moves a request from waiting to executing.
-    pub(crate) fn advance(&self, now: Moment, kind: RequestKind) {
-        self.change(now, kind, |[waiting, executing]| {
+    pub(crate) fn move_to_executing(&self, now: Moment, kind: RequestKind) {
+        self.update_counts(now, kind, |[waiting, executing]| {
             *waiting -= 1;
             *executing += 1;
         });
@@ -262,7 +262,7 @@ impl InFlight {
 }
 
 impl InFlightCounts {
-    fn change(&mut self, now: Moment, change: impl FnOnce(&mut [u64; 2])) {
+    fn update_counts(&mut self, now: Moment, change: impl FnOnce(&mut [u64; 2])) {
         let Self { durations, highest, ratios } = self;
         let before = durations.value();
         let mut counts = before;
@@ -272,20 +272,20 @@ impl InFlightCounts {
                 highest[phase] = highest[phase].max(counts[phase]);
             }
         }
-        durations.change(now, counts, |counts, nanos| count(ratios, counts, nanos));
+        durations.set_value(now, counts, |counts, nanos| record_durations_by_phase(ratios, counts, nanos));
     }
 
     /// Flushes the buffered durations and returns the histograms.
     fn flushed_histograms(&mut self, now: Moment) -> &mut [TimingHistogram; 2] {
         let Self { durations, ratios, .. } = self;
-        durations.flush(now, |counts, nanos| count(ratios, counts, nanos));
+        durations.flush(now, |counts, nanos| record_durations_by_phase(ratios, counts, nanos));
         ratios
     }
 }
 
-fn count(ratios: &mut [TimingHistogram; 2], counts: [u64; 2], nanos: u64) {
+fn record_durations_by_phase(ratios: &mut [TimingHistogram; 2], counts: [u64; 2], nanos: u64) {
     for (ratio, count) in ratios.iter_mut().zip(counts) {
-        ratio.count(count as f64, nanos);
+        ratio.record_duration(count as f64, nanos);
     }
 }
 
@@ -294,17 +294,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_watermark_restarts_from_zero() {
+    fn take_watermark_resets_the_peak_to_zero() {
         let now = Moment::now();
         let in_flight = InFlight::new(now);
         let phase = Phase::Executing;
         let kind = RequestKind::Mutating;
-        in_flight.enter(now, phase, kind);
-        in_flight.enter(now, phase, kind);
-        in_flight.leave(now, phase, kind);
+        in_flight.increment(now, phase, kind);
+        in_flight.increment(now, phase, kind);
+        in_flight.decrement(now, phase, kind);
         assert_eq!(in_flight.take_watermark(phase, kind), 2);
         assert_eq!(in_flight.take_watermark(phase, kind), 0);
-        in_flight.leave(now, phase, kind);
+        in_flight.decrement(now, phase, kind);
         assert_eq!(in_flight.current(phase, kind), 0);
         assert_eq!(in_flight.take_watermark(phase, RequestKind::ReadOnly), 0);
     }

@@ -12,14 +12,14 @@ const DROPS_PER_SECOND: i64 = 3;
 /// periods.
 #[derive(Debug, Clone)]
 pub struct RetryAfter {
-    history: VecDeque<DropsInSecond>,
-    current: DropsInSecond,
+    history: VecDeque<RejectionsInSecond>,
+    current: RejectionsInSecond,
     seconds: i64,
     last_increase: i64,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct DropsInSecond {
+struct RejectionsInSecond {
     at: i64,
     drops: i64,
 }
@@ -27,7 +27,7 @@ struct DropsInSecond {
 impl Default for RetryAfter {
     fn default() -> Self {
         let history = VecDeque::new();
-        let current = DropsInSecond::default();
+        let current = RejectionsInSecond::default();
         Self { history, current, seconds: 1, last_increase: 0 }
     }
 }
@@ -51,11 +51,11 @@ impl RetryAfter {
         while self.history.front().is_some_and(|old| self.current.at - old.at > kept) {
             self.history.pop_front();
         }
-        self.current = DropsInSecond { at: second, drops: 1 };
-        self.adjust(second);
+        self.current = RejectionsInSecond { at: second, drops: 1 };
+        self.update_retry_after(second);
     }
 
-    fn adjust(&mut self, now: i64) {
+    fn update_retry_after(&mut self, now: i64) {
         let window = now - self.seconds..now;
         let in_window = self.history.iter().filter(|second| window.contains(&second.at));
         let drops: i64 = in_window.map(|second| second.drops).sum();
@@ -74,7 +74,7 @@ mod tests {
     use crate::test_support::load_test_vectors;
 
     #[test]
-    fn retry_after_values_are_as_recorded() {
+    fn retry_after_values_match_upstream() {
         for scenario in load_test_vectors("retry-after").as_array().unwrap() {
             let mut retry_after = RetryAfter::default();
             for step in scenario["steps"].as_array().unwrap() {

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn seats_times_durations_are_as_recorded() {
+    fn multiplying_seats_by_a_duration_matches_upstream() {
         for case in load_test_vectors("seat-seconds")["seatsTimesDuration"].as_array().unwrap() {
             let seats = case["seats"].as_f64().unwrap();
             let nanos = case["durationNs"].as_i64().unwrap();
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_per_seat_are_as_recorded() {
+    fn duration_per_seat_matches_upstream() {
         for case in load_test_vectors("seat-seconds")["durationPerSeat"].as_array().unwrap() {
             let per_seat = units(case).duration_per_seat(case["seats"].as_f64().unwrap());
             assert_eq!(
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn formatting_is_as_recorded() {
+    fn formatting_matches_upstream() {
         for case in load_test_vectors("seat-seconds")["strings"].as_array().unwrap() {
             assert_eq!(units(case).to_string(), case["string"].as_str().unwrap());
         }

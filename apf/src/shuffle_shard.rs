@@ -171,7 +171,7 @@ mod tests {
     use super::*;
     use crate::test_support::{Json, load_test_vectors};
 
-    fn size(case: &Json, field: &str) -> i32 {
+    fn i32_field(case: &Json, field: &str) -> i32 {
         i32::try_from(case[field].as_i64().unwrap()).unwrap()
     }
 
@@ -187,10 +187,10 @@ mod tests {
     }
 
     #[test]
-    fn required_bits_and_errors_are_as_recorded() {
+    fn entropy_bits_and_size_errors_match_upstream() {
         for case in load_test_vectors("shuffle-sharding")["entropy"].as_array().unwrap() {
-            let deck_size = size(case, "deckSize");
-            let hand_size = size(case, "handSize");
+            let deck_size = i32_field(case, "deckSize");
+            let hand_size = i32_field(case, "handSize");
             let dealer = Dealer::new(deck_size, hand_size);
             let error = dealer.err().map(|error| error.to_string());
             assert_eq!(error.as_deref(), case["error"].as_str(), "{case}");
@@ -202,15 +202,15 @@ mod tests {
     }
 
     #[test]
-    fn hands_are_as_recorded() {
+    fn selected_queues_match_upstream() {
         for case in load_test_vectors("shuffle-sharding")["hands"].as_array().unwrap() {
-            let dealer = Dealer::new(size(case, "deckSize"), size(case, "handSize")).unwrap();
+            let dealer = Dealer::new(i32_field(case, "deckSize"), i32_field(case, "handSize")).unwrap();
             assert_hand(dealer, hash(case), &case["hand"]);
         }
     }
 
     #[test]
-    fn flow_hashes_and_their_hands_are_as_recorded() {
+    fn flow_hashes_and_selected_queues_match_upstream() {
         for case in load_test_vectors("flow-hash").as_array().unwrap() {
             let schema = case["flowSchema"].as_str().unwrap();
             let hash_of_flow = flow_hash(schema, case["distinguisher"].as_str().unwrap());

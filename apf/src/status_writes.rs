@@ -69,7 +69,7 @@ impl StatusWriteLimiter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::epoch;
+    use crate::test_support::tokio_now;
 
     fn update(name: &str) -> ConditionUpdate {
         ConditionUpdate {
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_status_is_written_at_most_six_times_a_minute() {
-        let start = epoch();
+        let start = tokio_now();
         let mut limiter = StatusWriteLimiter::default();
         for second in 0..6 {
             let now = start + Duration::from_secs(second);

@@ -38,7 +38,7 @@ impl TimingHistogram {
     }
 
     /// Records that the numerator held this value for `nanos` nanoseconds.
-    pub(crate) fn count(&mut self, numerator: f64, nanos: u64) {
+    pub(crate) fn record_duration(&mut self, numerator: f64, nanos: u64) {
         if numerator != self.numerator {
             self.numerator = numerator;
             self.update_ratio_and_bucket();
@@ -83,10 +83,10 @@ mod tests {
     #[test]
     fn each_ratio_is_weighted_by_how_long_it_was_held() {
         let mut histogram = TimingHistogram::new(&[0.0, 0.5, 1.0]);
-        histogram.count(0.0, 10);
+        histogram.record_duration(0.0, 10);
         histogram.set_denominator(4.0);
-        histogram.count(2.0, 20);
-        histogram.count(8.0, 5);
+        histogram.record_duration(2.0, 20);
+        histogram.record_duration(8.0, 5);
         let snapshot = histogram.snapshot();
         assert_eq!(snapshot.buckets, [(0.0, 10), (0.5, 30), (1.0, 30)]);
         assert_eq!((snapshot.count, snapshot.sum), (35, 20.0));

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn interested_watches_are_counted_as_recorded() {
+    fn the_number_of_watches_to_notify_matches_upstream() {
         for scenario in load_test_vectors("watch-tracker").as_array().unwrap() {
             let tracker = Arc::new(WatchTracker::default());
             let mut registrations = Vec::new();

@@ -294,14 +294,14 @@ mod tests {
     }
 
     #[test]
-    fn length_errors_name_the_unit() {
+    fn length_errors_say_bytes_or_characters() {
         let long = "a".repeat(254);
         assert_eq!(dns_subdomain(&long, Unit::Characters), ["must be no more than 253 characters"]);
         assert_eq!(dns_subdomain(&long, Unit::Bytes), ["must be no more than 253 bytes"]);
     }
 
     #[test]
-    fn a_label_with_dots_has_its_own_message() {
+    fn a_dns_label_with_dots_gets_a_specific_error() {
         assert_eq!(dns_label("a.b", Unit::Bytes), ["must not contain dots"]);
     }
 

@@ -90,7 +90,7 @@ impl Classifier {
                 let noted = IndexedRule {
                     schema: position,
                     number,
-                    of_resources: constant_resource_match(rule),
+                    of_resources: precompute_resource_match(rule),
                     is_too_large_to_index: is_too_large_to_index(rule),
                 };
                 for subject in &rule.subjects {
@@ -168,7 +168,7 @@ impl Classifier {
 
 /// Returns `Some(true)` if the rule matches every resource request, `Some(false)` if it has no
 /// resource rules, and `None` if the result depends on the request.
-fn constant_resource_match(rule: &PolicyRulesWithSubjects) -> Option<bool> {
+fn precompute_resource_match(rule: &PolicyRulesWithSubjects) -> Option<bool> {
     let matches_all = rule.resource_rules.iter().any(|rule| {
         let lists = [&rule.verbs, &rule.api_groups, &rule.resources, &rule.namespaces];
         rule.cluster_scope && lists.into_iter().all(|list| is_all(list))
@@ -266,7 +266,7 @@ mod tests {
         prop_oneof![1 => Just(vec!["*"]), 6 => prop::sample::subsequence(values, 0..3)]
     }
 
-    fn rule_for_all_users() -> impl Strategy<Value = Arc<FlowSchema>> {
+    fn arbitrary_schema_for_all_users() -> impl Strategy<Value = Arc<FlowSchema>> {
         let lists = (
             wildcard_or_subset_of(&["get", "list", "create"]),
             wildcard_or_subset_of(&["", "apps", "batch"]),
@@ -297,7 +297,7 @@ mod tests {
     proptest! {
         #[test]
         fn the_target_index_agrees_with_a_linear_scan(
-            schemas in prop::collection::vec(rule_for_all_users(), 0..40),
+            schemas in prop::collection::vec(arbitrary_schema_for_all_users(), 0..40),
             verb in prop::sample::select(&["get", "list"][..]),
             subresource in prop::sample::select(&["", "status"][..]),
             namespace in prop::sample::select(&["", "a", "z"][..]),
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_match_holds_for_all_resource_requests_unless_an_earlier_rule_matches_only_some() {
+    fn a_match_is_cacheable_unless_an_earlier_rule_depends_on_the_verb() {
         let all = schema_for_user("a", "any");
         let only_paths = schema(&[(vec![(0, 0)], true)]);
         let mut only_lists = FlowSchema::clone(&all);

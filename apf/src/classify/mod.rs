@@ -218,7 +218,7 @@ mod tests {
     use crate::test_support::{RequestInfo, load_test_vectors, strings};
 
     #[test]
-    fn subjects_match_as_recorded() {
+    fn subject_matching_agrees_with_upstream() {
         for case in load_test_vectors("classification")["subject"].as_array().unwrap() {
             let subject: Subject = serde_json::from_value(case["subject"].clone()).unwrap();
             let user = case["user"].as_str().unwrap();
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn resource_rules_match_as_recorded() {
+    fn resource_rule_matching_agrees_with_upstream() {
         for case in load_test_vectors("classification")["resourceRule"].as_array().unwrap() {
             let rule: ResourcePolicyRule = serde_json::from_value(case["rule"].clone()).unwrap();
             let method = case["method"].as_str().unwrap();
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_match_paths_as_recorded() {
+    fn non_resource_url_matching_agrees_with_upstream() {
         for case in load_test_vectors("classification")["nonResourceURL"].as_array().unwrap() {
             let pattern = case["rule"].as_str().unwrap();
             let path = case["path"].as_str().unwrap();

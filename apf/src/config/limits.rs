@@ -67,7 +67,7 @@ mod tests {
     use crate::test_support::load_test_vectors;
 
     #[test]
-    fn max_seats_are_as_recorded() {
+    fn max_seats_per_request_match_upstream() {
         for case in load_test_vectors("limits")["maxSeats"].as_array().unwrap() {
             let hand_size = u32::try_from(case["handSize"].as_u64().unwrap()).unwrap();
             let seats = max_seats(case["nominalCL"].as_u64().unwrap(), hand_size);

@@ -90,7 +90,7 @@ pub fn digest(
     previous: &BTreeMap<String, LevelInUse>,
     is_idle: impl FnMut(&str) -> bool,
 ) -> Digested {
-    let levels = usable_levels(levels);
+    let levels = parse_valid_levels(levels);
     let condition_updates = condition_updates(&flow_schemas, &levels);
     Digested { condition_updates, ..activate(flow_schemas, levels, previous, is_idle) }
 }
@@ -112,7 +112,7 @@ pub(crate) fn activate(
     digested
 }
 
-pub(crate) fn usable_levels(
+pub(crate) fn parse_valid_levels(
     objects: Vec<Arc<PriorityLevelConfiguration>>,
 ) -> BTreeMap<String, LevelInUse> {
     let mut levels = BTreeMap::new();
@@ -135,8 +135,8 @@ impl Digested {
     /// draining are not in `self.levels` yet, so FlowSchemas that refer to them are left out.
     fn activate_flow_schemas(&mut self, flow_schemas: Vec<Arc<FlowSchema>>) {
         self.flow_schemas = flow_schemas;
-        self.flow_schemas.retain(|schema| has_level(schema, &self.levels));
-        self.flow_schemas.sort_by(|a, b| matching_order(a).cmp(&matching_order(b)));
+        self.flow_schemas.retain(|schema| priority_level_exists(schema, &self.levels));
+        self.flow_schemas.sort_by(|a, b| precedence_sort_key(a).cmp(&precedence_sort_key(b)));
         let has = |name| self.flow_schemas.iter().any(|schema| schema.metadata.name == name);
         let has_exempt = has(EXEMPT);
         let has_catch_all = has(CATCH_ALL);
@@ -168,11 +168,11 @@ impl Digested {
     }
 }
 
-fn matching_order(schema: &FlowSchema) -> (i32, &str) {
+fn precedence_sort_key(schema: &FlowSchema) -> (i32, &str) {
     (schema.spec.matching_precedence, &schema.metadata.name)
 }
 
-fn has_level(schema: &FlowSchema, levels: &BTreeMap<String, LevelInUse>) -> bool {
+fn priority_level_exists(schema: &FlowSchema, levels: &BTreeMap<String, LevelInUse>) -> bool {
     levels.contains_key(&schema.spec.priority_level_configuration.name)
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn condition_updates(
 ) -> Vec<ConditionUpdate> {
     schemas
         .iter()
-        .filter_map(|schema| condition_update(schema, has_level(schema, levels)))
+        .filter_map(|schema| condition_update(schema, priority_level_exists(schema, levels)))
         .collect()
 }
 

@@ -66,7 +66,7 @@ fn active_configurations_match_kube_apiserver() {
 }
 
 #[test]
-fn a_deleted_level_quiesces_if_busy_and_is_removed_if_idle() {
+fn a_deleted_level_is_kept_while_busy_and_removed_when_idle() {
     let before =
         digest(vec![], vec![queue_level("busy"), queue_level("idle")], &BTreeMap::new(), |_| false);
     let after = digest(vec![], vec![], &before.levels, |name| name == "idle");

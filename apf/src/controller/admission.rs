@@ -9,7 +9,7 @@ use super::{Classification, FlowController, Precedent};
 use crate::classify::Route;
 use crate::digest::{RequestDigest, RequestKind};
 use crate::estimate::{Estimator, WorkEstimate};
-use crate::gate::{EntryOutcome, LevelRetired, RequestAttributes, RequestDetails, Seats};
+use crate::gate::{SubmitOutcome, LevelRetired, RequestAttributes, RequestDetails, Seats};
 use crate::moment::Moment;
 use crate::observe::ExecutionType;
 use crate::queue_wait_limit::QueueWaitLimit;
@@ -65,7 +65,7 @@ pub struct Rejected {
 struct SubmittedRequest {
     classification: Classification,
     work: WorkEstimate,
-    entered: EntryOutcome,
+    entered: SubmitOutcome,
 }
 
 impl FlowController {
@@ -77,12 +77,12 @@ impl FlowController {
     /// [`Rejected`] if the queue is full, the wait times out, or a level without queues is full.
     pub async fn admit(&self, request: &Request<'_>) -> Result<Admitted, Rejected> {
         let arrived = Moment::from(request.arrived);
-        let SubmittedRequest { classification, work, entered } = self.enter(arrived, request);
+        let SubmittedRequest { classification, work, entered } = self.classify_and_submit(arrived, request);
         let (reason, retry_after_seconds) = match entered {
-            EntryOutcome::Executing(seats) => {
+            SubmitOutcome::Executing(seats) => {
                 return Ok(Admitted { classification, work, waited: Duration::ZERO, seats });
             }
-            EntryOutcome::Waiting(ticket) => {
+            SubmitOutcome::Waiting(ticket) => {
                 match ticket.wait(request.wait_limit.deadline(request.arrived)).await {
                     Ok(seats) => {
                         let waited = Moment::now().since(arrived);
@@ -91,7 +91,7 @@ impl FlowController {
                     Err(seconds) => (RejectReason::TimeOut, seconds),
                 }
             }
-            EntryOutcome::Rejected(reason, seconds) => (reason, seconds),
+            SubmitOutcome::Rejected(reason, seconds) => (reason, seconds),
         };
         let waited = Moment::now().since(arrived);
         Err(Rejected { classification, work, waited, reason, retry_after_seconds })
@@ -99,11 +99,11 @@ impl FlowController {
 
     /// Classifies a request and submits it to its priority level. If a configuration change has
     /// just removed that level, the request is classified again.
-    fn enter(&self, now: Moment, request: &Request<'_>) -> SubmittedRequest {
+    fn classify_and_submit(&self, now: Moment, request: &Request<'_>) -> SubmittedRequest {
         loop {
             let in_use = self.in_use.load();
             if let Some((schema, classified)) = in_use.classify(&request.digest, request.precedent)
-                && let Ok(submitted) = self.enter_level(now, schema, classified, request)
+                && let Ok(submitted) = self.submit_to_level(now, schema, classified, request)
             {
                 return submitted;
             }
@@ -115,7 +115,7 @@ impl FlowController {
     }
 
     /// Estimates the request's work and submits the request to its priority level.
-    fn enter_level(
+    fn submit_to_level(
         &self,
         now: Moment,
         schema: &ActiveSchema,
@@ -132,7 +132,7 @@ impl FlowController {
             execution: ExecutionType::of_verb(verb),
             details: Arc::clone(&request.details),
         };
-        let entered = schema.gate.enter(now, attributes, flow_hash, work)?;
+        let entered = schema.gate.submit(now, attributes, flow_hash, work)?;
         Ok(SubmittedRequest { classification, work, entered })
     }
 

@@ -175,7 +175,7 @@ impl FlowController {
     /// the metrics observer. Call this before the metrics are scraped.
     pub fn tell_progress(&self) {
         for (_, gate) in self.gates() {
-            gate.tell_progress();
+            gate.report_virtual_time_metrics();
         }
     }
 

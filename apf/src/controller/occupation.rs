@@ -8,7 +8,7 @@ use crate::classify::DistinguisherMethod;
 use crate::digest::RequestKind;
 use crate::estimate::WorkEstimate;
 use crate::gate::{
-    EntryOutcome, NameAndUid, RequestAttributes, RequestDetails, SchemaAndLevel, Seats,
+    SubmitOutcome, NameAndUid, RequestAttributes, RequestDetails, SchemaAndLevel, Seats,
 };
 use crate::moment::Moment;
 use crate::observe::ExecutionType;
@@ -67,13 +67,13 @@ impl FlowController {
         let initial_seats = u64::from(self.options.server_concurrency_limit).max(1);
         let work =
             WorkEstimate { initial_seats, final_seats: 0, additional_latency: Duration::ZERO };
-        match gate.enter(Moment::now(), attributes, 0, work).map_err(|_| NotOccupied::Missing)? {
-            EntryOutcome::Executing(seats) => Ok(seats),
-            EntryOutcome::Waiting(ticket) => ticket
+        match gate.submit(Moment::now(), attributes, 0, work).map_err(|_| NotOccupied::Missing)? {
+            SubmitOutcome::Executing(seats) => Ok(seats),
+            SubmitOutcome::Waiting(ticket) => ticket
                 .wait(tokio::time::Instant::now().into_std() + MAX_QUEUE_WAIT)
                 .await
                 .map_err(|_| NotOccupied::Busy),
-            EntryOutcome::Rejected(..) => Err(NotOccupied::Busy),
+            SubmitOutcome::Rejected(..) => Err(NotOccupied::Busy),
         }
     }
 }

@@ -40,7 +40,7 @@ impl FlowController {
         flow_schemas: Vec<Arc<FlowSchema>>,
         priority_levels: Vec<Arc<PriorityLevelConfiguration>>,
     ) -> Vec<ConditionUpdate> {
-        let usable = config::usable_levels(priority_levels);
+        let usable = config::parse_valid_levels(priority_levels);
         let updates = config::condition_updates(&flow_schemas, &usable);
         self.activate(flow_schemas, usable);
         updates
@@ -61,7 +61,7 @@ impl FlowController {
             ratios
                 .entry(name)
                 .or_insert(state.gate.ratios())
-                .set(Moment::now(), &Totals::default());
+                .record_totals(Moment::now(), &Totals::default());
         }
         *in_use = digested.levels;
         self.configure_levels(&mut levels);

@@ -33,7 +33,7 @@ pub(super) struct ActiveLevel {
 }
 
 impl ActiveLevel {
-    fn with_schema(&self, object: &FlowSchema) -> ActiveSchema {
+    fn build_active_schema(&self, object: &FlowSchema) -> ActiveSchema {
         let schema = NameAndUid::new(&object.metadata.name, &object.metadata.uid);
         let flow = Arc::new(SchemaAndLevel::new(
             schema,
@@ -110,7 +110,7 @@ impl ActiveConfig {
         schema.get().or_else(|| {
             let object = self.router.schemas().get(position)?;
             let level = self.levels.get(&object.spec.priority_level_configuration.name)?;
-            Some(schema.get_or_init(|| level.with_schema(object)))
+            Some(schema.get_or_init(|| level.build_active_schema(object)))
         })
     }
 }

@@ -35,7 +35,7 @@ fn poll_once<F: Future>(future: std::pin::Pin<&mut F>) -> bool {
 }
 
 #[test]
-fn requests_are_classified_as_recorded() {
+fn request_classification_matches_upstream() {
     let controller = controller_with_bootstrap_objects(Options::default());
     let recorded = load_test_vectors("classification");
     for case in recorded["defaultConfig"].as_array().unwrap() {
@@ -112,7 +112,7 @@ fn a_configuration_change_invalidates_cached_classifications() {
 }
 
 #[test]
-fn there_are_two_levels_before_anything_is_stored() {
+fn a_new_controller_has_only_the_two_mandatory_levels() {
     let controller = FlowController::new(Options::default(), &SystemClock);
     let limits = controller.limits();
     assert_eq!(limits.keys().collect::<Vec<_>>(), ["catch-all", "exempt"]);
@@ -128,7 +128,7 @@ fn there_are_two_levels_before_anything_is_stored() {
 }
 
 #[test]
-fn limits_of_the_default_levels_are_those_of_kube_apiserver() {
+fn default_level_limits_match_kube_apiserver() {
     let limits = controller_with_bootstrap_objects(Options::default()).limits();
     let current = |name: &str| limits[name].current;
     let levels = ["exempt", "node-high", "system", "leader-election", "workload-high"];
@@ -162,7 +162,7 @@ async fn levels_borrow_according_to_demand() {
     harness.controller.adjust();
     let after = harness.controller.limits()["busy"].current;
     assert!(after > before, "{after} after {before}");
-    assert_eq!(harness.observer.number("executing_seats").unsigned_abs(), after);
+    assert_eq!(harness.observer.metric_value("executing_seats").unsigned_abs(), after);
     drop((admissions, admitted));
     harness.assert_no_leaks();
 }
@@ -312,7 +312,7 @@ async fn exempt_and_rejected_requests_emit_metric_events_in_upstream_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_light_flow_beside_a_heavy_one_waits_about_one_service_time() {
+async fn a_heavy_flow_delays_a_light_flow_by_only_about_one_request() {
     const SERVICE: Duration = Duration::from_millis(100);
     let harness = Arc::new(ControllerHarness::new(8));
     let schemas = vec![schema_for_user("elephant", "shared"), schema_for_user("mouse", "shared")];
@@ -347,7 +347,7 @@ async fn a_light_flow_beside_a_heavy_one_waits_about_one_service_time() {
 
 /// Admits requests on several threads while the configuration keeps changing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn live_edits_lose_no_request() {
+async fn no_request_is_lost_during_configuration_changes() {
     const USERS: [&str; 3] = ["a", "b", "c"];
     let harness = Arc::new(ControllerHarness::new(8));
     let editor = tokio::spawn({
@@ -390,12 +390,12 @@ async fn live_edits_lose_no_request() {
     editor.await.unwrap();
     harness.assert_no_leaks();
     let observer = &harness.observer;
-    assert_eq!(observer.number("dispatched"), served);
-    assert_eq!(observer.number("dispatched") + observer.number("rejected"), 64 * 200);
+    assert_eq!(observer.metric_value("dispatched"), served);
+    assert_eq!(observer.metric_value("dispatched") + observer.metric_value("rejected"), 64 * 200);
 }
 
 #[tokio::test(start_paused = true)]
-async fn utilization_is_relative_to_the_seats_and_to_the_room_in_the_queues() {
+async fn utilization_is_relative_to_the_seat_limit_and_queue_capacity() {
     // `two` and `catch-all` have equal shares, so each gets 2 seats. Only `two` has queues.
     let harness = ControllerHarness::new(4);
     let input = TestRequest::by("a");

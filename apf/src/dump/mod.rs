@@ -74,7 +74,7 @@ impl FlowController {
     pub fn dump_priority_levels(&self) -> String {
         let mut rows = vec![row(&LEVEL_COLUMNS)];
         for (name, gate) in self.gates() {
-            let view = gate.view();
+            let view = gate.debug_state();
             let totals = &view.snapshot.totals;
             rows.push(vec![
                 name,
@@ -99,7 +99,7 @@ impl FlowController {
     pub fn dump_queues(&self) -> String {
         let mut rows = vec![row(&QUEUE_COLUMNS)];
         for (name, gate) in self.gates() {
-            for (index, queue) in gate.view().snapshot.queues.iter().enumerate() {
+            for (index, queue) in gate.debug_state().snapshot.queues.iter().enumerate() {
                 rows.push(vec![
                     name.clone(),
                     index.to_string(),

@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_is_not_aligned_with_the_header_may_have_commas_in_its_distinguisher() {
+    fn an_unpadded_row_with_commas_in_the_distinguisher_is_parsed() {
         let cells = ["low", "all", "3", "0", "CN=a, O=b", NO_TIME, "1", "4", "5ms", NO_TIME];
         let dump = [REQUEST_COLUMNS.join(", "), cells.join(", ")].join("\n");
         let read = RequestRow::read(&dump).unwrap();

@@ -4,7 +4,7 @@ use super::*;
 use crate::test_support::{load_test_vectors, strings};
 
 #[test]
-fn rows_are_laid_out_as_recorded() {
+fn table_layout_matches_upstream() {
     for case in load_test_vectors("debug-dumps")["endpoints"].as_array().unwrap() {
         let rows: Vec<_> = case["rows"].as_array().unwrap().iter().map(strings).collect();
         assert_eq!(render(&rows), case["text"].as_str().unwrap(), "{}", case["path"]);
@@ -12,7 +12,7 @@ fn rows_are_laid_out_as_recorded() {
 }
 
 #[test]
-fn columns_are_named_as_recorded() {
+fn column_names_match_upstream() {
     for case in load_test_vectors("debug-dumps")["endpoints"].as_array().unwrap() {
         let path = case["path"].as_str().unwrap();
         let mut expected = match path {

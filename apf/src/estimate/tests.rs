@@ -59,7 +59,7 @@ impl RecordedCase<'_> {
 }
 
 #[test]
-fn work_is_estimated_as_recorded() {
+fn work_estimates_match_upstream() {
     for case in load_test_vectors("work-estimator").as_array().unwrap() {
         let recorded = RecordedCase(case);
         let work = recorded.estimate();

@@ -37,7 +37,7 @@ pub use self::flow::{RequestDescription, RequestDetails};
 pub use self::guards::Seats;
 pub(crate) use self::guards::{QueueTicket, RequestHandle};
 
-/// The thread-safe wrapper of one priority level. A request calls [`enter`](Self::enter) to get
+/// The thread-safe wrapper of one priority level. A request calls [`submit`](Self::submit) to get
 /// seats or a place in a queue, and gives them up by dropping the returned guard.
 #[repr(C)] // Keeps the lock near the `Arc`'s refcount for cache locality: requests write both.
 pub(crate) struct LevelGate {
@@ -82,7 +82,7 @@ struct TrackedRequest {
 }
 
 /// The result of submitting a request to a priority level.
-pub(crate) enum EntryOutcome {
+pub(crate) enum SubmitOutcome {
     Executing(Seats),
     Waiting(QueueTicket),
     /// Rejected, with the `Retry-After` in seconds.
@@ -111,13 +111,13 @@ impl LevelGate {
 
     /// Dispatches, queues or rejects a request. `hash` is the hash of the request's flow, which
     /// determines the queues that it may join.
-    pub(crate) fn enter(
+    pub(crate) fn submit(
         self: &Arc<Self>,
         now: Moment,
         attributes: RequestAttributes,
         hash: u64,
         work: WorkEstimate,
-    ) -> Result<EntryOutcome, LevelRetired> {
+    ) -> Result<SubmitOutcome, LevelRetired> {
         let mut state = self.state.lock();
         if state.stage == RemovalStage::Retired {
             return Err(LevelRetired);
@@ -127,14 +127,14 @@ impl LevelGate {
         let effects = &mut Effects::new();
         let entered = match level.arrive(now, Arrival { work, hash, data }, effects) {
             Arrived::Executing(id) => {
-                EntryOutcome::Executing(Seats::new(RequestHandle { gate: Arc::clone(self), id }))
+                SubmitOutcome::Executing(Seats::new(RequestHandle { gate: Arc::clone(self), id }))
             }
             Arrived::Queued(id) => {
                 let (sender, receiver) = oneshot::channel();
                 if let Some(request) = level.data_mut(id) {
                     request.dispatched = Some(sender);
                 }
-                EntryOutcome::Waiting(QueueTicket::new(
+                SubmitOutcome::Waiting(QueueTicket::new(
                     RequestHandle { gate: Arc::clone(self), id },
                     receiver,
                 ))
@@ -143,7 +143,7 @@ impl LevelGate {
                 let observer = request.attributes.flow.observer();
                 observer.rejected(reason);
                 observer.waited(std::time::Duration::ZERO, false);
-                EntryOutcome::Rejected(reason, level.note_rejection(now))
+                SubmitOutcome::Rejected(reason, level.note_rejection(now))
             }
         };
         self.report_and_unlock(state, now, effects);
@@ -168,7 +168,7 @@ impl LevelGate {
             observer.dequeued(seats);
             // kube-apiserver labels this wait `execute="true"` although the request never executes.
             observer.waited(now.since(request.arrived), true);
-            self.listeners.in_flight.leave(now, Phase::Waiting, request.attributes.kind);
+            self.listeners.in_flight.decrement(now, Phase::Waiting, request.attributes.kind);
         }
         let retry_after_seconds = cancelled.map(|_| level.note_rejection(now));
         self.report_and_unlock(state, now, effects);
@@ -180,10 +180,10 @@ impl LevelGate {
         let mut state = self.state.lock();
         let level = &mut state.level;
         let effects = &mut Effects::new();
-        if let Some((request, started)) = level.queue_set.executing(id) {
+        if let Some((request, started)) = level.queue_set.executing_request(id) {
             let RequestAttributes { flow, kind, execution, .. } = &request.attributes;
             flow.observer().executed(*execution, now.since(started));
-            self.listeners.in_flight.leave(now, Phase::Executing, *kind);
+            self.listeners.in_flight.decrement(now, Phase::Executing, *kind);
         }
         let finished = level.finish(now, id, effects);
         self.report_and_unlock(state, now, effects);
@@ -261,7 +261,7 @@ impl LevelGate {
                 observer.queued(queue_length);
                 if waits {
                     observer.enqueued(seats);
-                    self.listeners.in_flight.enter(now, Phase::Waiting, request.attributes.kind);
+                    self.listeners.in_flight.increment(now, Phase::Waiting, request.attributes.kind);
                 }
             }
             Effect::Dispatched { id, seats_waited_for, seats } => {
@@ -299,14 +299,14 @@ impl LevelGate {
             // The request has waited, and now moves from the waiting to the executing phase.
             (Some(queued_seats), Some(sender)) => {
                 observer.dequeued(queued_seats);
-                in_flight.advance(now, kind);
+                in_flight.move_to_executing(now, kind);
                 // Sending fails if the task was cancelled. That is fine, because dropping its
                 // `QueueTicket` frees the seats.
                 let _gone = sender.send(());
             }
             // The request was enqueued and dispatched in the same call, so it never waited.
-            (Some(_), None) => in_flight.enter_through_queue(now, kind),
-            (None, _) => in_flight.enter(now, Phase::Executing, kind),
+            (Some(_), None) => in_flight.record_immediate_dispatch(now, kind),
+            (None, _) => in_flight.increment(now, Phase::Executing, kind),
         }
         if !exempt {
             observer.waited(now.since(request.arrived), true);
@@ -351,19 +351,19 @@ impl LevelGate {
         let idle = state.level.queue_set.is_idle();
         if idle {
             state.stage = RemovalStage::Retired;
-            self.report_virtual_times(&state);
+            self.report_virtual_time_metrics_locked(&state);
         }
         idle
     }
 
     /// Reports the level's current virtual time, and the virtual times of its last dispatch, to the
     /// metrics observer.
-    pub(crate) fn tell_progress(&self) {
-        self.report_virtual_times(&self.state.lock());
+    pub(crate) fn report_virtual_time_metrics(&self) {
+        self.report_virtual_time_metrics_locked(&self.state.lock());
     }
 
-    /// Like [`Self::tell_progress`], for a caller that already holds the lock.
-    fn report_virtual_times(&self, state: &GateState) {
+    /// Like [`Self::report_virtual_time_metrics`], for a caller that already holds the lock.
+    fn report_virtual_time_metrics_locked(&self, state: &GateState) {
         self.listeners.observer.progressed(state.level.queue_set.progress());
         if let Some(order) = state.level.queue_set.order() {
             self.listeners.observer.ordered(order);
@@ -376,9 +376,9 @@ impl LevelGate {
     }
 
     /// The state of the level and its queues, for dumps.
-    pub(crate) fn view(&self) -> GateView {
+    pub(crate) fn debug_state(&self) -> LevelDebugState {
         let state = self.state.lock();
-        GateView {
+        LevelDebugState {
             snapshot: state.level.queue_set.snapshot(),
             idle: state.level.queue_set.is_idle(),
             quiescing: state.stage == RemovalStage::Quiescing,
@@ -402,7 +402,7 @@ impl LevelGate {
     }
 }
 
-pub(crate) struct GateView {
+pub(crate) struct LevelDebugState {
     pub(crate) snapshot: Snapshot,
     pub(crate) idle: bool,
     pub(crate) quiescing: bool,

@@ -155,7 +155,7 @@ async fn a_watch_releases_its_seats_early_and_only_once() {
     watch.seats.release();
     let other = harness.admit(&TestRequest::by("a")).await.unwrap();
     drop(watch);
-    assert_eq!(harness.observer.number("executing_seats"), 1);
+    assert_eq!(harness.observer.metric_value("executing_seats"), 1);
     drop(other);
     harness.assert_no_leaks();
 }
@@ -170,8 +170,8 @@ async fn a_finished_write_keeps_its_seats_while_watches_are_notified() {
     let admitted = harness.admit(&input).await.unwrap();
     assert_eq!((admitted.work.final_seats, admitted.work.max_seats()), (1, 1));
     drop(admitted);
-    assert_eq!(harness.observer.number("executing_requests"), 0);
-    assert_eq!(harness.observer.number("executing_seats"), 1);
+    assert_eq!(harness.observer.metric_value("executing_requests"), 0);
+    assert_eq!(harness.observer.metric_value("executing_seats"), 1);
     let waiting = harness.admit(&input).await.unwrap();
     assert!(waiting.waited >= Duration::from_millis(5), "{:?}", waiting.waited);
     drop(waiting);

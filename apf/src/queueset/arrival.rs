@@ -47,14 +47,14 @@ impl<T> QueueSet<T> {
                 if self.can_dispatch_immediately(&arrival.work) {
                     Arrived::Executing(self.dispatch_without_waiting(now, arrival, index, effects))
                 } else {
-                    self.arrive_at_queue(now, arrival, index, queue_length_limit, effects)
+                    self.enqueue_or_reject(now, arrival, index, queue_length_limit, effects)
                 }
             }
-            Intake::Exempt | Intake::Reject => self.arrive_without_queue(now, arrival, effects),
+            Intake::Exempt | Intake::Reject => self.dispatch_or_reject(now, arrival, effects),
         }
     }
 
-    fn arrive_without_queue(
+    fn dispatch_or_reject(
         &mut self,
         now: Moment,
         arrival: Arrival<T>,
@@ -79,7 +79,7 @@ impl<T> QueueSet<T> {
         self.totals.waiting == 0 && seats <= self.configuration.concurrency_limit
     }
 
-    /// The fast path of [`Self::arrive_at_queue`] for the common case that the request need not
+    /// The fast path of [`Self::enqueue_or_reject`] for the common case that the request need not
     /// wait. The resulting state is the same.
     fn dispatch_without_waiting(
         &mut self,
@@ -99,7 +99,7 @@ impl<T> QueueSet<T> {
             queue.next_dispatch = chosen;
             let starts = Bounds::extend_to_include(None, chosen);
             let discounted_starts = Bounds::extend_to_include(None, queue.discounted_start());
-            queue.start(seats, total_work);
+            queue.record_dispatch(seats, total_work);
             DispatchOrder { progress, chosen, starts, discounted_starts }
         });
         self.robin_index = index.cast_signed();
@@ -109,7 +109,7 @@ impl<T> QueueSet<T> {
         id
     }
 
-    fn arrive_at_queue(
+    fn enqueue_or_reject(
         &mut self,
         now: Moment,
         arrival: Arrival<T>,
@@ -202,7 +202,7 @@ impl<T> QueueSet<T> {
             return None;
         }
         let request = self.requests.remove(id)?;
-        if let Some(index) = request.queue() {
+        if let Some(index) = request.queue_index() {
             self.change_queue(index, |queue| {
                 queue.waiting.retain(|other| *other != id);
                 queue.sums.subtract(&request.work, request.total_work);
@@ -251,7 +251,7 @@ mod tests {
                 short.arrive(now, arrival(), &mut fast_effects);
                 long.sync_virtual_time(now, &mut slow_effects);
                 let index = long.choose_queue(dealer, hash);
-                long.arrive_at_queue(now, arrival(), index, 2, &mut slow_effects);
+                long.enqueue_or_reject(now, arrival(), index, 2, &mut slow_effects);
                 prop_assert_eq!(format!("{short:?}"), format!("{long:?}"));
                 prop_assert_eq!(&fast_effects, &std::mem::take(&mut slow_effects));
                 executing.extend(fast_effects.drain(..).filter_map(|effect| match effect {

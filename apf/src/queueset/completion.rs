@@ -34,7 +34,7 @@ impl<T> QueueSet<T> {
         };
         request.phase = RequestPhase::Lingering;
         let work = request.work;
-        let queue = request.queue();
+        let queue = request.queue_index();
         self.totals.executing -= 1;
         if let Some(index) = queue {
             let early = nanos(ESTIMATED_SERVICE_DURATION) as f64 - now.nanos_since(started) as f64;
@@ -73,19 +73,19 @@ impl<T> QueueSet<T> {
         let Some(request) = self.requests.remove(id) else { return };
         let seats = request.work.max_seats();
         self.totals.seats_in_use -= seats;
-        if let Some(index) = request.queue() {
+        if let Some(index) = request.queue_index() {
             let active = self.change_queue(index, |queue| {
                 queue.seats_in_use -= seats;
                 queue.is_active()
             });
-            if active == Some(false) && self.queues.len() > self.desired_queues() {
+            if active == Some(false) && self.queues.len() > self.configured_queue_count() {
                 self.remove_queue(index);
             }
         }
         effects.push(Effect::SeatsFreed { data: request.data, seats });
     }
 
-    pub(super) fn desired_queues(&self) -> usize {
+    pub(super) fn configured_queue_count(&self) -> usize {
         match self.configuration.intake {
             Intake::Exempt | Intake::Reject => 0,
             Intake::Queue { dealer, .. } => dealer.deck_size() as usize,

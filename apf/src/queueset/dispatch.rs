@@ -34,7 +34,7 @@ impl<T> QueueSet<T> {
         }
         self.order = Some(order);
         self.robin_index = choice.index.cast_signed();
-        self.start(now, &choice, effects);
+        self.start_executing(now, &choice, effects);
         self.clamp_virtual_start_time(choice.index);
         true
     }
@@ -69,7 +69,7 @@ impl<T> QueueSet<T> {
         Some((best, order))
     }
 
-    fn start(&mut self, now: Moment, choice: &DispatchChoice, effects: &mut Effects<T>) {
+    fn start_executing(&mut self, now: Moment, choice: &DispatchChoice, effects: &mut Effects<T>) {
         let limit = self.configuration.concurrency_limit;
         let Some(request) = self.requests.get_mut(choice.id) else { return };
         let estimated = request.work;
@@ -86,7 +86,7 @@ impl<T> QueueSet<T> {
         self.change_queue(choice.index, |queue| {
             queue.waiting.pop_front();
             queue.sums.subtract(&estimated, total_work);
-            queue.start(seats, total_work);
+            queue.record_dispatch(seats, total_work);
         });
         self.totals.waiting -= 1;
         self.totals.seats_waiting -= estimated.max_seats();

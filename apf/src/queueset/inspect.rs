@@ -85,7 +85,7 @@ impl<T> QueueSet<T> {
         let mut views = Vec::new();
         let mut executing: Vec<&RequestEntry<T>> = self.requests.iter().collect();
         executing.retain(|request| matches!(request.phase, RequestPhase::Executing { .. }));
-        executing.sort_by_key(|request| request.queue().unwrap_or(usize::MAX));
+        executing.sort_by_key(|request| request.queue_index().unwrap_or(usize::MAX));
         let mut executing = executing.into_iter().peekable();
         for (index, queue) in self.queues.iter().enumerate() {
             let waiting = queue.waiting.iter().filter_map(|id| self.requests.get(*id));
@@ -106,7 +106,7 @@ impl<T> QueueSet<T> {
 impl<T> RequestEntry<T> {
     fn view(&self, position: Option<usize>) -> RequestView<'_, T> {
         RequestView {
-            queue: self.queue(),
+            queue: self.queue_index(),
             position,
             arrived: self.arrived,
             started: match self.phase {

@@ -188,7 +188,7 @@ impl<T> QueueSet<T> {
     }
 
     /// The caller's data and the dispatch time of an executing request.
-    pub(crate) fn executing(&self, id: RequestId) -> Option<(&T, Moment)> {
+    pub(crate) fn executing_request(&self, id: RequestId) -> Option<(&T, Moment)> {
         let request = self.requests.get(id)?;
         match request.phase {
             RequestPhase::Executing { started } => Some((&request.data, started)),

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cycle_visits_every_queue_once() {
+    fn cycle_from_visits_every_queue_once() {
         let mut non_empty = NonEmptyQueues::default();
         for index in [5, 1, 9, 5] {
             non_empty.insert(index);

@@ -46,7 +46,7 @@ impl FairQueue {
 
     /// Records that a request from this queue began to execute. The queue's next request then
     /// starts `total_work` later in virtual time.
-    pub(super) fn start(&mut self, seats: u64, total_work: SeatSeconds) {
+    pub(super) fn record_dispatch(&mut self, seats: u64, total_work: SeatSeconds) {
         self.executing += 1;
         self.seats_in_use += seats;
         self.next_dispatch = self.next_dispatch.plus(total_work);

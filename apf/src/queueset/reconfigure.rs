@@ -22,7 +22,7 @@ impl<T> QueueSet<T> {
         if let Intake::Queue { queue_length_limit, .. } = configuration.intake {
             self.queue_length_limit = queue_length_limit;
         }
-        let wanted = self.desired_queues();
+        let wanted = self.configured_queue_count();
         if wanted > self.queues.len() {
             self.queues.resize_with(wanted, FairQueue::default);
         }
@@ -32,6 +32,6 @@ impl<T> QueueSet<T> {
     /// the number of waiting requests by this.
     #[must_use]
     pub fn waiting_capacity(&self) -> u64 {
-        self.queue_length_limit.max(1) * (self.desired_queues() as u64).max(1)
+        self.queue_length_limit.max(1) * (self.configured_queue_count() as u64).max(1)
     }
 }

@@ -41,7 +41,7 @@ impl<T> RequestEntry<T> {
         (self.phase == RequestPhase::Waiting).then_some(&mut self.arrival_progress)
     }
 
-    pub(super) fn queue(&self) -> Option<usize> {
+    pub(super) fn queue_index(&self) -> Option<usize> {
         match self.queue_ref {
             QueueRef::Queue(index) => Some(index),
             QueueRef::Queueless | QueueRef::RemovedQueue => None,

@@ -63,7 +63,7 @@ impl SeatingFixture {
 
     fn set_demand(&mut self, at: Moment, name: &str, demand: &Json) {
         let totals = Totals { seats_waiting: demand.as_u64().unwrap(), ..Totals::default() };
-        self.demands.get_mut(name).unwrap().0.set(at, &totals);
+        self.demands.get_mut(name).unwrap().0.record_totals(at, &totals);
     }
 
     fn adjust(&mut self) {
@@ -123,7 +123,7 @@ fn run_scenario(scenario: &Json) {
 }
 
 #[test]
-fn seats_are_lent_and_borrowed_as_recorded() {
+fn seat_borrowing_matches_upstream() {
     for scenario in load_test_vectors("borrowing").as_array().unwrap() {
         run_scenario(scenario);
     }

@@ -23,15 +23,15 @@ const GAUGES: [&str; 4] =
     ["inqueue_requests", "inqueue_seats", "executing_requests", "executing_seats"];
 
 impl CountingObserver {
-    fn add(&self, name: &'static str, change: i64) {
+    fn add_to_metric(&self, name: &'static str, change: i64) {
         *self.0.lock().numbers.entry(name).or_default() += change;
     }
 
-    fn event(&self, event: impl Into<String>) {
+    fn record_event(&self, event: impl Into<String>) {
         self.0.lock().events.push(event.into());
     }
 
-    pub(crate) fn number(&self, name: &str) -> i64 {
+    pub(crate) fn metric_value(&self, name: &str) -> i64 {
         self.0.lock().numbers.get(name).copied().unwrap_or_default()
     }
 
@@ -41,7 +41,7 @@ impl CountingObserver {
 
     pub(crate) fn assert_gauges_are_zero(&self) {
         for gauge in GAUGES {
-            assert_eq!(self.number(gauge), 0, "{gauge}");
+            assert_eq!(self.metric_value(gauge), 0, "{gauge}");
         }
     }
 }
@@ -60,53 +60,53 @@ impl LevelObserver for CountingObserver {}
 
 impl FlowObserver for CountingObserver {
     fn estimated(&self, max_seats: u64) {
-        self.add("estimated", 1);
-        self.event(format!("estimated {max_seats}"));
+        self.add_to_metric("estimated", 1);
+        self.record_event(format!("estimated {max_seats}"));
     }
 
     fn watches_counted(&self, watches: u64) {
-        self.event(format!("watches {watches}"));
+        self.record_event(format!("watches {watches}"));
     }
 
     fn queued(&self, queue_length: u64) {
-        self.event(format!("queued {queue_length}"));
+        self.record_event(format!("queued {queue_length}"));
     }
 
     fn enqueued(&self, seats: u64) {
-        self.add("inqueue_requests", 1);
-        self.add("inqueue_seats", seats.cast_signed());
-        self.event(format!("enqueued {seats}"));
+        self.add_to_metric("inqueue_requests", 1);
+        self.add_to_metric("inqueue_seats", seats.cast_signed());
+        self.record_event(format!("enqueued {seats}"));
     }
 
     fn dequeued(&self, seats: u64) {
-        self.add("inqueue_requests", -1);
-        self.add("inqueue_seats", -seats.cast_signed());
-        self.event(format!("dequeued {seats}"));
+        self.add_to_metric("inqueue_requests", -1);
+        self.add_to_metric("inqueue_seats", -seats.cast_signed());
+        self.record_event(format!("dequeued {seats}"));
     }
 
     fn dispatched(&self, seats: u64) {
-        self.add("dispatched", 1);
-        self.add("executing_requests", 1);
-        self.add("executing_seats", seats.cast_signed());
-        self.event(format!("dispatched {seats}"));
+        self.add_to_metric("dispatched", 1);
+        self.add_to_metric("executing_requests", 1);
+        self.add_to_metric("executing_seats", seats.cast_signed());
+        self.record_event(format!("dispatched {seats}"));
     }
 
     fn waited(&self, duration: Duration, execute: bool) {
-        self.event(format!("waited {duration:?} {execute}"));
+        self.record_event(format!("waited {duration:?} {execute}"));
     }
 
     fn rejected(&self, reason: RejectReason) {
-        self.add("rejected", 1);
-        self.event(format!("rejected {}", reason.as_str()));
+        self.add_to_metric("rejected", 1);
+        self.record_event(format!("rejected {}", reason.as_str()));
     }
 
     fn executed(&self, execution: ExecutionType, duration: Duration) {
-        self.add("executing_requests", -1);
-        self.event(format!("executed {} {duration:?}", execution.as_str()));
+        self.add_to_metric("executing_requests", -1);
+        self.record_event(format!("executed {} {duration:?}", execution.as_str()));
     }
 
     fn seats_freed(&self, seats: u64) {
-        self.add("executing_seats", -seats.cast_signed());
-        self.event(format!("freed {seats}"));
+        self.add_to_metric("executing_seats", -seats.cast_signed());
+        self.record_event(format!("freed {seats}"));
     }
 }

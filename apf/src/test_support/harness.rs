@@ -72,7 +72,7 @@ impl ControllerHarness {
             digest: input.digest(),
             precedent: None,
             query: "",
-            arrived: super::epoch(),
+            arrived: super::tokio_now(),
             wait_limit: QueueWaitLimit::without_deadline(input.wait),
             details: Arc::new(RequestDescription {
                 user_name: input.user.clone(),
@@ -89,7 +89,7 @@ impl ControllerHarness {
         use crate::ratios::Phase;
         self.observer.assert_gauges_are_zero();
         for (name, gate) in self.controller.gates() {
-            let totals = gate.view().snapshot.totals;
+            let totals = gate.debug_state().snapshot.totals;
             assert_eq!(
                 (totals.waiting, totals.executing, totals.seats_in_use, totals.seats_waiting),
                 (0, 0, 0, 0),

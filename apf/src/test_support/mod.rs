@@ -25,7 +25,7 @@ pub(crate) fn strings(list: &Json) -> Vec<String> {
 }
 
 /// Returns the current time on tokio's clock, which tests can pause.
-pub(crate) fn epoch() -> Instant {
+pub(crate) fn tokio_now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 

@@ -73,7 +73,7 @@ impl ErrorType {
         }
     }
 
-    fn shows_value(self) -> bool {
+    fn message_includes_value(self) -> bool {
         match self {
             Self::Invalid
             | Self::TypeInvalid
@@ -328,7 +328,7 @@ impl Error {
     #[must_use]
     pub fn body(&self) -> String {
         let mut text = self.error_type.text().to_owned();
-        if self.error_type.shows_value() && !self.value.0.is_empty() {
+        if self.error_type.message_includes_value() && !self.value.0.is_empty() {
             text.extend([": ", &self.value.0]);
         }
         if !self.detail.is_empty() {

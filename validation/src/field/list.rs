@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn the_aggregate_is_bracketed_and_deduplicated() {
+    fn aggregate_joins_distinct_messages_in_brackets() {
         let a = Error::required(&Path::new("a"), "");
         let b = Error::required(&Path::new("b"), "");
         let list: ErrorList = [a.clone(), b, a].into_iter().collect();

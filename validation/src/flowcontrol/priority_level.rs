@@ -113,7 +113,7 @@ fn validate_exempt(
     path: &PathRef<'_>,
 ) {
     validate_shares(errors, exempt.nominal_concurrency_shares, path);
-    validate_lendable(errors, exempt.lendable_percent, path);
+    validate_lendable_percent(errors, exempt.lendable_percent, path);
 }
 
 fn validate_limited(
@@ -123,7 +123,7 @@ fn validate_limited(
 ) {
     validate_shares(errors, limited.nominal_concurrency_shares, path);
     validate_limit_response(errors, &limited.limit_response, &path.child("limitResponse"));
-    validate_lendable(errors, limited.lendable_percent, path);
+    validate_lendable_percent(errors, limited.lendable_percent, path);
     if let Some(percent) = limited.borrowing_limit_percent.filter(|percent| *percent < 0) {
         errors.push(Error::invalid(
             &path.child("borrowingLimitPercent"),
@@ -140,7 +140,7 @@ fn validate_shares(errors: &mut ErrorList, shares: Option<i32>, path: &PathRef<'
     }
 }
 
-fn validate_lendable(errors: &mut ErrorList, percent: Option<i32>, path: &PathRef<'_>) {
+fn validate_lendable_percent(errors: &mut ErrorList, percent: Option<i32>, path: &PathRef<'_>) {
     if let Some(percent) = percent.filter(|percent| !(0..=100).contains(percent)) {
         let path = path.child("lendablePercent");
         errors.push(Error::invalid(&path, percent, "must be between 0 and 100, inclusive"));

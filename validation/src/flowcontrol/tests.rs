@@ -186,7 +186,7 @@ fn assert_case_matches(case: &Value, gates: Gates) {
 }
 
 #[test]
-fn recorded_requests_have_the_recorded_causes() {
+fn validation_errors_match_kube_apiserver() {
     let cases = cases(RECORDED);
     assert_eq!(cases.len(), 348);
     for case in &cases {
@@ -208,14 +208,14 @@ fn without_the_beta_gate_only_handwritten_rules_are_enforced() {
 }
 
 #[test]
-fn updates_of_stored_invalid_objects_have_the_recorded_causes() {
+fn errors_for_updates_of_invalid_objects_match_kube_apiserver() {
     for case in &cases(STORED_INVALID) {
         assert_case_matches(case, Gates::default());
     }
 }
 
 #[test]
-fn accepted_requests_store_the_recorded_object() {
+fn accepted_requests_store_the_same_object_as_kube_apiserver() {
     for case in cases(RECORDED).iter().filter(|case| case["operation"] == "create") {
         let Some(expected) = case.get("expectedObject") else { continue };
         let kind = case["kind"].as_str().unwrap();
@@ -241,7 +241,7 @@ fn causes_on_create(kind: &str, object: &Value) -> Vec<(String, String, String)>
 }
 
 #[test]
-fn apf_validation_cases_have_the_recorded_causes() {
+fn errors_for_the_apf_test_vectors_match_kube_apiserver() {
     let cases = cases(APF);
     assert_eq!(cases.len(), 67);
     for case in &cases {
@@ -264,7 +264,7 @@ fn expand_repeat_placeholder(object: &Value) -> Value {
 }
 
 #[test]
-fn rejected_http_requests_have_the_recorded_causes() {
+fn errors_match_the_http_responses_of_kube_apiserver() {
     let mut checked = 0;
     for case in &cases(HTTP) {
         let details = &case["status"]["details"];

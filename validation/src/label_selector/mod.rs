@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn negative_requirements_hold_for_objects_without_the_key() {
+    fn negated_selectors_match_objects_without_the_label() {
         for selector in ["a!=b", "a notin (b)", "!a", "a notin (b),c!=d"] {
             assert!(selector_matches(selector, &[]), "{selector}");
         }
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_between_commas_is_the_empty_value() {
+    fn an_omitted_list_value_parses_as_the_empty_string() {
         assert!(selector_matches("a in (,b)", &[("a", "")]));
         assert!(selector_matches("a in (b,)", &[("a", "")]));
         assert!(selector_matches("a in ()", &[("a", "")]));
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn keywords_are_names_where_a_name_is_expected() {
+    fn keywords_can_be_used_as_identifiers() {
         assert!(selector_matches("in in (notin)", &[("in", "notin")]));
     }
 

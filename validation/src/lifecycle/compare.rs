@@ -61,7 +61,7 @@ pub(super) struct ErrorComparison<'a> {
 }
 
 impl ErrorComparison<'_> {
-    pub(super) fn differences<'e>(
+    pub(super) fn mismatch_messages<'e>(
         &self,
         handwritten: impl Iterator<Item = &'e Error>,
         declarative: &ErrorList,

@@ -70,7 +70,7 @@ impl Lifecycle<'_> {
                 enforce_beta: self.enforce_beta,
             };
             let compared = handwritten.iter().filter(|error| is_compared(error));
-            for message in comparison.differences(compared, &declarative) {
+            for message in comparison.mismatch_messages(compared, &declarative) {
                 self.observer.mismatch(&self.identifier.to_string(), &message);
             }
         }

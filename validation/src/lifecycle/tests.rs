@@ -162,7 +162,7 @@ fn assert_case_matches(case: &Value) {
 }
 
 #[test]
-fn handwritten_and_declarative_errors_combine_as_recorded() {
+fn merging_handwritten_and_declarative_errors_matches_upstream() {
     let document: Value = serde_json::from_str(CASES).unwrap();
     let cases = document["cases"].as_array().unwrap();
     assert_eq!(cases.len(), 64);
@@ -188,7 +188,7 @@ fn with_comparison_off_tags_still_run_but_no_mismatch_is_reported() {
 }
 
 #[test]
-fn an_unknown_kind_has_a_name_in_metrics_too() {
+fn the_metric_label_for_an_empty_kind_uses_unknown_resource() {
     let identifier =
         |kind, subresource, is_update| Identifier { kind, subresource, is_update }.to_string();
     assert_eq!(identifier("", "", false), "unknown_resource_create");

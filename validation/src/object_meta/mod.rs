@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_owner_is_the_controller() {
+    fn a_second_controller_owner_reference_is_rejected() {
         let owner = |kind: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "name": name, "uid": "u", "controller": true});
         let owners = [owner("ConfigMap", "x"), owner("Deployment", "d")];
         let object = json!({"metadata": {"name": "a", "ownerReferences": owners}});
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn no_finalizer_is_added_to_an_object_that_is_being_deleted() {
+    fn adding_a_finalizer_during_deletion_is_rejected() {
         let deleted = "1970-01-01T00:00:00Z";
         let old = json!({"metadata": {"deletionTimestamp": deleted, "finalizers": ["a/b"]}});
         let mut new = old.clone();

@@ -16,15 +16,15 @@ impl RuleEngine<'_> {
         match rule {
             Rule::Alpha(rule) => self.apply_with_stability_level(Level::Alpha, rule, node),
             Rule::Beta(rule) => self.apply_with_stability_level(Level::Beta, rule, node),
-            Rule::IfEnabled(option, payload) => self.apply_if_option(option, true, payload, node),
-            Rule::IfDisabled(option, payload) => self.apply_if_option(option, false, payload, node),
+            Rule::IfEnabled(option, payload) => self.apply_if_option_equals(option, true, payload, node),
+            Rule::IfDisabled(option, payload) => self.apply_if_option_equals(option, false, payload, node),
             Rule::EachVal(payload) => {
-                self.collect(|check| self.for_each_value(node, check), payload)
+                self.apply_to_each(|check| self.for_each_value(node, check), payload)
             }
-            Rule::EachKey(payload) => self.collect(|check| self.for_each_key(node, check), payload),
+            Rule::EachKey(payload) => self.apply_to_each(|check| self.for_each_key(node, check), payload),
             Rule::Item { keys, rule } => self.apply_to_item(keys, rule, node),
             Rule::Subfield(name, rule) => self.apply_to_subfield(name, rule, node),
-            Rule::Required | Rule::Optional | Rule::Forbidden => self.apply_presence(rule, node),
+            Rule::Required | Rule::Optional | Rule::Forbidden => self.apply_presence_rule(rule, node),
             Rule::Immutable if self.is_update => {
                 let error = Error::invalid(node.path, Shown::null(), "field is immutable");
                 error.with_origin("immutable").into()
@@ -38,7 +38,7 @@ impl RuleEngine<'_> {
         }
     }
 
-    fn collect(
+    fn apply_to_each(
         &self,
         each: impl FnOnce(&mut dyn FnMut(&ValueNode<'_>)),
         payload: &Rule,
@@ -48,7 +48,7 @@ impl RuleEngine<'_> {
         outcome
     }
 
-    fn apply_if_option(
+    fn apply_if_option_equals(
         &self,
         option: &str,
         wanted: bool,
@@ -66,8 +66,8 @@ impl RuleEngine<'_> {
         }
     }
 
-    fn apply_presence(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
-        match (rule, self.values().is_set(node.value_type, node.new)) {
+    fn apply_presence_rule(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
+        match (rule, self.typed_values().is_set(node.value_type, node.new)) {
             (Rule::Required, false) => Error::required(node.path, "").into(),
             (Rule::Forbidden, true) => Error::forbidden(node.path, "").into(),
             (Rule::Forbidden | Rule::Optional, false) => RuleOutcome::stop(),
@@ -110,12 +110,12 @@ impl RuleEngine<'_> {
         let matches = |slot: MaybeNil<'_>| {
             keys.iter().all(|(name, literal)| {
                 fields.iter().find(|field| field.name == *name).is_some_and(|field| {
-                    let value = self.values().field(&field.value_type, slot, name);
-                    self.values().equals_literal(&field.value_type, value, literal)
+                    let value = self.typed_values().field(&field.value_type, slot, name);
+                    self.typed_values().equals_literal(&field.value_type, value, literal)
                 })
             })
         };
-        let slots = list.items().iter().map(|value| self.values().element(item, Some(value)));
+        let slots = list.items().iter().map(|value| self.typed_values().element(item, Some(value)));
         slots.enumerate().find(|(_, slot)| matches(*slot))
     }
 
@@ -123,8 +123,8 @@ impl RuleEngine<'_> {
         let fields = self.plan.model.fields(node.value_type);
         let field = fields.into_iter().flatten().find(|field| field.name == name);
         let (Some(field), Some(_)) = (field, node.new) else { return RuleOutcome::default() };
-        let new = self.values().field(&field.value_type, node.new, name);
-        let old = self.values().field(&field.value_type, node.old, name);
+        let new = self.typed_values().field(&field.value_type, node.new, name);
+        let old = self.typed_values().field(&field.value_type, node.old, name);
         if self.is_unchanged(&field.value_type, node.old, new, old) {
             return RuleOutcome::default();
         }
@@ -141,8 +141,8 @@ impl RuleEngine<'_> {
 
     fn apply_custom_function(&self, node: &ValueNode<'_>) -> RuleOutcome {
         let Some((owner, field)) = node.function else { return RuleOutcome::default() };
-        let Some(function) = self.custom.find(owner, field) else { return RuleOutcome::default() };
-        let json = |slot: MaybeNil<'_>| self.values().json(node.value_type, slot);
+        let Some(function) = self.custom.find_function(owner, field) else { return RuleOutcome::default() };
+        let json = |slot: MaybeNil<'_>| self.typed_values().json(node.value_type, slot);
         let new = json(node.new);
         let old = node.old.map(|_| json(node.old));
         let errors = function(node.path, &new, old.as_ref());
@@ -153,7 +153,7 @@ impl RuleEngine<'_> {
         let (Some(custom), Some(_)) = (self.custom.tag(&tag.name), node.new) else {
             return RuleOutcome::default();
         };
-        let json = |slot: MaybeNil<'_>| self.values().json(node.value_type, slot);
+        let json = |slot: MaybeNil<'_>| self.typed_values().json(node.value_type, slot);
         let new = json(node.new);
         let old = node.old.map(|_| json(node.old));
         let errors = custom.check(tag, node.path, &new, old.as_ref());
@@ -161,7 +161,7 @@ impl RuleEngine<'_> {
     }
 
     fn check_monotonic(&self, node: &ValueNode<'_>) -> Option<Error> {
-        let json = |slot: MaybeNil<'_>| slot.map(|_| self.values().json(node.value_type, slot));
+        let json = |slot: MaybeNil<'_>| slot.map(|_| self.typed_values().json(node.value_type, slot));
         let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
         let new = json(node.new)?;
         let old = int(&json(node.old)?);
@@ -181,9 +181,9 @@ impl RuleEngine<'_> {
         let path = node.path;
         let count = non_nil.len();
         let characters = || non_nil.text().chars().count();
-        let shown = || self.values().shown(node.value_type, node.new);
+        let shown = || self.typed_values().format_for_error(node.value_type, node.new);
         match rule {
-            Rule::Minimum(bound) if self.values().is_below(node.value_type, non_nil, *bound) => {
+            Rule::Minimum(bound) if self.typed_values().is_below(node.value_type, non_nil, *bound) => {
                 let detail = format!("must be greater than or equal to {bound}");
                 error("minimum", Error::invalid(path, shown(), detail))
             }
@@ -217,7 +217,7 @@ impl RuleEngine<'_> {
                 let errors = formats::check(*format, non_nil.text(), path, &shown);
                 RuleOutcome { errors: errors.into_iter().collect(), stop: false }
             }
-            Rule::Neq(value) if self.values().equals_literal(node.value_type, node.new, value) => {
+            Rule::Neq(value) if self.typed_values().equals_literal(node.value_type, node.new, value) => {
                 let shown_value = match value {
                     Literal::Text(text) => go_quote(text),
                     other => other.to_string(),
@@ -230,7 +230,7 @@ impl RuleEngine<'_> {
     }
 
     fn apply_enum(&self, non_nil: NonNil<'_>, node: &ValueNode<'_>) -> Option<Error> {
-        let Type::Named(id) = self.values().dereferenced_type(node.value_type) else { return None };
+        let Type::Named(id) = self.typed_values().dereferenced_type(node.value_type) else { return None };
         let named = self.plan.model.get(*id)?;
         debug_assert!(matches!(named.definition, Definition::Alias(_)), "enums are strings");
         let mut is_supported = false;
@@ -248,7 +248,7 @@ impl RuleEngine<'_> {
         let mut supported: Vec<&str> = listed.map(|constant| constant.value.as_str()).collect();
         supported.sort_unstable();
         supported.dedup();
-        let shown = self.values().shown(node.value_type, node.new);
+        let shown = self.typed_values().format_for_error(node.value_type, node.new);
         Some(Error::not_supported(node.path, shown, &supported))
     }
 

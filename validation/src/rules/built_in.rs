@@ -89,7 +89,7 @@ mod tests {
     fn each_built_in_tag_is_in_the_tag_table_and_known_to_every_validator() {
         for name in BUILT_IN.iter().map(|tag| tag.name()) {
             assert!(validation_tags::info(name).is_some(), "{name}");
-            assert!(CustomRules::default().has(name), "{name}");
+            assert!(CustomRules::default().has_function_or_tag(name), "{name}");
         }
     }
 

@@ -51,7 +51,7 @@ impl CustomRules {
         self
     }
 
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(super) fn has_function_or_tag(&self, name: &str) -> bool {
         self.functions.contains_key(name) || self.tag(name).is_some()
     }
 
@@ -59,7 +59,7 @@ impl CustomRules {
         built_in::find(name).or_else(|| self.tags.get(name).map(AsRef::as_ref))
     }
 
-    pub(super) fn find(&self, owner: &str, field: Option<&str>) -> Option<CustomRule> {
+    pub(super) fn find_function(&self, owner: &str, field: Option<&str>) -> Option<CustomRule> {
         let wanted = |name: &&str| match (name.strip_prefix(owner), field) {
             (Some(""), None) => true,
             (Some(rest), Some(field)) => rest.strip_prefix('_').is_some_and(|rest| {

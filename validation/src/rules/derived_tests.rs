@@ -135,7 +135,7 @@ fn bottle_crate_type() -> TypeDef {
 }
 
 #[test]
-fn a_type_made_at_run_time_is_validated_the_same() {
+fn tags_on_a_type_built_at_run_time_are_enforced() {
     let validator = Validator::new(&bottle_crate_type(), CustomRules::default()).unwrap();
     let options = BTreeMap::from([("Heavy".to_owned(), true)]);
     let old = json!({"bottles": [{"name": "a", "litres": 0}], "sealed": true});

@@ -30,7 +30,7 @@ impl DescribedRule {
 pub fn describe(type_def: &TypeDef) -> Vec<DescribedRule> {
     let mut rules = Vec::new();
     RuleCollector { rules: &mut rules, inside: BTreeSet::new() }
-        .type_def(type_def, &PathRef::nil());
+        .visit_type(type_def, &PathRef::nil());
     rules
 }
 
@@ -46,7 +46,7 @@ struct RuleCollector<'a> {
 }
 
 impl RuleCollector<'_> {
-    fn type_def(&mut self, type_def: &TypeDef, path: &PathRef<'_>) {
+    fn visit_type(&mut self, type_def: &TypeDef, path: &PathRef<'_>) {
         if !self.inside.insert(type_def.openapi_name.clone()) {
             return;
         }
@@ -60,16 +60,16 @@ impl RuleCollector<'_> {
             if let Some(value_type) = &field.value_type {
                 self.push(&path, &value_type.rules);
             }
-            self.shape(&field.shape, &path);
+            self.visit_shape(&field.shape, &path);
         }
         self.inside.remove(&type_def.openapi_name);
     }
 
-    fn shape(&mut self, shape: &Shape, path: &PathRef<'_>) {
+    fn visit_shape(&mut self, shape: &Shape, path: &PathRef<'_>) {
         match shape {
-            Shape::Struct(type_def) => self.type_def(type_def, path),
-            Shape::List(list) => self.shape(&list.item, &path.key("*")),
-            Shape::Map(value) => self.shape(value, &path.key("*")),
+            Shape::Struct(type_def) => self.visit_type(type_def, path),
+            Shape::List(list) => self.visit_shape(&list.item, &path.key("*")),
+            Shape::Map(value) => self.visit_shape(value, &path.key("*")),
             Shape::String(_)
             | Shape::Bool
             | Shape::Int32

@@ -43,7 +43,7 @@ impl RuleOutcome {
         Self { errors: ErrorList::default(), stop: true }
     }
 
-    fn stops(&self) -> bool {
+    fn skips_remaining_rules(&self) -> bool {
         self.stop || !self.errors.is_empty()
     }
 
@@ -66,7 +66,7 @@ impl From<Option<Error>> for RuleOutcome {
 }
 
 impl<'a> RuleEngine<'a> {
-    pub(super) fn values(&self) -> TypedValues<'a> {
+    pub(super) fn typed_values(&self) -> TypedValues<'a> {
         TypedValues(&self.plan.model)
     }
 
@@ -79,13 +79,13 @@ impl<'a> RuleEngine<'a> {
         let function = Some((plan.short_name.as_str(), None));
         let node = ValueNode { identity: &plan.checks.identity, function, ..*node };
         let mut errors = ErrorList::default();
-        if self.run_short_circuiting(&plan.checks, &node, &mut errors) {
+        if self.run_short_circuiting_checks(&plan.checks, &node, &mut errors) {
             return errors;
         }
         for check in &plan.struct_checks {
             errors.extend(self.check_struct(check, &node));
         }
-        self.run_remaining(&plan.checks, &node, &mut errors);
+        self.run_remaining_checks(&plan.checks, &node, &mut errors);
         if let Some(fields_of) = self.resolve_struct_type(id) {
             self.check_fields(fields_of, &node, &mut errors);
         } else {
@@ -111,8 +111,8 @@ impl<'a> RuleEngine<'a> {
                 continue;
             }
             let value_type = &field.value_type;
-            let new = self.values().field(value_type, parent.new, &field.name);
-            let old = self.values().field(value_type, parent.old, &field.name);
+            let new = self.typed_values().field(value_type, parent.new, &field.name);
+            let old = self.typed_values().field(value_type, parent.old, &field.name);
             if self.is_unchanged(value_type, parent.old, new, old) {
                 continue;
             }
@@ -137,7 +137,7 @@ impl<'a> RuleEngine<'a> {
         new: MaybeNil<'_>,
         old: MaybeNil<'_>,
     ) -> bool {
-        self.is_update && old_parent.is_some() && self.values().equal(value_type, new, old)
+        self.is_update && old_parent.is_some() && self.typed_values().equal(value_type, new, old)
     }
 
     fn check_field(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
@@ -146,12 +146,12 @@ impl<'a> RuleEngine<'a> {
             return nils;
         }
         let mut errors = ErrorList::default();
-        if self.run_short_circuiting(checks, node, &mut errors) {
+        if self.run_short_circuiting_checks(checks, node, &mut errors) {
             return errors;
         }
-        self.run_remaining(checks, node, &mut errors);
+        self.run_remaining_checks(checks, node, &mut errors);
         if !checks.is_opaque {
-            match self.values().dereferenced_type(node.value_type) {
+            match self.typed_values().dereferenced_type(node.value_type) {
                 Type::Named(id) => {
                     let node = ValueNode { value_type: &Type::Named(*id), ..*node };
                     errors.extend(self.check_type(*id, &node));
@@ -187,7 +187,7 @@ impl<'a> RuleEngine<'a> {
 
     /// Runs the checks that can end a value's validation early, such as `required` and `optional`.
     /// Returns `true` if the remaining checks must be skipped.
-    fn run_short_circuiting(
+    fn run_short_circuiting_checks(
         &self,
         checks: &ValueChecks,
         node: &ValueNode<'_>,
@@ -197,22 +197,22 @@ impl<'a> RuleEngine<'a> {
         for check in &checks.first {
             let mut outcome = self.run(check, node);
             outcome.errors.for_each_mut(|error| error.short_circuit = true);
-            stopped |= outcome.stops();
+            stopped |= outcome.skips_remaining_rules();
             errors.extend(outcome.errors);
         }
         stopped
     }
 
-    fn run_remaining(&self, checks: &ValueChecks, node: &ValueNode<'_>, errors: &mut ErrorList) {
+    fn run_remaining_checks(&self, checks: &ValueChecks, node: &ValueNode<'_>, errors: &mut ErrorList) {
         for check in &checks.then {
             errors.extend(self.run(check, node).errors);
         }
         for group in &checks.groups {
-            let mut stopped = group.inherited.iter().any(|rule| self.apply(rule, node).stops());
+            let mut stopped = group.inherited.iter().any(|rule| self.apply(rule, node).skips_remaining_rules());
             for rule in &group.first {
                 let mut outcome = self.apply(rule, node);
                 outcome.errors.for_each_mut(|error| error.short_circuit = true);
-                stopped |= outcome.stops();
+                stopped |= outcome.skips_remaining_rules();
                 errors.extend(outcome.errors);
             }
             if !stopped {
@@ -237,7 +237,7 @@ impl<'a> RuleEngine<'a> {
     fn check_contents(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let mut errors = ErrorList::default();
         let mut check = |node: &ValueNode<'_>| {
-            if let Type::Named(id) = self.values().dereferenced_type(node.value_type) {
+            if let Type::Named(id) = self.typed_values().dereferenced_type(node.value_type) {
                 let node = ValueNode { value_type: &Type::Named(*id), ..*node };
                 errors.extend(self.check_type(*id, &node));
             }
@@ -270,28 +270,28 @@ impl<'a> RuleEngine<'a> {
             Kind::List(item) => {
                 let known = node.old.map(|old| ItemIndex::of(self, node.identity, item, old));
                 for (index, value) in new.items().iter().enumerate() {
-                    let slot = self.values().element(item, Some(value));
+                    let slot = self.typed_values().element(item, Some(value));
                     let old = known
                         .as_ref()
-                        .and_then(|known| known.find(&self.key(node.identity, item, slot)?));
+                        .and_then(|known| known.find(&self.list_item_key(node.identity, item, slot)?));
                     let path = node.path.index(index);
-                    self.check_value(node, &path, item, (slot, old), check);
+                    self.check_element_if_changed(node, &path, item, (slot, old), check);
                 }
             }
             Kind::Map(_, value_type) => {
                 for (key, value) in new.entries() {
-                    let slot = self.values().element(value_type, Some(value));
+                    let slot = self.typed_values().element(value_type, Some(value));
                     let old = node.old.and_then(|old| old.entry(key));
-                    let old = old.and_then(|old| self.values().element(value_type, Some(old)));
+                    let old = old.and_then(|old| self.typed_values().element(value_type, Some(old)));
                     let path = node.path.key(key);
-                    self.check_value(node, &path, value_type, (slot, old), check);
+                    self.check_element_if_changed(node, &path, value_type, (slot, old), check);
                 }
             }
             _ => {}
         }
     }
 
-    fn check_value(
+    fn check_element_if_changed(
         &self,
         parent: &ValueNode<'_>,
         path: &PathRef<'_>,
@@ -331,13 +331,13 @@ impl<'a> RuleEngine<'a> {
     /// Returns the key that identifies a list item. For `listType=set` this is the whole item, and
     /// for `listType=map` it is the item's `listMapKey` fields. Returns `None` if items have no
     /// identity.
-    pub(super) fn key(
+    pub(super) fn list_item_key(
         &self,
         identity: &ItemIdentity,
         item_type: &Type,
         item: MaybeNil<'_>,
     ) -> Option<String> {
-        let json = |value_type: &Type, slot| self.values().json(value_type, slot).to_string();
+        let json = |value_type: &Type, slot| self.typed_values().json(value_type, slot).to_string();
         match identity {
             ItemIdentity::None => None,
             ItemIdentity::Whole => Some(json(item_type, item)),
@@ -346,7 +346,7 @@ impl<'a> RuleEngine<'a> {
                 let mut key = String::new();
                 for name in names {
                     let field = fields.iter().find(|field| field.name == *name)?;
-                    let slot = self.values().field(&field.value_type, item, name);
+                    let slot = self.typed_values().field(&field.value_type, item, name);
                     key.push_str(&json(&field.value_type, slot));
                     key.push(',');
                 }
@@ -363,11 +363,11 @@ impl<'a> RuleEngine<'a> {
         let mut seen = BTreeSet::new();
         let mut errors = ErrorList::default();
         for (index, value) in list.items().iter().enumerate() {
-            let slot = self.values().element(item, Some(value));
-            let Some(key) = self.key(node.identity, item, slot) else { continue };
+            let slot = self.typed_values().element(item, Some(value));
+            let Some(key) = self.list_item_key(node.identity, item, slot) else { continue };
             if !seen.insert(key) {
                 let path = node.path.index(index);
-                errors.push(Error::duplicate(&path, self.values().shown(item, slot)));
+                errors.push(Error::duplicate(&path, self.typed_values().format_for_error(item, slot)));
             }
         }
         errors
@@ -398,8 +398,8 @@ impl<'a> ItemIndex<'a> {
     ) -> Self {
         let mut known = BTreeMap::new();
         for value in list.items() {
-            let slot = engine.values().element(item_type, Some(value));
-            if let (Some(key), Some(non_nil)) = (engine.key(identity, item_type, slot), slot) {
+            let slot = engine.typed_values().element(item_type, Some(value));
+            if let (Some(key), Some(non_nil)) = (engine.list_item_key(identity, item_type, slot), slot) {
                 known.entry(key).or_insert(non_nil);
             }
         }

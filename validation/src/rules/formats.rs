@@ -33,13 +33,13 @@ pub(super) fn check(
         Format::PathSegmentName => invalid(format::path_segment(text)),
         Format::Uuid => plain(format::uuid(text)),
         Format::ExtendedResourceName => plain(format::extended_resource_name(text)),
-        Format::ResourcePoolName => check_pool_name(text, path),
-        Format::ResourceFullyQualifiedName => check_full_name(text, path),
+        Format::ResourcePoolName => check_resource_pool_name(text, path),
+        Format::ResourceFullyQualifiedName => check_fully_qualified_name(text, path),
     };
     errors.into_iter().map(|error| error.with_origin(format.origin())).collect()
 }
 
-fn check_pool_name(text: &str, path: &PathRef<'_>) -> Vec<Error> {
+fn check_resource_pool_name(text: &str, path: &PathRef<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     if text.len() > SUBDOMAIN_BYTES_MAX {
         errors.push(Error::too_long(path, SUBDOMAIN_BYTES_MAX));
@@ -59,7 +59,7 @@ fn check_pool_name(text: &str, path: &PathRef<'_>) -> Vec<Error> {
     errors
 }
 
-fn check_full_name(text: &str, path: &PathRef<'_>) -> Vec<Error> {
+fn check_fully_qualified_name(text: &str, path: &PathRef<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     match text.split('/').collect::<Vec<_>>()[..] {
         [name] => {

@@ -12,7 +12,7 @@ use crate::field::Level;
 const TYPES: &str = include_str!("../../tests/data/tags-types.json");
 const CASES: &str = include_str!("../../tests/data/tags-cases.json");
 
-fn document(text: &str) -> Value {
+fn parse_json(text: &str) -> Value {
     serde_json::from_str(text).unwrap()
 }
 
@@ -32,7 +32,7 @@ fn default_of(field: &Value) -> Option<Default> {
 }
 
 fn recorded_model() -> (Model<Tag>, Vec<String>) {
-    let document = document(TYPES);
+    let document = parse_json(TYPES);
     let recorded = document["types"].as_array().unwrap();
     let names: Vec<String> =
         recorded.iter().map(|named| named["name"].as_str().unwrap().to_owned()).collect();
@@ -138,7 +138,7 @@ static VALIDATORS: LazyLock<BTreeMap<String, Validator>> = LazyLock::new(|| {
 
 #[test]
 fn an_update_that_changes_nothing_is_never_rejected() {
-    for case in document(CASES)["cases"].as_array().unwrap() {
+    for case in parse_json(CASES)["cases"].as_array().unwrap() {
         let name = case["type"].as_str().unwrap();
         // A `customValidation` function on the root type runs even if nothing changed.
         if name == "Custom" {
@@ -179,7 +179,7 @@ fn any_json() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn no_json_makes_the_engine_panic(object in any_json(), old in any_json()) {
+    fn the_engine_never_panics_on_arbitrary_json(object in any_json(), old in any_json()) {
         let options = BTreeMap::new();
         for validator in VALIDATORS.values() {
             let request =
@@ -191,8 +191,8 @@ proptest! {
 }
 
 #[test]
-fn every_tag_makes_the_recorded_errors() {
-    let document = document(CASES);
+fn the_errors_of_every_tag_match_upstream() {
+    let document = parse_json(CASES);
     let cases = document["cases"].as_array().unwrap();
     assert_eq!(cases.len(), 294);
     for case in cases {

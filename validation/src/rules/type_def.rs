@@ -27,7 +27,7 @@ impl ModelBuilder {
         }
         let id = self.push(short_name(&type_def.openapi_name), &type_def.rules);
         self.known.insert(type_def.openapi_name.clone(), id);
-        let fields = type_def.fields.iter().map(|field| self.field(field)).collect();
+        let fields = type_def.fields.iter().map(|field| self.convert_field(field)).collect();
         self.types[id.0].definition = Definition::Struct(fields);
         id
     }
@@ -42,13 +42,13 @@ impl ModelBuilder {
         TypeId(self.types.len() - 1)
     }
 
-    fn field(&mut self, field: &Field) -> model::Field<Tag> {
+    fn convert_field(&mut self, field: &Field) -> model::Field<Tag> {
         let value_type = match &field.value_type {
             Some(items) if matches!(field.shape, Shape::List(_)) => {
-                Type::List(Box::new(self.named_string(&field.name, items)))
+                Type::List(Box::new(self.add_named_string_type(&field.name, items)))
             }
-            Some(value_type) => self.named_string(&field.name, value_type),
-            None => self.value_type(&field.shape),
+            Some(value_type) => self.add_named_string_type(&field.name, value_type),
+            None => self.convert_shape(&field.shape),
         };
         let many = matches!(value_type, Type::List(_) | Type::Map(..));
         let value_type = match field.presence {
@@ -71,7 +71,7 @@ impl ModelBuilder {
         }
     }
 
-    fn named_string(&mut self, name: &str, value_type: &ValueType) -> Type {
+    fn add_named_string_type(&mut self, name: &str, value_type: &ValueType) -> Type {
         let id = self.push(name.to_owned(), &value_type.rules);
         let named = &mut self.types[id.0];
         named.definition = Definition::Alias(Type::String);
@@ -80,7 +80,7 @@ impl ModelBuilder {
         Type::Named(id)
     }
 
-    fn value_type(&mut self, shape: &Shape) -> Type {
+    fn convert_shape(&mut self, shape: &Shape) -> Type {
         let opaque = |name: &str| Type::Opaque(name.to_owned());
         match shape {
             Shape::String(_) => Type::String,
@@ -95,9 +95,9 @@ impl ModelBuilder {
             Shape::IntOrString => opaque("IntOrString"),
             Shape::Json(_) => opaque("Json"),
             Shape::Struct(type_def) => Type::Named(self.add(type_def)),
-            Shape::List(list) => Type::List(Box::new(self.value_type(&list.item))),
+            Shape::List(list) => Type::List(Box::new(self.convert_shape(&list.item))),
             Shape::Map(value) => {
-                Type::Map(Box::new(Type::String), Box::new(self.value_type(value)))
+                Type::Map(Box::new(Type::String), Box::new(self.convert_shape(value)))
             }
         }
     }

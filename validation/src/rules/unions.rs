@@ -24,7 +24,7 @@ impl RuleEngine<'_> {
                 error.map(|error| error.with_level(*level)).into_iter().collect()
             }
             StructCheck::Discriminated { discriminator, members, level } => {
-                let errors = self.check_discriminated(discriminator, members, node);
+                let errors = self.check_discriminated_union(discriminator, members, node);
                 errors.into_iter().map(|error| error.with_level(*level)).collect()
             }
             StructCheck::Modes { discriminator, is_bool, members } => {
@@ -32,7 +32,7 @@ impl RuleEngine<'_> {
                 members.iter().flat_map(check).collect()
             }
             StructCheck::Dependent { trigger, other, required, level } => {
-                let error = self.check_dependent(trigger, other, *required, node);
+                let error = self.check_dependent_field(trigger, other, *required, node);
                 error.map(|error| error.with_level(*level)).into_iter().collect()
             }
         }
@@ -44,20 +44,20 @@ impl RuleEngine<'_> {
     }
 
     fn field_value<'v>(&self, field: &FieldRef, parent: MaybeNil<'v>) -> MaybeNil<'v> {
-        self.values().field(&field.value_type, parent, &field.name)
+        self.typed_values().field(&field.value_type, parent, &field.name)
     }
 
     fn is_field_set(&self, field: &FieldRef, parent: MaybeNil<'_>) -> bool {
-        self.values().is_set(&field.value_type, self.field_value(field, parent))
+        self.typed_values().is_set(&field.value_type, self.field_value(field, parent))
     }
 
     fn is_field_equal(&self, field: &FieldRef, node: &ValueNode<'_>) -> bool {
         let new = self.field_value(field, node.new);
         let old = self.field_value(field, node.old);
-        self.values().equal(&field.value_type, new, old)
+        self.typed_values().equal(&field.value_type, new, old)
     }
 
-    fn check_discriminated(
+    fn check_discriminated_union(
         &self,
         discriminator: &FieldRef,
         members: &[UnionMember],
@@ -119,13 +119,13 @@ impl RuleEngine<'_> {
         if rules.peek().is_some() {
             return rules.flat_map(|(_, rule)| self.apply(rule, &member_node).errors).collect();
         }
-        if !self.values().is_set(member_node.value_type, member_node.new) {
+        if !self.typed_values().is_set(member_node.value_type, member_node.new) {
             return ErrorList::default();
         }
         ErrorList::from_iter([Error::forbidden(member_node.path, "").with_level(member.level)])
     }
 
-    fn check_dependent(
+    fn check_dependent_field(
         &self,
         trigger: &FieldRef,
         other: &FieldRef,

@@ -16,8 +16,8 @@ impl RuleEngine<'_> {
         if !self.is_update {
             return RuleOutcome::default();
         }
-        let was_set = self.values().is_set(node.value_type, node.old);
-        let is_set = self.values().is_set(node.value_type, node.new);
+        let was_set = self.typed_values().is_set(node.value_type, node.old);
+        let is_set = self.typed_values().is_set(node.value_type, node.new);
         let detail = match (constraint, was_set, is_set) {
             (Constraint::NoSet, false, true) => "field cannot be set once created",
             (Constraint::NoUnset, true, false) => "field cannot be cleared once set",
@@ -71,8 +71,8 @@ impl RuleEngine<'_> {
     ) -> impl Iterator<Item = usize> + 'v {
         let known = ItemIndex::of(self, node.identity, item, others);
         these.items().iter().enumerate().filter_map(move |(index, value)| {
-            let slot = self.values().element(item, Some(value));
-            let key = self.key(node.identity, item, slot)?;
+            let slot = self.typed_values().element(item, Some(value));
+            let key = self.list_item_key(node.identity, item, slot)?;
             known.find(&key).is_none().then_some(index)
         })
     }

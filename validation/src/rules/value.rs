@@ -185,7 +185,7 @@ impl<'a> TypedValues<'a> {
     /// Formats a rejected value for an error message. A Go `string` is quoted as by `%q`.
     /// Everything else is printed as JSON, including string-based types such as
     /// `type Protocol string`.
-    pub(super) fn shown(self, value_type: &Type, slot: MaybeNil<'_>) -> Shown {
+    pub(super) fn format_for_error(self, value_type: &Type, slot: MaybeNil<'_>) -> Shown {
         let target = match value_type {
             Type::Pointer(target) => target,
             other => other,

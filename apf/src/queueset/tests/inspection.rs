@@ -36,7 +36,7 @@ fn virtual_start_time_includes_earlier_work_of_the_same_queue() {
 }
 
 #[test]
-fn final_seats_equal_to_the_limit_leave_the_estimate_unchanged() {
+fn dispatch_keeps_the_work_estimate_if_final_seats_equals_the_limit() {
     // The extra nanosecond detects whether dispatch adjusts the estimate. An adjustment would
     // recompute the latency from seat-seconds, which rounds that nanosecond away.
     let additional_latency = Duration::from_nanos(5_000_001);

@@ -219,7 +219,7 @@ impl QueueSetModel {
             let mut sums = WaitingSums::default();
             for id in &queue.waiting {
                 let request = self.set.requests.get(*id).unwrap();
-                assert_eq!(request.queue(), Some(index));
+                assert_eq!(request.queue_index(), Some(index));
                 sums.add(&request.work, request.total_work);
             }
             assert_eq!(queue.sums, sums);
@@ -317,7 +317,7 @@ proptest! {
     }
 
     #[test]
-    fn a_flow_is_served_in_the_order_of_its_arrivals(steps in steps()) {
+    fn requests_of_one_flow_are_dispatched_in_arrival_order(steps in steps()) {
         let mut model = QueueSetModel::new(queuing_configuration(4, 1, 1_000, 3));
         for step in steps.iter().filter(|step| !matches!(step, ModelStep::Reconfigure(_))) {
             model.step(step);

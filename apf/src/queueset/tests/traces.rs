@@ -14,7 +14,7 @@ struct TraceReplay {
     name: String,
 }
 
-fn number(json: &Json, field: &str) -> u64 {
+fn u64_field(json: &Json, field: &str) -> u64 {
     json[field].as_u64().unwrap_or_else(|| panic!("{field} of {json}"))
 }
 
@@ -29,15 +29,15 @@ fn configuration(json: &Json) -> Configuration {
         0 => Intake::Reject,
         queues => Intake::Queue {
             dealer: Dealer::new(queues, int("handSize")).unwrap(),
-            queue_length_limit: number(json, "queueLengthLimit"),
+            queue_length_limit: u64_field(json, "queueLengthLimit"),
         },
     };
-    Configuration { intake, concurrency_limit: number(json, "concurrencyLimit") }
+    Configuration { intake, concurrency_limit: u64_field(json, "concurrencyLimit") }
 }
 
 impl TraceReplay {
     fn new(trace: &Json) -> Self {
-        assert_eq!(number(trace, "estimatedServiceDurationNs"), 3_000_000);
+        assert_eq!(u64_field(trace, "estimatedServiceDurationNs"), 3_000_000);
         let start = Moment::now();
         let set = QueueSet::new(start, configuration(trace));
         let name = trace["name"].as_str().unwrap().to_owned();
@@ -45,7 +45,7 @@ impl TraceReplay {
     }
 
     fn step(&mut self, step: &Json) {
-        let now = self.start + Duration::from_nanos(number(step, "tNs"));
+        let now = self.start + Duration::from_nanos(u64_field(step, "tNs"));
         let mut effects = Effects::new();
         let mut left = Vec::new();
         let op = step["op"].as_str().unwrap();
@@ -82,9 +82,9 @@ impl TraceReplay {
     fn arrive(&mut self, now: Moment, step: &Json, effects: &mut Effects<String>) {
         let name = step["id"].as_str().unwrap().to_owned();
         let work = WorkEstimate {
-            initial_seats: number(step, "initialSeats"),
-            final_seats: number(step, "finalSeats"),
-            additional_latency: Duration::from_nanos(number(step, "additionalLatencyNs")),
+            initial_seats: u64_field(step, "initialSeats"),
+            final_seats: u64_field(step, "finalSeats"),
+            additional_latency: Duration::from_nanos(u64_field(step, "additionalLatencyNs")),
         };
         if step["totalWork"].is_string() {
             assert_eq!(work.total_work().units(), parse_u64_string(step, "totalWork"));
@@ -100,7 +100,7 @@ impl TraceReplay {
         };
         assert_eq!(step["result"], result, "{} {step}", self.name);
         if let Some(id) = id {
-            let queue = self.set.requests.get(id).unwrap().queue();
+            let queue = self.set.requests.get(id).unwrap().queue_index();
             let expected = step["queue"].as_u64().map(|index| index as usize);
             assert_eq!(queue, expected, "{} {step}", self.name);
             self.ids.insert(name, id);
@@ -122,13 +122,13 @@ impl TraceReplay {
             ("cancelled", snapshot.totals.cancelled),
             ("enqueues", snapshot.enqueues),
         ] {
-            assert_eq!(actual, number(state, field), "{when}: {field}");
+            assert_eq!(actual, u64_field(state, field), "{when}: {field}");
         }
         // kube-apiserver's count of waiting seats stays too high after it reduces a request's
         // `final_seats`. We do not have that bug, so allow for the difference.
-        let leaked = self.leaked_seats();
+        let leaked = self.seats_overcounted_upstream();
         let seats_waiting = snapshot.totals.seats_waiting + leaked;
-        assert_eq!(seats_waiting, number(state, "seatsWaiting"), "{when}");
+        assert_eq!(seats_waiting, u64_field(state, "seatsWaiting"), "{when}");
         let queues = state["queues"].as_array().unwrap();
         assert_eq!(snapshot.queues.len(), queues.len(), "{when}");
         for (view, queue) in snapshot.queues.iter().zip(queues) {
@@ -136,16 +136,16 @@ impl TraceReplay {
         }
     }
 
-    fn leaked_seats(&self) -> u64 {
+    fn seats_overcounted_upstream(&self) -> u64 {
         let reshaped = self.name == "final-seats-reshaped";
         let first_dispatched = self.set.totals().dispatched > 0;
-        if reshaped && first_dispatched { LEAKED_WHEN_RESHAPED } else { 0 }
+        if reshaped && first_dispatched { UPSTREAM_OVERCOUNTED_SEATS } else { 0 }
     }
 }
 
 /// How far kube-apiserver overcounts waiting seats in the trace `final-seats-reshaped`. It adds ten
 /// seats when a request is queued, but subtracts only two when the request is dispatched.
-const LEAKED_WHEN_RESHAPED: u64 = 8;
+const UPSTREAM_OVERCOUNTED_SEATS: u64 = 8;
 
 fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
     let actual = [
@@ -156,7 +156,7 @@ fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
         ("maxSeatsSum", view.sums.max_seats),
     ];
     for (field, actual) in actual {
-        assert_eq!(actual, number(queue, field), "{when}: {field} of {queue}");
+        assert_eq!(actual, u64_field(queue, field), "{when}: {field} of {queue}");
     }
     assert_eq!(
         view.next_dispatch.units(),
@@ -171,7 +171,7 @@ fn assert_queue(view: &QueueView, queue: &Json, when: &str) {
 }
 
 #[test]
-fn all_traces_are_replayed_step_by_step() {
+fn the_queue_set_matches_upstream_traces_at_every_step() {
     let traces = load_test_vectors("queueset-traces");
     let traces = traces.as_array().unwrap();
     assert_eq!(traces.len(), 22);
