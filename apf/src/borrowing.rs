@@ -85,8 +85,7 @@ pub fn adjust(nominal_sum: u64, levels: &[Borrower]) -> Adjustment {
             0.0,
         )
     } else {
-        let required_sum =
-            if DISTRIBUTE_EXEMPT_SEATS { nominal_sum as f64 } else { remaining };
+        let required_sum = if DISTRIBUTE_EXEMPT_SEATS { nominal_sum as f64 } else { remaining };
         distribute_seats_by_target(required_sum, &limited().collect::<Vec<_>>())
     };
     let mut currents = currents.into_iter();

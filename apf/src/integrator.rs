@@ -131,7 +131,8 @@ mod tests {
             for event in case["events"].as_array().unwrap() {
                 let at = start + seconds(&event["atSecond"]);
                 let value = event["set"].as_f64().unwrap();
-                durations.set_value(at, value, |value, nanos| integrator.record_duration(value, nanos));
+                durations
+                    .set_value(at, value, |value, nanos| integrator.record_duration(value, nanos));
             }
             let end = start + seconds(&case["resetAtSecond"]);
             for period in ["result", "immediatelyAfterReset"] {

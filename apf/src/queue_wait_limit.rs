@@ -50,7 +50,7 @@ impl QueueWaitLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::{tokio_now, load_test_vectors, seconds};
+    use crate::test_support::{load_test_vectors, seconds, tokio_now};
 
     #[test]
     fn queue_deadlines_match_upstream() {

@@ -110,7 +110,8 @@ impl LevelRatios {
             demand: small(seats_in_use + seats_waiting),
         };
         let Self { durations, histograms } = self;
-        durations.set_value(now, numerators, |level, nanos| histograms.record_duration(level, nanos));
+        durations
+            .set_value(now, numerators, |level, nanos| histograms.record_duration(level, nanos));
     }
 
     /// Returns the statistics of seat demand since the last call.
@@ -272,7 +273,9 @@ impl InFlightCounts {
                 highest[phase] = highest[phase].max(counts[phase]);
             }
         }
-        durations.set_value(now, counts, |counts, nanos| record_durations_by_phase(ratios, counts, nanos));
+        durations.set_value(now, counts, |counts, nanos| {
+            record_durations_by_phase(ratios, counts, nanos)
+        });
     }
 
     /// Flushes the buffered durations and returns the histograms.

@@ -204,7 +204,8 @@ mod tests {
     #[test]
     fn selected_queues_match_upstream() {
         for case in load_test_vectors("shuffle-sharding")["hands"].as_array().unwrap() {
-            let dealer = Dealer::new(i32_field(case, "deckSize"), i32_field(case, "handSize")).unwrap();
+            let dealer =
+                Dealer::new(i32_field(case, "deckSize"), i32_field(case, "handSize")).unwrap();
             assert_hand(dealer, hash(case), &case["hand"]);
         }
     }

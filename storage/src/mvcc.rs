@@ -201,7 +201,11 @@ impl Index {
             last.replace_with_diff(next);
         }
         versions.push_back(version);
-        self.log.push_back(LoggedChange { revision, key: key.clone(), frees_version: outdated > 0 });
+        self.log.push_back(LoggedChange {
+            revision,
+            key: key.clone(),
+            frees_version: outdated > 0,
+        });
 
         let kind = if value.is_some() { EventKind::Put } else { EventKind::Delete };
         let last_value = value.or_else(|| previous.as_ref().map(|previous| previous.value.clone()));
@@ -218,7 +222,8 @@ impl Index {
     /// [`Error::Compacted`], [`Error::FutureRevision`].
     pub fn get(&self, key: &Key, at: At) -> Result<Snapshot<Option<KeyValue>>, Error> {
         let revision = self.resolve(at)?;
-        let value = self.keys.get(key).and_then(|versions| entry_at_revision(key, versions, revision));
+        let value =
+            self.keys.get(key).and_then(|versions| entry_at_revision(key, versions, revision));
         Ok(Snapshot { revision, value })
     }
 
@@ -357,7 +362,9 @@ impl Index {
     /// Compacts the oldest change: drops the version that it replaced and, for a deletion, the
     /// tombstone too.
     fn compact_oldest_change(&mut self) {
-        let Some(LoggedChange { revision, key, frees_version }) = self.log.pop_front() else { return };
+        let Some(LoggedChange { revision, key, frees_version }) = self.log.pop_front() else {
+            return;
+        };
         self.compacted = revision;
         if !frees_version {
             return;
@@ -414,7 +421,11 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
     key.as_str().len() as u64 + value.map_or(0, |value| value.len() as u64) + OVERHEAD_BYTES
 }
 
-fn entry_at_revision(key: &Key, versions: &VecDeque<KeyVersion>, revision: Revision) -> Option<KeyValue> {
+fn entry_at_revision(
+    key: &Key,
+    versions: &VecDeque<KeyVersion>,
+    revision: Revision,
+) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
     versions[at].to_key_value(key)
 }

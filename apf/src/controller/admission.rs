@@ -9,7 +9,7 @@ use super::{Classification, FlowController, Precedent};
 use crate::classify::Route;
 use crate::digest::{RequestDigest, RequestKind};
 use crate::estimate::{Estimator, WorkEstimate};
-use crate::gate::{SubmitOutcome, LevelRetired, RequestAttributes, RequestDetails, Seats};
+use crate::gate::{LevelRetired, RequestAttributes, RequestDetails, Seats, SubmitOutcome};
 use crate::moment::Moment;
 use crate::observe::ExecutionType;
 use crate::queue_wait_limit::QueueWaitLimit;
@@ -77,7 +77,8 @@ impl FlowController {
     /// [`Rejected`] if the queue is full, the wait times out, or a level without queues is full.
     pub async fn admit(&self, request: &Request<'_>) -> Result<Admitted, Rejected> {
         let arrived = Moment::from(request.arrived);
-        let SubmittedRequest { classification, work, entered } = self.classify_and_submit(arrived, request);
+        let SubmittedRequest { classification, work, entered } =
+            self.classify_and_submit(arrived, request);
         let (reason, retry_after_seconds) = match entered {
             SubmitOutcome::Executing(seats) => {
                 return Ok(Admitted { classification, work, waited: Duration::ZERO, seats });

@@ -8,7 +8,7 @@ use crate::classify::DistinguisherMethod;
 use crate::digest::RequestKind;
 use crate::estimate::WorkEstimate;
 use crate::gate::{
-    SubmitOutcome, NameAndUid, RequestAttributes, RequestDetails, SchemaAndLevel, Seats,
+    NameAndUid, RequestAttributes, RequestDetails, SchemaAndLevel, Seats, SubmitOutcome,
 };
 use crate::moment::Moment;
 use crate::observe::ExecutionType;

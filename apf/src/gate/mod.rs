@@ -261,7 +261,11 @@ impl LevelGate {
                 observer.queued(queue_length);
                 if waits {
                     observer.enqueued(seats);
-                    self.listeners.in_flight.increment(now, Phase::Waiting, request.attributes.kind);
+                    self.listeners.in_flight.increment(
+                        now,
+                        Phase::Waiting,
+                        request.attributes.kind,
+                    );
                 }
             }
             Effect::Dispatched { id, seats_waited_for, seats } => {

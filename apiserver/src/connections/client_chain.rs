@@ -72,7 +72,8 @@ impl ClientCertificate {
     /// open connection, because the certificate can expire or its CA can be removed.
     #[must_use]
     pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
-        let [is_client, is_front_proxy] = self.validity.expiry_times().map(|end| now_unix_seconds <= end);
+        let [is_client, is_front_proxy] =
+            self.validity.expiry_times().map(|end| now_unix_seconds <= end);
         PeerCertificate { holder: &self.holder, is_client, is_front_proxy }
     }
 

@@ -39,7 +39,9 @@ impl ConnectionThreads {
     ///
     /// The OS error.
     pub fn start() -> io::Result<Self> {
-        Self::with_thread_count(std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX))
+        Self::with_thread_count(
+            std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX),
+        )
     }
 
     fn with_thread_count(count: usize) -> io::Result<Self> {
@@ -98,7 +100,8 @@ mod tests {
 
     #[tokio::test]
     async fn few_connections_can_stay_on_the_callers_runtime() {
-        let workers = ConnectionThreads::with_thread_count(2).unwrap().keep_first_connections_local();
+        let workers =
+            ConnectionThreads::with_thread_count(2).unwrap().keep_first_connections_local();
         let stays = |open| workers.choose(open).id() == Handle::current().id();
         assert_eq!(
             [0, FEW_CONNECTIONS.get() - 1, FEW_CONNECTIONS.get()].map(stays),
@@ -108,7 +111,8 @@ mod tests {
 
     #[tokio::test]
     async fn tasks_end_with_their_workers() {
-        let task = ConnectionThreads::with_thread_count(1).unwrap().choose(0).spawn(pending::<()>());
+        let task =
+            ConnectionThreads::with_thread_count(1).unwrap().choose(0).spawn(pending::<()>());
         assert!(task.await.unwrap_err().is_cancelled());
     }
 }

@@ -59,9 +59,11 @@ pub(crate) async fn record_ttl_and_load_history(
 /// Returns the longest Event TTL that any replica has used, or `None` if the store fails.
 pub(crate) async fn longest_recorded_ttl(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
-    update_installation_record(backend, |record| ttl = longest_ttl_of(&recorded_ttl_periods(record)))
-        .await
-        .ok()?;
+    update_installation_record(backend, |record| {
+        ttl = longest_ttl_of(&recorded_ttl_periods(record))
+    })
+    .await
+    .ok()?;
     Some(Duration::from_secs(ttl))
 }
 
@@ -70,7 +72,8 @@ fn longest_ttl_of(periods: &[(u64, u64)]) -> u64 {
 }
 
 fn recorded_ttl_periods(record: &Map<String, Value>) -> Vec<(u64, u64)> {
-    record.get(EVENT_TTLS)
+    record
+        .get(EVENT_TTLS)
         .and_then(|periods| from_value(periods.clone()).ok())
         .unwrap_or_else(|| vec![DEFAULT_PERIOD])
 }

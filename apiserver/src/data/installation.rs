@@ -47,7 +47,8 @@ pub(crate) async fn record_kubernetes_version(backend: &dyn Backend, release: Re
     let mut releases = only_first();
     // Ignore a failed write: the next startup tries again.
     let _recorded = update_installation_record(backend, |record| {
-        let recorded = record.get(RELEASES).and_then(|recorded| serde_json::from_value(recorded.clone()).ok());
+        let recorded =
+            record.get(RELEASES).and_then(|recorded| serde_json::from_value(recorded.clone()).ok());
         releases = recorded.unwrap_or_else(only_first);
         if releases.insert(release.to_string()) {
             record.insert(RELEASES.to_owned(), releases.iter().cloned().collect());

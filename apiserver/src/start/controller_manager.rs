@@ -109,7 +109,8 @@ impl<'a> ControllerManager<'a> {
 
         // Some default roles are namespaced, so the namespaces come first.
         let has_kubeconfig = self.server.settings.cluster_mode.is_none();
-        let keeps_account = has_kubeconfig && access::kubeconfig_account::is_created_by_server(self.config);
+        let keeps_account =
+            has_kubeconfig && access::kubeconfig_account::is_created_by_server(self.config);
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
         let started = internal::start_system_objects(&self.client, &self.cluster, optional, cas);
         let endpoints = started.await.map_err(StartError::controller)?;
@@ -353,7 +354,9 @@ fn store_files(config: &Config) -> Option<StoreFiles> {
 /// levels.
 async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
     if let Some(controller) = server.flow_control.controller() {
-        let count = |resource: &Resource, initial| register_watch_metrics(&server.metrics, resource, initial);
+        let count = |resource: &Resource, initial| {
+            register_watch_metrics(&server.metrics, resource, initial)
+        };
         let controller = Arc::clone(controller);
         let in_force = &server.rules.flow_control;
         internal::start_flow_control_consumer(&client, controller, &count, in_force).await?;

@@ -107,7 +107,8 @@ pub(super) async fn prepare(
     // flags.
     let mut offered_keys = None;
     if config.etcd.is_some() && !is_real_cluster && stored_keys.is_none() {
-        offered_keys = Some(ClusterKeys::load_or_generate(config).map_err(StartError::certificate)?);
+        offered_keys =
+            Some(ClusterKeys::load_or_generate(config).map_err(StartError::certificate)?);
     }
     let now = setup.clock.timestamp().unix_seconds();
     let shared_keys = stored_keys.or(offered_keys.clone());
@@ -212,7 +213,8 @@ impl ServerCertificates {
                      and its ClusterRoleBindings apiserver:* grant nothing unless you have edited them"
                 );
             }
-            let pki = Pki::from_configured_files(&settings.config).map_err(StartError::certificate)?;
+            let pki =
+                Pki::from_configured_files(&settings.config).map_err(StartError::certificate)?;
             return Ok(Self { pki, authority: None, unsaved: UnsavedFiles::default() });
         }
         let config = settings.config.clone();

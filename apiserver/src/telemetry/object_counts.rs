@@ -78,7 +78,9 @@ impl ObjectCounts {
             let plural = &store.resource.described.plural;
             let bytes = match self.latest_count(group, plural) {
                 Some(last) if last.json_bytes == json_bytes => last.bytes,
-                _ if json_bytes <= ONE_SEAT_BYTES || !upstream_stores_as_protobuf(store) => json_bytes,
+                _ if json_bytes <= ONE_SEAT_BYTES || !upstream_stores_as_protobuf(store) => {
+                    json_bytes
+                }
                 _ => registry::blocking::run(true, || estimate_protobuf_bytes(store)),
             };
             let count = ResourceCount { at: Instant::now(), objects, json_bytes, bytes };

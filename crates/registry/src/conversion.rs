@@ -35,7 +35,10 @@ pub fn is_needed(resource: &Resource, entries: &[ObjectEntry]) -> bool {
 
 /// Parses a custom resource in the version that it is stored in, and prunes and defaults it by that
 /// version's schema.
-pub(crate) fn decode_in_stored_version(resource: &Resource, object: &Object) -> Result<Value, Status> {
+pub(crate) fn decode_in_stored_version(
+    resource: &Resource,
+    object: &Object,
+) -> Result<Value, Status> {
     let mut stored = object.as_stored();
     resource.crd_versions.decode(&mut stored).map_err(|error| Status::other(error.to_string()))?;
     Ok(stored)
@@ -65,8 +68,12 @@ async fn convert(
         .collect::<Result<Vec<_>, _>>()?;
     match &resource.reviewed {
         Some(webhook) => {
-            let converted =
-                Box::pin(webhook.to_served_without_defaulting(&*registry.catalog, served, call_size)).await;
+            let converted = Box::pin(webhook.to_served_without_defaulting(
+                &*registry.catalog,
+                served,
+                call_size,
+            ))
+            .await;
             served = converted.map_err(|error| Status::other(error.to_string()))?;
         }
         None => served

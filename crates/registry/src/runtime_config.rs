@@ -162,7 +162,11 @@ impl RuntimeConfig {
 /// `--runtime-config-emulation-forward-compatible`.
 #[must_use]
 pub fn with_later_versions(config: RuntimeConfig, of_beta: bool, by_name: bool) -> RuntimeConfig {
-    RuntimeConfig { emulation_forward_compatible: of_beta, runtime_config_forward_compatible: by_name, ..config }
+    RuntimeConfig {
+        emulation_forward_compatible: of_beta,
+        runtime_config_forward_compatible: by_name,
+        ..config
+    }
 }
 
 fn key_error(key: &str) -> Option<String> {

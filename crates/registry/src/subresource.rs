@@ -211,7 +211,10 @@ impl Subresource {
         const GRACE: &str = "deletionGracePeriodSeconds";
         let takes = |field| self.metadata(traits).contains(&field);
         let takes_prefix = traits.subresources_read_metadata
-            && matches!(self.metadata, WrittenMetadata::GenerateName | WrittenMetadata::KindSpecificAndGenerateName);
+            && matches!(
+                self.metadata,
+                WrittenMetadata::GenerateName | WrittenMetadata::KindSpecificAndGenerateName
+            );
         let fields = [
             // A kubelet patches with the uid, so that it never writes to a recreated pod.
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),

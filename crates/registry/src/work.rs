@@ -178,7 +178,8 @@ pub(crate) async fn wait_for_cpu_slice() {
     }
     let has_lasted_long = update_step_state(|step| {
         step.needs_turns = true;
-        step.evaluating_since.get_or_insert_with(Instant::now).elapsed() > MAX_EVALUATION_TIME_PER_SLICE
+        step.evaluating_since.get_or_insert_with(Instant::now).elapsed()
+            > MAX_EVALUATION_TIME_PER_SLICE
     });
     if has_lasted_long == Some(true) {
         end_step().await;
@@ -260,7 +261,10 @@ mod tests {
 
     #[test]
     fn short_work_stays_on_the_connections_thread() {
-        assert_eq!(where_each_poll_runs(announce(CpuCost(MAX_INLINE_COST.get()))), [RunsOn::Connection]);
+        assert_eq!(
+            where_each_poll_runs(announce(CpuCost(MAX_INLINE_COST.get()))),
+            [RunsOn::Connection]
+        );
         assert_eq!(
             where_each_poll_runs(announce(CpuCost::LONG)),
             [RunsOn::Connection, RunsOn::Turn]
@@ -284,7 +288,8 @@ mod tests {
     fn a_request_yields_between_slow_policies() {
         let write = async {
             for _ in 0..2 {
-                crate::blocking::evaluate(|| std::thread::sleep(2 * MAX_EVALUATION_TIME_PER_SLICE)).await;
+                crate::blocking::evaluate(|| std::thread::sleep(2 * MAX_EVALUATION_TIME_PER_SLICE))
+                    .await;
             }
         };
         assert_eq!(where_each_poll_runs(write), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn]);

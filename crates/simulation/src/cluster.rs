@@ -160,8 +160,9 @@ impl Cluster {
         if let Some(known) = self.object(&object.id).filter(|it| it.selector == object.selector) {
             return known.indexed_label;
         }
-        let sharing =
-            selector.required_values().map(|label| self.find(&selector_index_key(object, label)).len());
+        let sharing = selector
+            .required_values()
+            .map(|label| self.find(&selector_index_key(object, label)).len());
         sharing.enumerate().min_by_key(|(_, count)| *count).map_or(0, |(position, _)| position)
     }
 

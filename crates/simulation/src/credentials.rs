@@ -73,7 +73,9 @@ pub(crate) fn fill_secret(pass: &mut ReconcilePass<'_>) {
     for key in ["ca.crt", "namespace", "token"] {
         let value = match key {
             // The CA may have changed since the Secret was filled.
-            "ca.crt" if !has_user_supplied_token || data.is_blank(key) => Ok(signer.root_ca().to_owned()),
+            "ca.crt" if !has_user_supplied_token || data.is_blank(key) => {
+                Ok(signer.root_ca().to_owned())
+            }
             _ if !data.is_blank(key) => continue,
             "namespace" => Ok(namespace.to_owned()),
             _ => signer.token(namespace, secret.name(), name, account.uid()),

@@ -33,7 +33,8 @@ impl<'a> VolumeFilter<'a> {
         let mut unbound: Vec<_> = claims
             .iter()
             .filter(|claim| {
-                !volume::is_bound(claim) && volume::bound_or_prebound_volume(cluster, claim).is_none()
+                !volume::is_bound(claim)
+                    && volume::bound_or_prebound_volume(cluster, claim).is_none()
             })
             .map(|&claim| UnboundClaim {
                 claim,
@@ -88,7 +89,8 @@ impl UnboundClaim<'_> {
         if !volume::can_provision(cluster, self.claim, node) {
             return Some(NO_VOLUME);
         }
-        let has_room = self.nodes_with_capacity.as_ref()?.iter().any(|it| it.matches(node.labels()));
+        let has_room =
+            self.nodes_with_capacity.as_ref()?.iter().any(|it| it.matches(node.labels()));
         (!has_room).then_some("node(s) did not have enough free storage")
     }
 }

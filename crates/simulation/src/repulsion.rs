@@ -65,9 +65,12 @@ impl<'a> AntiAffinityFilter<'a> {
             {
                 let others = self.cluster.find(&Index::Running(node.name().to_owned()));
                 let each = others.filter_map(|other| {
-                    let own = self.has_anti_affinity_to(self.pod, other, key).then_some(AntiAffinitySource::Own);
+                    let own = self
+                        .has_anti_affinity_to(self.pod, other, key)
+                        .then_some(AntiAffinitySource::Own);
                     own.or_else(|| {
-                        self.has_anti_affinity_to(other, self.pod, key).then_some(AntiAffinitySource::Other)
+                        self.has_anti_affinity_to(other, self.pod, key)
+                            .then_some(AntiAffinitySource::Other)
                     })
                 });
                 return each.min();

@@ -267,7 +267,11 @@ impl Run {
     #[must_use]
     pub fn events_max(&self) -> usize {
         let of_writes = self.steps.iter().filter(|step| step.write.event.is_some()).count();
-        self.plan.state_events.len() + self.events.len() + of_writes + self.plan.success_events.len() + 1
+        self.plan.state_events.len()
+            + self.events.len()
+            + of_writes
+            + self.plan.success_events.len()
+            + 1
     }
 
     /// The events to record after the writes.
@@ -302,7 +306,8 @@ impl Run {
         loop {
             let mut step = self.steps.pop_front()?;
             let Write { verb, resource, ref object, .. } = step.write;
-            if self.has_failed && (!step.is_sent_after_failure || self.plan.skips_status_on_failure) {
+            if self.has_failed && (!step.is_sent_after_failure || self.plan.skips_status_on_failure)
+            {
                 continue;
             }
             let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) else {

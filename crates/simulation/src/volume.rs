@@ -357,7 +357,10 @@ fn attributes_class_error(cluster: &Cluster, name: &str, driver: &str) -> Option
 
 /// Returns the volume that is bound or pre-bound to this claim, through the claim's `volumeName` or
 /// the volume's `claimRef`. Returns `None` if there is none, or the two are incompatible.
-pub(crate) fn bound_or_prebound_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
+pub(crate) fn bound_or_prebound_volume<'a>(
+    cluster: &'a Cluster,
+    claim: &Object,
+) -> Option<&'a Object> {
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
         "" => match claim_of(volume) {
             // A claim and a volume that name each other are bound even if they do not fit.

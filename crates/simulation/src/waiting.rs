@@ -74,7 +74,9 @@ impl Round {
         cluster.drop_oldest_parsed_json();
         // Do not check the PodGroup again. It had enough pods when the round began, but its first
         // pods may have ended since.
-        let Some(pod) = cluster.object(id).filter(|pod| scheduler::needs_node_ignoring_group(cluster, pod)) else {
+        let Some(pod) =
+            cluster.object(id).filter(|pod| scheduler::needs_node_ignoring_group(cluster, pod))
+        else {
             return Offer::Unchanged;
         };
         if !cluster.node_name(pod).is_empty() {

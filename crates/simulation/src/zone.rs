@@ -22,7 +22,10 @@ pub(crate) fn node_matches_volumes(cluster: &Cluster, pod: &Object, node: &Objec
     }
     let mut volumes = pod.spec().items("volumes").iter().filter_map(|source| {
         let name = source.get("persistentVolumeClaim")?.text("claimName");
-        volume::bound_or_prebound_volume(cluster, cluster.get(Resource::Claim, &pod.id.namespace, name)?)
+        volume::bound_or_prebound_volume(
+            cluster,
+            cluster.get(Resource::Claim, &pod.id.namespace, name)?,
+        )
     });
     volumes.all(|volume| zone_labels_match(volume.labels(), node.labels()))
 }

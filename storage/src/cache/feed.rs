@@ -16,7 +16,9 @@ use tuning::Tunable;
 
 use super::fill::{decode_all, read_all};
 use super::routes::CachesByPrefix;
-use super::shares::{ALL_HISTORY_BYTES_MAX, CHECK_INTERVAL_BYTES, EVENT_OVERHEAD_BYTES, history_size_cap};
+use super::shares::{
+    ALL_HISTORY_BYTES_MAX, CHECK_INTERVAL_BYTES, EVENT_OVERHEAD_BYTES, history_size_cap,
+};
 use super::state::CacheState;
 use super::timeline::RevisionTimeline;
 use super::{Cache, Decoder};
@@ -374,7 +376,9 @@ impl Feed {
             caches.have_same_caches(a.current.key.as_str(), b.current.key.as_str())
         });
         for run in runs {
-            caches.caches_for_key(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
+            caches
+                .caches_for_key(run[0].current.key.as_str())
+                .for_each(|cache| cache.apply(run, fresh_since));
             self.publish_progress(run[run.len() - 1].revision());
         }
         // Prune only when the cutoff for old events (`fresh_since`) has advanced. That happens at

@@ -36,7 +36,9 @@ impl<D: Decoder> StoredList<'_, D> {
             _ => Entry::decoded(&self.cache.decoder, stored),
         };
         let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
-        Ok(run_blocking(bytes > INLINE_DECODE_BYTES_MAX.get(), || stored.iter().map(entry).collect()))
+        Ok(run_blocking(bytes > INLINE_DECODE_BYTES_MAX.get(), || {
+            stored.iter().map(entry).collect()
+        }))
     }
 
     /// Counts the objects below `prefix`, beginning at the key `from`.

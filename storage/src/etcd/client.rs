@@ -121,9 +121,11 @@ impl EtcdConnection {
         idle_timeout: Duration,
     ) -> Result<Self, CallError> {
         let last_received = Arc::new(Mutex::new(Instant::now()));
-        let opened =
-            async { GrpcTransport::open(member.dial(tls, Arc::clone(&last_received)).await?).await };
-        let transport = match TimeoutBudget(idle_timeout).run_within_budget(Box::pin(opened)).await {
+        let opened = async {
+            GrpcTransport::open(member.dial(tls, Arc::clone(&last_received)).await?).await
+        };
+        let transport = match TimeoutBudget(idle_timeout).run_within_budget(Box::pin(opened)).await
+        {
             Some(Ok(opened)) => opened,
             Some(Err(error)) => {
                 return Err(CallError::new(member, Status::unavailable(error.to_string())));
@@ -171,15 +173,20 @@ impl EtcdConnection {
 
     /// Deletes a key. Returns the revision of the deletion, or `None` if the key did not exist.
     pub(super) async fn delete(&self, key: Vec<u8>) -> Result<Option<u64>, Error> {
-        let deleted =
-            self.call(wire::DELETE_RANGE, DeleteRangeRequest { key }, WRITE_IDLE_TIMEOUT, usize::MAX);
+        let deleted = self.call(
+            wire::DELETE_RANGE,
+            DeleteRangeRequest { key },
+            WRITE_IDLE_TIMEOUT,
+            usize::MAX,
+        );
         let DeleteRangeResponse { header, deleted } =
             deleted.await.map_err(CallError::into_write_error)?;
         Ok((deleted > 0).then_some(header.revision))
     }
 
     pub(super) async fn compact(&self, revision: u64) -> Result<(), CallError> {
-        self.call(wire::COMPACT, CompactionRequest { revision }, WRITE_IDLE_TIMEOUT, usize::MAX).await
+        self.call(wire::COMPACT, CompactionRequest { revision }, WRITE_IDLE_TIMEOUT, usize::MAX)
+            .await
     }
 
     pub(super) async fn status(&self) -> Result<wire::StatusResponse, CallError> {
@@ -227,7 +234,8 @@ impl EtcdConnection {
         while silence < idle_timeout {
             let begin = Instant::now();
             sleep(STEP).await;
-            silence = if *self.last_received.lock() > begin { Duration::ZERO } else { silence + STEP };
+            silence =
+                if *self.last_received.lock() > begin { Duration::ZERO } else { silence + STEP };
         }
         timeout_status(idle_timeout)
     }

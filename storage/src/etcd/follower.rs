@@ -226,11 +226,12 @@ impl<'a> MirrorUpdater<'a> {
             return HistoryMatch::Other;
         }
         let head = head.map(|event| HeadState::from(&event.kv));
-        position.is_head_current =
-            find(layout.head_whole_key()).map_or(position.is_head_current, |event| !event.is_delete);
+        position.is_head_current = find(layout.head_whole_key())
+            .map_or(position.is_head_current, |event| !event.is_delete);
         position.revision = events[0].kv.mod_revision;
-        let mut data =
-            events.iter_mut().filter_map(|event| Some((layout.parse_data_key(&event.kv.key)?, event)));
+        let mut data = events
+            .iter_mut()
+            .filter_map(|event| Some((layout.parse_data_key(&event.kv.key)?, event)));
         // Every write also updates the etcd key `head`. If that key's version has grown by more
         // than one, a write was missed.
         let is_next = |event: &Event| {
@@ -273,9 +274,17 @@ impl<'a> MirrorUpdater<'a> {
             let (mapping, header) = read?;
             let is_raised = mapping.starts_above(reached);
             if self.history == HistoryMatch::Other && !is_raised {
-                let base = Revision(reached.max(mapping.to_store(header.revision)).0 + RESTORE_REVISION_BUMP);
+                let base = Revision(
+                    reached.max(mapping.to_store(header.revision)).0 + RESTORE_REVISION_BUMP,
+                );
                 tracing::warn!(%base, "etcd was restored: all resourceVersions are raised");
-                prefix.write_format_if_unchanged(etcd, mapping.format_revision, format_value(base, false)).await?;
+                prefix
+                    .write_format_if_unchanged(
+                        etcd,
+                        mapping.format_revision,
+                        format_value(base, false),
+                    )
+                    .await?;
                 continue;
             }
             delay_in_tests().await;

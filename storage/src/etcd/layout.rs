@@ -99,7 +99,11 @@ impl KeyLayout {
         let base = base.ok_or_else(|| {
             self.unusable_prefix_error("holds a format that this version does not know")
         })?;
-        Ok(RevisionMapping { origin: format.create_revision, base, format_revision: format.mod_revision })
+        Ok(RevisionMapping {
+            origin: format.create_revision,
+            base,
+            format_revision: format.mod_revision,
+        })
     }
 }
 

@@ -16,7 +16,7 @@ use tonic::Status;
 
 use super::allowance::TimeoutBudget;
 use super::calls::EtcdCalls;
-use super::client::{EtcdConnection, RETRY_TIMEOUT, IDLE_TIMEOUT_MAX, IDLE_TIMEOUT_MIN};
+use super::client::{EtcdConnection, IDLE_TIMEOUT_MAX, IDLE_TIMEOUT_MIN, RETRY_TIMEOUT};
 use super::failed::CallError;
 use super::failovers::FailoverLog;
 use super::layout::RevisionMapping;
@@ -212,9 +212,11 @@ impl EtcdMirror {
                 loop {
                     let link = self.verified_connection_within(&mut retries).await?;
                     let call = self.calls.begin("getCurrentResourceVersion", None);
-                    match call
-                        .end(retries.run_and_deduct_time(Box::pin(self.read_catch_up_target(&link))).await)
-                    {
+                    match call.end(
+                        retries
+                            .run_and_deduct_time(Box::pin(self.read_catch_up_target(&link)))
+                            .await,
+                    ) {
                         Err(failed) if failed.is_member_specific() && !retries.is_used_up() => {}
                         read => return Ok(read?),
                     }

@@ -156,7 +156,9 @@ impl EtcdPrefix {
         let is_head_current = find(layout.head_whole_key()).is_some();
         let entries: Vec<_> = stored
             .into_iter()
-            .filter_map(|found| Some(mapping.to_store_entry(layout.parse_data_key(&found.key)?, found)))
+            .filter_map(|found| {
+                Some(mapping.to_store_entry(layout.parse_data_key(&found.key)?, found))
+            })
             .collect();
         // Use the revision of the store's last write (`head`) if it is reliable. The cluster-wide
         // `revision` also counts writes to other prefixes, so other replicas may never reach it.
@@ -228,8 +230,7 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     puts.buffer_unordered(IMPORT_CONCURRENCY.get()).try_collect::<()>().await?;
     let success = prefix.initialization_ops(format_value(contents.revision, false));
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
-    let (mapping, _) =
-        prefix.read_revision_mapping(etcd, "was deleted during the import").await?;
+    let (mapping, _) = prefix.read_revision_mapping(etcd, "was deleted during the import").await?;
     Ok(mapping.to_store(completed.header.revision))
 }
 

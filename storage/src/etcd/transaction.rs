@@ -92,7 +92,8 @@ impl ConditionalChange {
             return None;
         }
         let stored = stored.map(|stored| Box::new(mapping.to_store_entry(key.clone(), stored)));
-        let conflict = |key| Error::Conflict(Box::new(mapping.to_store_entry(key, Default::default())));
+        let conflict =
+            |key| Error::Conflict(Box::new(mapping.to_store_entry(key, Default::default())));
         Some(match (self.expected_revision(), stored, &self.guard) {
             (None, Some(stored), _) => Error::KeyExists(stored),
             (Some(_), None, _) => Error::KeyNotFound,

@@ -137,7 +137,8 @@ impl EtcdMirror {
             return Err(Error::Conflict(Box::new(stored)));
         }
         let call = self.calls.begin("delete", Some(key));
-        let revision = call.end(etcd.delete(layout.data_key(key)).await)?.ok_or(Error::KeyNotFound)?;
+        let revision =
+            call.end(etcd.delete(layout.data_key(key)).await)?.ok_or(Error::KeyNotFound)?;
         drop(self.catch_up_to(CatchUpTarget::at_revision(mapping, revision), asked).await);
         Ok(mapping.to_store(revision))
     }

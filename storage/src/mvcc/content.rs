@@ -77,8 +77,7 @@ impl VersionValue {
             // buffer at its former size.
             let difference = difference.as_slice().into();
             *self.0.lock() = ValueForm::Diff { difference, len, next: next.clone() };
-            *next.0.lock() =
-                ValueForm::Whole { value: dictionary, diffs_before: diffs_before + 1 };
+            *next.0.lock() = ValueForm::Whole { value: dictionary, diffs_before: diffs_before + 1 };
         }
     }
 

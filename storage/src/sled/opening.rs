@@ -87,7 +87,8 @@ fn try_sources<T>(
     let spare_bytes = if is_certain { RESERVE_BYTES } else { OPENING_BYTES as u64 };
     let needed_bytes = directory.bytes().map_err(failed)? + spare_bytes;
     let read_copy = |source: &RecoverySource| {
-        let copy = TempStoreCopy::create(directory, source, elsewhere, needed_bytes).map_err(failed)?;
+        let copy =
+            TempStoreCopy::create(directory, source, elsewhere, needed_bytes).map_err(failed)?;
         copy.map(|copy| catch_panic_as_corruption(&directory.name, || read(&copy.0))).transpose()
     };
     let first = read_copy(&likeliest);

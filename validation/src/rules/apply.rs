@@ -16,15 +16,23 @@ impl RuleEngine<'_> {
         match rule {
             Rule::Alpha(rule) => self.apply_with_stability_level(Level::Alpha, rule, node),
             Rule::Beta(rule) => self.apply_with_stability_level(Level::Beta, rule, node),
-            Rule::IfEnabled(option, payload) => self.apply_if_option_equals(option, true, payload, node),
-            Rule::IfDisabled(option, payload) => self.apply_if_option_equals(option, false, payload, node),
+            Rule::IfEnabled(option, payload) => {
+                self.apply_if_option_equals(option, true, payload, node)
+            }
+            Rule::IfDisabled(option, payload) => {
+                self.apply_if_option_equals(option, false, payload, node)
+            }
             Rule::EachVal(payload) => {
                 self.apply_to_each(|check| self.for_each_value(node, check), payload)
             }
-            Rule::EachKey(payload) => self.apply_to_each(|check| self.for_each_key(node, check), payload),
+            Rule::EachKey(payload) => {
+                self.apply_to_each(|check| self.for_each_key(node, check), payload)
+            }
             Rule::Item { keys, rule } => self.apply_to_item(keys, rule, node),
             Rule::Subfield(name, rule) => self.apply_to_subfield(name, rule, node),
-            Rule::Required | Rule::Optional | Rule::Forbidden => self.apply_presence_rule(rule, node),
+            Rule::Required | Rule::Optional | Rule::Forbidden => {
+                self.apply_presence_rule(rule, node)
+            }
             Rule::Immutable if self.is_update => {
                 let error = Error::invalid(node.path, Shown::null(), "field is immutable");
                 error.with_origin("immutable").into()
@@ -141,7 +149,9 @@ impl RuleEngine<'_> {
 
     fn apply_custom_function(&self, node: &ValueNode<'_>) -> RuleOutcome {
         let Some((owner, field)) = node.function else { return RuleOutcome::default() };
-        let Some(function) = self.custom.find_function(owner, field) else { return RuleOutcome::default() };
+        let Some(function) = self.custom.find_function(owner, field) else {
+            return RuleOutcome::default();
+        };
         let json = |slot: MaybeNil<'_>| self.typed_values().json(node.value_type, slot);
         let new = json(node.new);
         let old = node.old.map(|_| json(node.old));
@@ -161,7 +171,8 @@ impl RuleEngine<'_> {
     }
 
     fn check_monotonic(&self, node: &ValueNode<'_>) -> Option<Error> {
-        let json = |slot: MaybeNil<'_>| slot.map(|_| self.typed_values().json(node.value_type, slot));
+        let json =
+            |slot: MaybeNil<'_>| slot.map(|_| self.typed_values().json(node.value_type, slot));
         let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
         let new = json(node.new)?;
         let old = int(&json(node.old)?);
@@ -183,7 +194,9 @@ impl RuleEngine<'_> {
         let characters = || non_nil.text().chars().count();
         let shown = || self.typed_values().format_for_error(node.value_type, node.new);
         match rule {
-            Rule::Minimum(bound) if self.typed_values().is_below(node.value_type, non_nil, *bound) => {
+            Rule::Minimum(bound)
+                if self.typed_values().is_below(node.value_type, non_nil, *bound) =>
+            {
                 let detail = format!("must be greater than or equal to {bound}");
                 error("minimum", Error::invalid(path, shown(), detail))
             }
@@ -217,7 +230,9 @@ impl RuleEngine<'_> {
                 let errors = formats::check(*format, non_nil.text(), path, &shown);
                 RuleOutcome { errors: errors.into_iter().collect(), stop: false }
             }
-            Rule::Neq(value) if self.typed_values().equals_literal(node.value_type, node.new, value) => {
+            Rule::Neq(value)
+                if self.typed_values().equals_literal(node.value_type, node.new, value) =>
+            {
                 let shown_value = match value {
                     Literal::Text(text) => go_quote(text),
                     other => other.to_string(),
@@ -230,7 +245,9 @@ impl RuleEngine<'_> {
     }
 
     fn apply_enum(&self, non_nil: NonNil<'_>, node: &ValueNode<'_>) -> Option<Error> {
-        let Type::Named(id) = self.typed_values().dereferenced_type(node.value_type) else { return None };
+        let Type::Named(id) = self.typed_values().dereferenced_type(node.value_type) else {
+            return None;
+        };
         let named = self.plan.model.get(*id)?;
         debug_assert!(matches!(named.definition, Definition::Alias(_)), "enums are strings");
         let mut is_supported = false;

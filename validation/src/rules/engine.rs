@@ -203,12 +203,18 @@ impl<'a> RuleEngine<'a> {
         stopped
     }
 
-    fn run_remaining_checks(&self, checks: &ValueChecks, node: &ValueNode<'_>, errors: &mut ErrorList) {
+    fn run_remaining_checks(
+        &self,
+        checks: &ValueChecks,
+        node: &ValueNode<'_>,
+        errors: &mut ErrorList,
+    ) {
         for check in &checks.then {
             errors.extend(self.run(check, node).errors);
         }
         for group in &checks.groups {
-            let mut stopped = group.inherited.iter().any(|rule| self.apply(rule, node).skips_remaining_rules());
+            let mut stopped =
+                group.inherited.iter().any(|rule| self.apply(rule, node).skips_remaining_rules());
             for rule in &group.first {
                 let mut outcome = self.apply(rule, node);
                 outcome.errors.for_each_mut(|error| error.short_circuit = true);
@@ -271,9 +277,9 @@ impl<'a> RuleEngine<'a> {
                 let known = node.old.map(|old| ItemIndex::of(self, node.identity, item, old));
                 for (index, value) in new.items().iter().enumerate() {
                     let slot = self.typed_values().element(item, Some(value));
-                    let old = known
-                        .as_ref()
-                        .and_then(|known| known.find(&self.list_item_key(node.identity, item, slot)?));
+                    let old = known.as_ref().and_then(|known| {
+                        known.find(&self.list_item_key(node.identity, item, slot)?)
+                    });
                     let path = node.path.index(index);
                     self.check_element_if_changed(node, &path, item, (slot, old), check);
                 }
@@ -282,7 +288,8 @@ impl<'a> RuleEngine<'a> {
                 for (key, value) in new.entries() {
                     let slot = self.typed_values().element(value_type, Some(value));
                     let old = node.old.and_then(|old| old.entry(key));
-                    let old = old.and_then(|old| self.typed_values().element(value_type, Some(old)));
+                    let old =
+                        old.and_then(|old| self.typed_values().element(value_type, Some(old)));
                     let path = node.path.key(key);
                     self.check_element_if_changed(node, &path, value_type, (slot, old), check);
                 }
@@ -367,7 +374,10 @@ impl<'a> RuleEngine<'a> {
             let Some(key) = self.list_item_key(node.identity, item, slot) else { continue };
             if !seen.insert(key) {
                 let path = node.path.index(index);
-                errors.push(Error::duplicate(&path, self.typed_values().format_for_error(item, slot)));
+                errors.push(Error::duplicate(
+                    &path,
+                    self.typed_values().format_for_error(item, slot),
+                ));
             }
         }
         errors
@@ -399,7 +409,9 @@ impl<'a> ItemIndex<'a> {
         let mut known = BTreeMap::new();
         for value in list.items() {
             let slot = engine.typed_values().element(item_type, Some(value));
-            if let (Some(key), Some(non_nil)) = (engine.list_item_key(identity, item_type, slot), slot) {
+            if let (Some(key), Some(non_nil)) =
+                (engine.list_item_key(identity, item_type, slot), slot)
+            {
                 known.entry(key).or_insert(non_nil);
             }
         }

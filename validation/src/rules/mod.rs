@@ -77,7 +77,9 @@ impl Validator {
         root: TypeId,
         custom: CustomRules,
     ) -> Result<Self, CheckError> {
-        let model = validation_tags::internal::check_for_engine(model, &|name| custom.has_function_or_tag(name))?;
+        let model = validation_tags::internal::check_for_engine(model, &|name| {
+            custom.has_function_or_tag(name)
+        })?;
         let subresources = model.get(root).map(|named| subresources(&named.rules));
         let subresources = subresources.unwrap_or_default();
         Ok(Self { plan: ValidationPlan::new(model), root, custom, subresources })

@@ -92,9 +92,11 @@ impl UndecryptableObjects {
             return Ok(());
         };
         let count = values.len();
-        write_concurrently(values, |value| quarantine(raw, value, seen)).await.map_err(|error| {
-            format!("objects of deleted CRDs, such as {first}, cannot be set aside: {error}")
-        })?;
+        write_concurrently(values, |value| quarantine(raw, value, seen)).await.map_err(
+            |error| {
+                format!("objects of deleted CRDs, such as {first}, cannot be set aside: {error}")
+            },
+        )?;
         tracing::warn!(
             count,
             first,
@@ -155,7 +157,10 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
 pub(super) async fn reencrypt_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_crd_deleted = deleted_crd_predicate(&stored);
-    let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_crd_deleted(&entry.key)).cloned());
-    write_concurrently(leftovers, |stored| async move { super::reencrypt_if_stale(raw, keys, &stored).await })
-        .await
+    let leftovers =
+        Vec::from_iter(stored.iter().filter(|entry| is_crd_deleted(&entry.key)).cloned());
+    write_concurrently(leftovers, |stored| async move {
+        super::reencrypt_if_stale(raw, keys, &stored).await
+    })
+    .await
 }

@@ -85,7 +85,8 @@ impl StoreEncryption {
     ) {
         let Some(flags) = self.flags.as_ref().filter(|flags| flags.reloads) else { return };
         let path = flags.file.clone();
-        let file = EncryptionConfigFile { encryption: self, path, in_use: Vec::new(), raw, followed };
+        let file =
+            EncryptionConfigFile { encryption: self, path, in_use: Vec::new(), raw, followed };
         reloading::keep_reloading(file, None).await;
     }
 

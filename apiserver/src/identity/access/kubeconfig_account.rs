@@ -46,7 +46,8 @@ impl PlaceholderAccountTokens {
         catalog: &Arc<Catalog>,
     ) -> Option<Self> {
         let objects = Arc::new(PlaceholderAccountLookup(Arc::clone(catalog)));
-        (!is_created_by_server(config)).then(|| Self(ServiceAccountTokens { objects, ..usual.clone() }))
+        (!is_created_by_server(config))
+            .then(|| Self(ServiceAccountTokens { objects, ..usual.clone() }))
     }
 }
 

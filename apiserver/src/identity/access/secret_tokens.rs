@@ -126,6 +126,11 @@ impl TokenSecrets for SecretTokens {
 
     /// Records that the token in this Secret was used at `now`.
     fn note_use(&self, namespace: &str, name: &str, now: i64) {
-        self.used.note(namespace, name, self.secret_label(namespace, name, LAST_USED).as_deref(), now);
+        self.used.note(
+            namespace,
+            name,
+            self.secret_label(namespace, name, LAST_USED).as_deref(),
+            now,
+        );
     }
 }

@@ -83,7 +83,11 @@ impl ReloadedFiles for AuthenticationFile<'_> {
 }
 
 impl AuthenticationReload {
-    fn parse_and_validate(&self, text: &[u8], has_egress: bool) -> Result<AuthenticationConfig, String> {
+    fn parse_and_validate(
+        &self,
+        text: &[u8],
+        has_egress: bool,
+    ) -> Result<AuthenticationConfig, String> {
         let config = AuthenticationConfig::from_text_for_version(
             text,
             &self.path,

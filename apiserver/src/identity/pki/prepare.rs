@@ -78,8 +78,11 @@ impl Pki {
         now: i64,
         shared: Option<ClusterKeys>,
     ) -> Result<(Self, Authority, UnsavedFiles), Error> {
-        let mut home =
-            if shared.is_some() { PkiDirectory::default() } else { PkiDirectory::from_config(config) };
+        let mut home = if shared.is_some() {
+            PkiDirectory::default()
+        } else {
+            PkiDirectory::from_config(config)
+        };
         let operators = user_provided_serving_certificate(config)?;
         let authority = match &shared {
             Some(shared) => Authority::from_pair(shared.authority(), PairFiles::default())?,

@@ -42,7 +42,11 @@ pub(super) fn count_if_terminated(
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,
 ) -> Body {
-    let counter = Arc::new(TerminatedResponseCounter { metrics, endpoint, is_settled: AtomicBool::new(false) });
+    let counter = Arc::new(TerminatedResponseCounter {
+        metrics,
+        endpoint,
+        is_settled: AtomicBool::new(false),
+    });
     // The body is not polled once the client stops reading, so a separate task has to watch the
     // deadline.
     let timer = deadline.map(|deadline| {

@@ -172,7 +172,8 @@ async fn process(
     }
     let may_be_custom_resource = changed_crd::may_be_custom_resource(&request.info, &route);
     let filters_and_handler = pin!(async {
-        let authorized = run_filters(server, request, may_be_custom_resource, &endpoint, span).await;
+        let authorized =
+            run_filters(server, request, may_be_custom_resource, &endpoint, span).await;
         let authorized = authorized.map_err(RequestFailure::truncated)?;
         record.is_authorized.store(true, Ordering::Relaxed);
         set_metric_labels(&record, &endpoint);
@@ -315,7 +316,11 @@ fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> Reque
         route = unless_disabled(&served.resources, path, route);
     }
     // An APIService may have given this group version to an aggregated server.
-    if nonresource::is_served_by_aggregated_server(server, &route, path) { RequestRoute::Other } else { route }
+    if nonresource::is_served_by_aggregated_server(server, &route, path) {
+        RequestRoute::Other
+    } else {
+        route
+    }
 }
 
 /// Finds the request's route, and the labels under which the metrics count it.

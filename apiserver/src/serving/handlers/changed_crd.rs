@@ -95,7 +95,11 @@ async fn wait_and_queue_again(
 /// Whether to retry a write: it failed because its CRD changed meanwhile, and enough time remains
 /// for another attempt. Otherwise the client gets the 429. That is better than a timeout, because
 /// it tells the client that nothing was written.
-pub(crate) fn should_retry_write(request: &AuthorizedRequest, failure: &Status, began: Instant) -> bool {
+pub(crate) fn should_retry_write(
+    request: &AuthorizedRequest,
+    failure: &Status,
+    began: Instant,
+) -> bool {
     was_overtaken(failure, &request.info.api_group, &request.info.resource)
         && request.remaining().is_some_and(|remaining| remaining > 2 * began.elapsed())
 }

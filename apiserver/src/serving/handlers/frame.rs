@@ -43,7 +43,11 @@ pub(super) fn write(
 const LINE_BYTES: usize = 32;
 
 /// Appends an event in JSON.
-pub(super) fn push_json_event(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce(&mut Vec<u8>)) {
+pub(super) fn push_json_event(
+    out: &mut Vec<u8>,
+    event_type: &str,
+    object: impl FnOnce(&mut Vec<u8>),
+) {
     out.extend_from_slice(b"{\"type\":\"");
     out.extend_from_slice(event_type.as_bytes());
     out.extend_from_slice(b"\",\"object\":");

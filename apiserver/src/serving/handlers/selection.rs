@@ -22,7 +22,10 @@ const NAMESPACE: &str = "metadata.namespace";
 
 impl ResourceRequest<'_> {
     /// Validates the field selector, and parses the `shardSelector` parameter into `options`.
-    pub(super) async fn validate_and_parse_selectors(&self, options: &mut ListOptions) -> Result<(), Status> {
+    pub(super) async fn validate_and_parse_selectors(
+        &self,
+        options: &mut ListOptions,
+    ) -> Result<(), Status> {
         self.check_field_selector(options)?;
         let text = self.request.query.text("shardSelector");
         let features = self.server.catalog.features();

@@ -77,7 +77,8 @@ impl ReplicaStall {
 
     fn allows(&self, user: &User, request: &RequestInfo) -> bool {
         if request.is_resource_request {
-            return self.allows_object_access(user) && !REVIEW_GROUPS.contains(&&*request.api_group);
+            return self.allows_object_access(user)
+                && !REVIEW_GROUPS.contains(&&*request.api_group);
         }
         let root = request.path.split('/').nth(1).unwrap_or_default();
         // Metrics stay available, so that monitoring can see the etcd outage. They contain no

@@ -121,7 +121,11 @@ fn stored_api_service(server: &Server, api_service: &str) -> Option<Value> {
 }
 
 /// Whether an APIService has given the route's group version to an aggregated server.
-pub(crate) fn is_served_by_aggregated_server(server: &Server, route: &RequestRoute, path: &str) -> bool {
+pub(crate) fn is_served_by_aggregated_server(
+    server: &Server,
+    route: &RequestRoute,
+    path: &str,
+) -> bool {
     match route {
         RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) if resource.is_typed() => {
             false

@@ -200,8 +200,8 @@ impl PendingManifestLoader {
         pending.webhooks.clear();
         let needs_deferred_object = waiting.needs_deferred_object(&pending.manifest);
         let is_rule = pending.manifest.is_admission_rule();
-        let must_wait =
-            needs_deferred_object || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
+        let must_wait = needs_deferred_object
+            || (!is_rule && waiting.must_be_applied_before(&pending.manifest));
         let held_up = || {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))

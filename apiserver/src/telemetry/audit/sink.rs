@@ -229,7 +229,11 @@ impl AuditSink {
     }
 
     fn queue_space_for(&self, bytes: usize) -> Arc<Semaphore> {
-        Arc::clone(if is_large(bytes) { &self.large_event_capacity } else { &self.small_event_capacity })
+        Arc::clone(if is_large(bytes) {
+            &self.large_event_capacity
+        } else {
+            &self.small_event_capacity
+        })
     }
 
     fn report_lost_event(&self, audit_id: &str) {
@@ -331,7 +335,8 @@ mod tests {
     #[tokio::test]
     async fn small_events_are_queued_while_the_space_for_large_events_is_full() {
         let (sink, open, _written) = sink(AuditMode::Blocking);
-        let _all = sink.0[0].large_event_capacity.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
+        let _all =
+            sink.0[0].large_event_capacity.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
         let mut emitted = Box::pin(sink.emit(large_event(Stage::ResponseComplete)));
         assert!(emitted.as_mut().now_or_never().is_none());
         open.send(true).unwrap();

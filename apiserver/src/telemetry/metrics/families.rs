@@ -54,7 +54,8 @@ impl<M: Clone> MetricFamily<M> {
         let mut series = self.series.write();
         let mut labels = labels.clone();
         if series.len() >= SERIES_MAX {
-            let names = labels.iter_mut().filter(|(name, _)| !LOW_CARDINALITY_LABELS.contains(name));
+            let names =
+                labels.iter_mut().filter(|(name, _)| !LOW_CARDINALITY_LABELS.contains(name));
             names.for_each(|(_, value)| UNEXPECTED.clone_into(value));
         }
         series.entry(labels).or_insert_with(|| (self.new)(&self.metric)).clone()

@@ -207,7 +207,8 @@ impl Metrics {
     /// Removes the object gauges of a resource that is no longer served.
     pub fn forget_objects(&self, group: &str, resource: &str) {
         for name in [OBJECTS, OBJECTS_BYTES, table::LEGACY_OBJECTS] {
-            self.families.remove_gauge_series(name, labels([("group", group), ("resource", resource)]));
+            self.families
+                .remove_gauge_series(name, labels([("group", group), ("resource", resource)]));
         }
     }
 

@@ -22,7 +22,8 @@ impl LevelHistory {
         }
         let seconds = elapsed.max(1);
         let (each, rest) = (point.rejected / seconds, point.rejected % seconds);
-        let between = Point { rejected: each, ..if was_unreachable { Point::default() } else { point } };
+        let between =
+            Point { rejected: each, ..if was_unreachable { Point::default() } else { point } };
         let added = seconds.min(WINDOW as u64) as usize;
         self.points.extend(std::iter::repeat_n(between, added - 1));
         self.points.push(Point { rejected: each + rest, ..point });

@@ -40,7 +40,11 @@ pub(crate) struct ScrapedServers {
 impl ScrapedServers {
     /// Records a scrape, and returns each level's change since that server's previous scrape.
     /// Returns no changes if the previous scrape is older than the window.
-    pub(super) fn record_scrape(&mut self, now: u64, metrics: &Metrics) -> BTreeMap<String, ScrapeDelta> {
+    pub(super) fn record_scrape(
+        &mut self,
+        now: u64,
+        metrics: &Metrics,
+    ) -> BTreeMap<String, ScrapeDelta> {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
         self.seen += u64::from(before.is_none());

@@ -24,7 +24,8 @@ impl RetryAfterState {
     pub(super) fn new(phase: u64, overloaded_seconds: u64) -> Self {
         let (mut retry_after, start) = (RetryAfter::default(), 2 * GROWTH_SECONDS);
         for second in start - overloaded_seconds..start {
-            (0..OVERLOAD_REJECTIONS_PER_SECOND).for_each(|_| retry_after.record_drop(second.cast_signed()));
+            (0..OVERLOAD_REJECTIONS_PER_SECOND)
+                .for_each(|_| retry_after.record_drop(second.cast_signed()));
         }
         Self { retry_after, clock: start * SECOND + phase }
     }

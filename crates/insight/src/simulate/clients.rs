@@ -115,8 +115,14 @@ pub(super) struct ClientScheduler<'a> {
 impl<'a> ClientScheduler<'a> {
     pub(super) fn new(clients: Vec<Client<'a>>) -> Self {
         let (workers, vacant, due, claimed_work_items) = Default::default();
-        let mut all =
-            Self { starting: vec![None; clients.len()], clients, workers, vacant, due, claimed_work_items };
+        let mut all = Self {
+            starting: vec![None; clients.len()],
+            clients,
+            workers,
+            vacant,
+            due,
+            claimed_work_items,
+        };
         (0..all.clients.len()).for_each(|client| all.assign_task(client, 0));
         all
     }
@@ -133,7 +139,9 @@ impl<'a> ClientScheduler<'a> {
             self.assign_task(client, now);
         }
         let Worker { task, timeout_at, is_between_tasks, .. } = &mut self.workers[worker];
-        if *is_between_tasks || task.work_item.is_some_and(|item| !self.claimed_work_items.insert((client, item))) {
+        if *is_between_tasks
+            || task.work_item.is_some_and(|item| !self.claimed_work_items.insert((client, item)))
+        {
             self.free_worker(now, worker);
             return None;
         }
@@ -201,8 +209,14 @@ impl<'a> ClientScheduler<'a> {
         }
         let Some(task) = self.clients[client].tasks.next() else { return };
         let sent = task.start.max(now);
-        let worker =
-            Worker { client, task, sent, retries: 0, timeout_at: u64::MAX, is_between_tasks: false };
+        let worker = Worker {
+            client,
+            task,
+            sent,
+            retries: 0,
+            timeout_at: u64::MAX,
+            is_between_tasks: false,
+        };
         let number = self.vacant.pop().unwrap_or(self.workers.len());
         match self.workers.get_mut(number) {
             Some(place) => *place = worker,

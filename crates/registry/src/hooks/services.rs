@@ -74,7 +74,8 @@ impl AllocatorState {
     fn reserve_addresses(&mut self, addresses: &[IpAddr]) -> Arc<()> {
         let guard = Arc::new(());
         self.reserved_addresses.retain(|_, guard| guard.strong_count() > 0);
-        self.reserved_addresses.extend(addresses.iter().map(|address| (*address, Arc::downgrade(&guard))));
+        self.reserved_addresses
+            .extend(addresses.iter().map(|address| (*address, Arc::downgrade(&guard))));
         guard
     }
 
@@ -315,13 +316,12 @@ impl ServiceNetwork {
         }
         let mut lock = self.lock.lock().await;
         catch_up().await?;
-        suspects.retain(|(_, address)| {
-            !address.parse().is_ok_and(|address| lock.is_reserved(address))
-        });
+        suspects
+            .retain(|(_, address)| !address.parse().is_ok_and(|address| lock.is_reserved(address)));
         let (services, claims) = reread_services_and_ip_addresses(&served, &suspects);
         let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
-        let reserved_addresses =
-            any_address_needs_admission(registry, &suspected).then(|| lock.reserve_addresses(&suspected));
+        let reserved_addresses = any_address_needs_admission(registry, &suspected)
+            .then(|| lock.reserve_addresses(&suspected));
         let _lock = reserved_addresses.is_none().then_some(lock);
         let held = addresses_in_use(&services);
         let settled_before = registry.clock.timestamp().unix_seconds() - REPAIR_GRACE_SECONDS;

@@ -382,7 +382,9 @@ impl Object {
     /// Appends the JSON from byte `start` on, with the resourceVersion inserted. `start` must lie
     /// before the metadata.
     fn push_from(&self, start: usize, out: &mut Vec<u8>) {
-        let Some(at) = self.resource_version_offset else { return out.extend_from_slice(&self.json[start..]) };
+        let Some(at) = self.resource_version_offset else {
+            return out.extend_from_slice(&self.json[start..]);
+        };
         let version = self.metadata.resource_version.as_bytes();
         for part in [&self.json[start..at], VERSION_START, version, b"\"", &self.json[at..]] {
             out.extend_from_slice(part);

@@ -52,8 +52,10 @@ pub struct TableRow {
 /// The object's row in the version of `resource`, with ages relative to `now`.
 #[must_use]
 pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<TableRow> {
-    let shown =
-        |cells: &[Cell]| TableRow { cells: PrinterColumns::format_cells(cells, now), conditions: None };
+    let shown = |cells: &[Cell]| TableRow {
+        cells: PrinterColumns::format_cells(cells, now),
+        conditions: None,
+    };
     if let Some(row) = object.with_cached_cells(resource, shown) {
         return Some(row);
     }

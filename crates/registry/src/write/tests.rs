@@ -159,8 +159,7 @@ async fn the_write_module_has_no_hardcoded_kind_names() {
 /// The stored object is invalid under the current flags. If other flags would accept it, removing
 /// its finalizer is rejected, unless the object was created before a server upgrade.
 #[tokio::test]
-async fn finalizer_removal_ignores_errors_only_for_pre_upgrade_or_always_invalid_objects()
- {
+async fn finalizer_removal_ignores_errors_only_for_pre_upgrade_or_always_invalid_objects() {
     let oci = json!({"ref": format!("example.com/a@sha256:{}", "0".repeat(64))});
     for (kind, upgraded_at, refusal) in [
         ("OCI", None, Some(422)),

@@ -193,7 +193,8 @@ impl<'c> WriteContext<'c> {
         let is_apply =
             self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
         let steps = async {
-            let mut draft = self.check_preconditions_and_track_fields(updated?, existing, &live).await?;
+            let mut draft =
+                self.check_preconditions_and_track_fields(updated?, existing, &live).await?;
             self.mutate(&mut draft, existing, &live).await?;
             self.prepare(&mut draft, existing, &live).await?;
             self.validate(&mut draft, existing, &live).await?;

@@ -50,7 +50,10 @@ impl<'a> JobPodCounts<'a> {
             .partition(|pod| pod.phase() == "Succeeded" && !listed.contains(pod.uid()));
         let mut tally = Self::default();
         tally.count_successes(job, successes, status);
-        if retries::has_backoff_limit_per_index(job) && !job.is_deleted && existing_outcome_condition(status).is_none() {
+        if retries::has_backoff_limit_per_index(job)
+            && !job.is_deleted
+            && existing_outcome_condition(status).is_none()
+        {
             tally.record_failed_indexes(job, &failures, status);
             let unlisted = failures.iter().copied().filter(|pod| !listed.contains(pod.uid()));
             tally.find_pods_awaiting_retry(job, unlisted.collect(), pods);
@@ -94,7 +97,12 @@ impl<'a> JobPodCounts<'a> {
         status.set("failedIndexes", self.failed_indexes.format());
     }
 
-    fn find_pods_awaiting_retry(&mut self, job: &Object, mut failures: Vec<&'a Object>, all: &[&Object]) {
+    fn find_pods_awaiting_retry(
+        &mut self,
+        job: &Object,
+        mut failures: Vec<&'a Object>,
+        all: &[&Object],
+    ) {
         let active = all.iter().filter(|pod| pod.is_active());
         let running: BTreeSet<_> = active.filter_map(|pod| indexes::of(job, pod)).collect();
         let ended = self.ended_indexes();

@@ -131,7 +131,11 @@ fn assert_fast_and_slow_rendering_agree(resource: &Resource, object: &Object) {
 }
 
 /// Stores generated objects, and renders each in all given versions.
-async fn check_rendering_of_random_objects(store: &ObjectStore, versions: &[Arc<Resource>], count: usize) {
+async fn check_rendering_of_random_objects(
+    store: &ObjectStore,
+    versions: &[Arc<Resource>],
+    count: usize,
+) {
     let mut generator = ObjectGenerator::new();
     for name in (0..count).map(|number| format!("o{number}")) {
         let object = generator.storable_object(&store.resource, &name);
@@ -153,7 +157,8 @@ async fn fast_and_slow_rendering_give_the_same_table_rows_and_metadata() {
     let (stores, opener) = Stores::open(&backend, &resources).await.unwrap();
     for store in stores.iter() {
         let count = if store.resource.described.plural == "pods" { 60 } else { 10 };
-        check_rendering_of_random_objects(store, std::slice::from_ref(&store.resource), count).await;
+        check_rendering_of_random_objects(store, std::slice::from_ref(&store.resource), count)
+            .await;
     }
 
     let mut crd = definition();

@@ -55,10 +55,18 @@ fn label_term(requirement: &Value) -> Option<String> {
 /// The evaluation errors for invalid selectors.
 pub(super) fn evaluation_errors(resource: &Value) -> Vec<String> {
     let fields = object_field(resource, "fieldSelector").and_then(|selector| {
-        ignored_selector_wording(selector, |raw| FieldSelector::parse(raw).is_ok(), is_valid_field_requirement)
+        ignored_selector_wording(
+            selector,
+            |raw| FieldSelector::parse(raw).is_ok(),
+            is_valid_field_requirement,
+        )
     });
     let labels = object_field(resource, "labelSelector").and_then(|selector| {
-        ignored_selector_wording(selector, |raw| LabelSelector::parse(raw).is_ok(), is_valid_label_requirement)
+        ignored_selector_wording(
+            selector,
+            |raw| LabelSelector::parse(raw).is_ok(),
+            is_valid_label_requirement,
+        )
     });
     [("fieldSelector", fields), ("labelSelector", labels)]
         .into_iter()

@@ -58,12 +58,14 @@ pub(super) fn explain_client_uncertainty(
     let ((low_assumptions, low), (high_assumptions, high)) =
         pairs.min_by_key(|(low, high)| low.0.count_differences(high.0))?;
 
-    let clients = habits.behaviour_differences([low_assumptions, high_assumptions]).map(|contrast| {
-        let classes = Vec::from_iter(contrast.classes.iter().copied());
-        let [low, high] = [low, high].map(|run| run.outcomes(&classes));
-        let effect = (low.rejected.abs_diff(high.rejected), low.requests.abs_diff(high.requests));
-        (effect, plan.classes[classes[0]].user.name.as_str(), contrast.phrases)
-    });
+    let clients =
+        habits.behaviour_differences([low_assumptions, high_assumptions]).map(|contrast| {
+            let classes = Vec::from_iter(contrast.classes.iter().copied());
+            let [low, high] = [low, high].map(|run| run.outcomes(&classes));
+            let effect =
+                (low.rejected.abs_diff(high.rejected), low.requests.abs_diff(high.requests));
+            (effect, plan.classes[classes[0]].user.name.as_str(), contrast.phrases)
+        });
     let mut clients: Vec<_> = clients.collect();
     clients.sort_by_key(|(effect, ..)| Reverse(*effect));
     let (greatest, user, [if_low, if_high]) = clients.first()?;

@@ -122,7 +122,8 @@ impl Forecast {
             for alternative in &alternatives {
                 let alternative_result = expectation.evaluate(plan, alternative)?;
                 if judged.met && !alternative_result.met {
-                    judged.found += &format!("; elsewhere in the range, {}", alternative_result.found);
+                    judged.found +=
+                        &format!("; elsewhere in the range, {}", alternative_result.found);
                     judged.met = false;
                 }
             }
@@ -136,8 +137,9 @@ impl Forecast {
         if range.is_too_wide_to_trust()
             || alternatives.iter().any(|alternative| exceeds_error_tolerance(likely, alternative))
         {
-            let service_times =
-                disagreement::explain_service_time_uncertainty(&alternatives[assumption_sets.len()..]);
+            let service_times = disagreement::explain_service_time_uncertainty(
+                &alternatives[assumption_sets.len()..],
+            );
             let assumption_sets = [ClientAssumptions::default()].into_iter().chain(assumption_sets);
             let clients = disagreement::explain_client_uncertainty(
                 &replayer.habits,

@@ -67,7 +67,10 @@ pub(super) fn rows_by_user(
             PoolPerformance { served_per_second, mean_latency_seconds }
         };
         let rates = || {
-            alternatives.iter().chain([&runs.new_or_base().1]).map(|run| progress(run).served_per_second)
+            alternatives
+                .iter()
+                .chain([&runs.new_or_base().1])
+                .map(|run| progress(run).served_per_second)
         };
         Some(PoolRow {
             user: user.to_owned(),

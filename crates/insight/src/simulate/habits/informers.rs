@@ -90,7 +90,9 @@ pub(super) fn set_deadlines_to_process_stop(
     for (number, (request, job)) in requests.iter().enumerate() {
         let life = lives.entry(request.client).or_default();
         if !is_watch(trace, *job) {
-            if let Some(stop) = life.stop_time().filter(|stop| *stop < request.arrival + PROCESS_STOP_WINDOW) {
+            if let Some(stop) =
+                life.stop_time().filter(|stop| *stop < request.arrival + PROCESS_STOP_WINDOW)
+            {
                 std::mem::take(life).cancel_calls_at(stop.min(request.arrival), attempts);
             }
         } else if request.outcome == Outcome::Served {

@@ -136,8 +136,10 @@ impl InferredClients {
         assumptions: ClientAssumptions,
     ) -> impl Iterator<Item = (ClientScheduler<'_>, RetryAfterState)> {
         self.servers.iter().map(move |server| {
-            let clients =
-                server.logged_clients.iter().map(|client| client.to_simulated_client(assumptions, self.end));
+            let clients = server
+                .logged_clients
+                .iter()
+                .map(|client| client.to_simulated_client(assumptions, self.end));
             (ClientScheduler::new(clients.collect()), server.backoff.clone())
         })
     }
@@ -159,13 +161,15 @@ impl InferredClients {
         let mut variations = Vec::new();
         if assumptions == ClientAssumptions::default() {
             variations.extend(ClientAssumptions::with_each_alternative_pace().filter(|other| {
-                self.logged_clients().any(|client| client.behaviour(*other) != client.behaviour(assumptions))
+                self.logged_clients()
+                    .any(|client| client.behaviour(*other) != client.behaviour(assumptions))
             }));
         }
         if assumptions.uses_shortest_timeout {
             return variations;
         }
-        if self.logged_clients().any(|client| client.depends_on_retry_assumption(assumptions, run)) {
+        if self.logged_clients().any(|client| client.depends_on_retry_assumption(assumptions, run))
+        {
             variations.push(ClientAssumptions { inverts_retry_guess: true, ..assumptions });
         }
         if self.logged_clients().any(|client| client.might_time_out(run)) {
@@ -196,7 +200,8 @@ impl InferredClients {
     /// only clients whose requests all belong to `classes`.
     pub(super) fn max_concurrent_calls(&self, classes: &BTreeSet<usize>) -> usize {
         let sums = self.servers.iter().map(|server| {
-            let own = server.logged_clients.iter().filter(|client| client.classes.is_subset(classes));
+            let own =
+                server.logged_clients.iter().filter(|client| client.classes.is_subset(classes));
             own.map(LoggedClient::max_concurrent_calls).sum()
         });
         sums.max().unwrap_or(0)
@@ -206,7 +211,10 @@ impl InferredClients {
     /// before the next burst.
     pub(super) fn classes_with_dependent_bursts(&self) -> BTreeSet<usize> {
         let logged_clients = self.logged_clients().filter(|client| client.waits_between_bursts);
-        logged_clients.flat_map(|client| &client.calls).map(|call| call.job.class as usize).collect()
+        logged_clients
+            .flat_map(|client| &client.calls)
+            .map(|call| call.job.class as usize)
+            .collect()
     }
 
     pub(super) fn call_count(&self) -> usize {
@@ -220,7 +228,9 @@ impl InferredClients {
         random: &mut fastrand::Rng,
     ) -> Result<(), Error> {
         let factor = |call: &ClientCall| factors[call.job.class as usize];
-        if self.logged_clients().flat_map(|it| &it.calls).map(factor).sum::<f64>() > REQUESTS_MAX as f64 {
+        if self.logged_clients().flat_map(|it| &it.calls).map(factor).sum::<f64>()
+            > REQUESTS_MAX as f64
+        {
             return Err(Error::TooMany);
         }
         for client in self.servers.iter_mut().flat_map(|server| &mut server.logged_clients) {

@@ -146,7 +146,8 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
     });
     let (_, extra, workers, pauses, periods) = fits.min_by(|a, b| a.0.total_cmp(&b.0))?;
     let spacing = periods.median.max(1.0) / workers as f64;
-    let (idle, is_constant) = (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT_DISPERSION_MAX);
+    let (idle, is_constant) =
+        (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT_DISPERSION_MAX);
     let follows_ends = pauses.spread < BETTER_FIT_RATIO * periods.spread;
     let is_mostly_busy = idle < workers as f64 / 2.0;
     // A full queue keeps the number of calls in flight constant, just as a pool does. So if there
@@ -195,13 +196,18 @@ fn detect_periodic_starts(
     let capped = Pace::Capped(round.max(peak));
     Some(if timing.in_flight_percentile(95) > workers {
         [Pace::Open, capped, Pace::Open]
-    } else if of_pauses < BETTER_FIT_RATIO * of_periods || (drifts && BETTER_FIT_RATIO * of_pauses < of_periods) {
+    } else if of_pauses < BETTER_FIT_RATIO * of_periods
+        || (drifts && BETTER_FIT_RATIO * of_pauses < of_periods)
+    {
         let counted = timing.first_burst_size(peak.max(workers * 2 / 3)..=workers * 3 / 2);
         let most = workers.max(peak) + workers / 20;
-        counted.map_or([workers, workers, most], |it| [it; PACE_CANDIDATES]).map(pool_without_extra_pause)
+        counted
+            .map_or([workers, workers, most], |it| [it; PACE_CANDIDATES])
+            .map(pool_without_extra_pause)
     } else if !is_often_rejected(calls) && is_bursty(calls) {
         [Pace::Open; PACE_CANDIDATES]
-    } else if of_periods < BETTER_FIT_RATIO * of_pauses || timing.keeps_schedule_after_slow_responses(round)
+    } else if of_periods < BETTER_FIT_RATIO * of_pauses
+        || timing.keeps_schedule_after_slow_responses(round)
     {
         [Pace::Open, capped, Pace::Open]
     } else {
@@ -226,18 +232,22 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
     let workers = peak.max(2 * halfway + timing.in_flight_percentile(50));
     let [short, long, longer] =
         [halfway, many, 3 * many].map(|calls| timing.start_interval_stats(calls).spread);
-    Some(match short < DRIFT_SPREAD_RATIO * long.max(longer) && timing.dispersion(1) > CONSTANT_DISPERSION_MAX {
-        true => {
-            let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
-            timing
-                .first_burst_size(least..=most)
-                .map_or([workers, least, most], |it| [it; PACE_CANDIDATES])
-                .map(pool_without_extra_pause)
-        }
-        // A rate limiter or a timer sets the start times, so they do not reveal the number of
-        // workers.
-        false => fallback_pace_candidates(timing.count(), peak, workers),
-    })
+    Some(
+        match short < DRIFT_SPREAD_RATIO * long.max(longer)
+            && timing.dispersion(1) > CONSTANT_DISPERSION_MAX
+        {
+            true => {
+                let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
+                timing
+                    .first_burst_size(least..=most)
+                    .map_or([workers, least, most], |it| [it; PACE_CANDIDATES])
+                    .map(pool_without_extra_pause)
+            }
+            // A rate limiter or a timer sets the start times, so they do not reveal the number of
+            // workers.
+            false => fallback_pace_candidates(timing.count(), peak, workers),
+        },
+    )
 }
 
 /// Whether the client starts a burst only after all responses to the previous burst, like a shell

@@ -73,7 +73,8 @@ impl ClientBehaviour {
             });
         }
         if self.retry_window != other.retry_window || self.retry_window != likely.retry_window {
-            phrases.push(if self.retry_window > 0 { "retries" } else { "does not retry" }.to_owned());
+            phrases
+                .push(if self.retry_window > 0 { "retries" } else { "does not retry" }.to_owned());
         }
         if self.timeout != other.timeout {
             phrases.push(match self.timeout {

@@ -79,7 +79,8 @@ impl<'a> RetryAfterHistories<'a> {
         times.sort_unstable();
         let phase = trace.start.unsigned_abs() % SECOND;
         let overloads = (0..=GROWTH_SECONDS).map(|seconds| RetryAfterState::new(phase, seconds));
-        let phases = (0..CLOCK_OFFSET_COUNT).map(|step| RetryAfterState::new(step * SECOND / CLOCK_OFFSET_COUNT, 0));
+        let phases = (0..CLOCK_OFFSET_COUNT)
+            .map(|step| RetryAfterState::new(step * SECOND / CLOCK_OFFSET_COUNT, 0));
         let histories = overloads.chain(phases).map(|start| {
             let mut seconds = BTreeMap::new();
             for level in times.chunk_by(|a, b| a.0 == b.0) {
@@ -179,7 +180,8 @@ impl RetryDetector<'_> {
             let support = self.estimate_on_time_retries(&expected)?;
             // Many histories are tried, so an alternative may match a few requests by chance.
             // Require more evidence for it than for the default.
-            (history == 0 || support > EVIDENCE_RATIO * expected.len().max(HISTORY_RETRIES_MIN) as f64)
+            (history == 0
+                || support > EVIDENCE_RATIO * expected.len().max(HISTORY_RETRIES_MIN) as f64)
                 .then_some((history, support))
         });
         // A less likely history wins only if it explains 10 % more retries.
@@ -193,8 +195,9 @@ impl RetryDetector<'_> {
         let late = retry_lateness(expected, &self.arrivals);
         let beats = |shift| {
             late < EVIDENCE_RATIO
-                * self
-                    .lateness_with_shifted_times(expected, |(_, at, _)| at.saturating_add_signed(shift))
+                * self.lateness_with_shifted_times(expected, |(_, at, _)| {
+                    at.saturating_add_signed(shift)
+                })
         };
         // Compare with a client that always sleeps for one second after a 429, and ignores a
         // growing `Retry-After`.
@@ -247,9 +250,13 @@ impl RetryDetector<'_> {
         }
         ages.sort_unstable();
         let gives_up = (next.len() as f64) < EVIDENCE_RATIO * expected.len() as f64;
-        let retry_window = if gives_up { ages[ages.len() * 2 / 3] + RETRY_LATENESS_MAX } else { u64::MAX };
+        let retry_window =
+            if gives_up { ages[ages.len() * 2 / 3] + RETRY_LATENESS_MAX } else { u64::MAX };
         let calls = calls.into_iter().map(|(mut call, due)| {
-            if call.is_rejected && due + RETRY_LATENESS_MAX > self.last && due - call.start <= retry_window {
+            if call.is_rejected
+                && due + RETRY_LATENESS_MAX > self.last
+                && due - call.start <= retry_window
+            {
                 (call.end, call.is_rejected) = (due.max(self.last + 1), false);
             }
             call
@@ -297,8 +304,9 @@ fn pair_retries_with_arrivals(
 
 /// Scores how late the expected retries arrive: 0 if all are exactly on time, 1 if none arrives.
 fn retry_lateness(expected: &[KeyedArrival], arrivals: &[KeyedArrival]) -> f64 {
-    let spare: u64 =
-        pair_retries_with_arrivals(expected, arrivals).map(|(due, it)| due.1 + RETRY_LATENESS_MAX - it.1).sum();
+    let spare: u64 = pair_retries_with_arrivals(expected, arrivals)
+        .map(|(due, it)| due.1 + RETRY_LATENESS_MAX - it.1)
+        .sum();
     1.0 - spare as f64 / (RETRY_LATENESS_MAX * expected.len().max(1) as u64) as f64
 }
 

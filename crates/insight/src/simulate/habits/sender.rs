@@ -84,7 +84,8 @@ impl LoggedClient {
         retries::link_repeated_calls(&mut calls);
         let rejected = || calls.iter().filter(|call| call.is_rejected);
         let repeated = rejected().filter(|call| call.work_item.is_some()).count();
-        let resends_rejected_calls = retries == RetryPolicy::Never && 2 * repeated > rejected().count();
+        let resends_rejected_calls =
+            retries == RetryPolicy::Never && 2 * repeated > rejected().count();
         let is_foreground = kind == LoggedClientKind::Foreground;
         let logged_work = match (paces[0], &scripts[0]) {
             (Pace::Pool(workers, extra), Some(script)) => {
@@ -179,7 +180,11 @@ impl LoggedClient {
         }
     }
 
-    pub(super) fn to_simulated_client(&self, assumptions: ClientAssumptions, end: u64) -> Client<'_> {
+    pub(super) fn to_simulated_client(
+        &self,
+        assumptions: ClientAssumptions,
+        end: u64,
+    ) -> Client<'_> {
         let ClientBehaviour { pace, retry_window, timeout } = self.behaviour(assumptions);
         let (workers, mut extra_pause) = match pace {
             Pace::Open => (UNLIMITED, ExtraPause::default()),
@@ -204,7 +209,14 @@ impl LoggedClient {
                 ..WorkerTask::single(call.start, call.job)
             })),
         };
-        Client { tasks, workers, extra_pause, retry_window, timeout: timeout.unwrap_or(u64::MAX), end }
+        Client {
+            tasks,
+            workers,
+            extra_pause,
+            retry_window,
+            timeout: timeout.unwrap_or(u64::MAX),
+            end,
+        }
     }
 
     /// Multiplies the client's traffic as `--scale` asks. A pool gets more workers. Otherwise each

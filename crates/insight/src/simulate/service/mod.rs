@@ -91,7 +91,8 @@ fn service_times_of_served_requests(
             server.requests.iter().map(|it| (it.arrival, base.simulated_request(it))).collect();
         let mut estimates = credit::estimate_execution_times(base, &server.requests, &arrivals);
         let mut groups = vec![SimilarRequests::default(); count];
-        for (number, (request, estimate)) in server.requests.iter().zip(&mut estimates).enumerate() {
+        for (number, (request, estimate)) in server.requests.iter().zip(&mut estimates).enumerate()
+        {
             let group = &mut groups[group_of[request.class as usize]];
             if let Some(service) = group.add(number, request, *estimate, &mut inferred.sources) {
                 (arrivals[number].1.service, estimate.micros) = (service, Some(service));
@@ -157,7 +158,8 @@ impl SimilarRequests {
         };
         *count += 1;
         if let (None, Some(micros)) = (known, estimate.micros) {
-            (self.estimate_sum, self.estimate_count) = (self.estimate_sum + f64::from(micros), self.estimate_count + 1.0);
+            (self.estimate_sum, self.estimate_count) =
+                (self.estimate_sum + f64::from(micros), self.estimate_count + 1.0);
         }
         self.unknown.extend(known.is_none().then_some((number, duration)));
         known
@@ -168,8 +170,11 @@ impl SimilarRequests {
     fn assign_mean_service_time(&self, arrivals: &mut [Arrival]) {
         // If there is no estimate for any of these requests, use each request's full duration as
         // its service time.
-        let mut each =
-            if self.estimate_count > 0.0 { self.estimate_sum / self.estimate_count } else { u32::MAX.into() };
+        let mut each = if self.estimate_count > 0.0 {
+            self.estimate_sum / self.estimate_count
+        } else {
+            u32::MAX.into()
+        };
         let sum = each * self.unknown.len() as f64;
         for _ in 0..REDISTRIBUTION_ITERATIONS {
             let capped: f64 = self.unknown.iter().map(|(_, most)| each.min(f64::from(*most))).sum();

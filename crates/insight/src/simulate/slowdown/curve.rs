@@ -167,11 +167,14 @@ impl SlowdownCurve {
         let beyond = concurrency / known;
         // Far above the trusted range, use the geometric mean of these two extremes, unless the log
         // shows that concurrency causes no slowdown.
-        let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * EXTRAPOLATION_FACTOR_MAX));
+        let middle =
+            beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * EXTRAPOLATION_FACTOR_MAX));
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
         let extra_slowdown = if only_waits { 1.0 } else { middle.max(1.0) };
         let likely = followed(concurrency) * extra_slowdown;
-        let margin = 1.0 + (MARGIN_IN_STANDARD_ERRORS * error).hypot(self.speed_variation.max(SPEED_VARIATION_MIN));
+        let margin = 1.0
+            + (MARGIN_IN_STANDARD_ERRORS * error)
+                .hypot(self.speed_variation.max(SPEED_VARIATION_MIN));
         match estimate {
             ServiceTimeEstimate::Likely(stretch) => likely * stretch,
             // Derive the optimistic estimate from `likely`, because more requests never make a
@@ -261,7 +264,8 @@ fn make_non_decreasing(knots: &mut [CurvePoint]) {
         if let Some(pool) = pools.iter().rfind(|pool| pool.concurrency <= knot.concurrency) {
             // Averaging may have hidden a real difference between points, so increase this point's
             // error according to how far its value moved.
-            knot.error = knot.error.hypot((knot.factor / pool.factor).ln() / MARGIN_IN_STANDARD_ERRORS);
+            knot.error =
+                knot.error.hypot((knot.factor / pool.factor).ln() / MARGIN_IN_STANDARD_ERRORS);
             knot.factor = pool.factor / pools[0].factor;
         }
     }

@@ -18,7 +18,7 @@ use storage::cache::Freshness;
 
 use self::grace::current_grace_period;
 use super::committing::UncancellableWrite;
-use super::preconditions::{precondition_failure, precondition_failed_error};
+use super::preconditions::{precondition_failed_error, precondition_failure};
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
 use crate::internal::CONFLICT_TRIES;

@@ -42,7 +42,10 @@ impl BatchSize {
         let if_proportional = objects.saturating_mul(divide_durations(TARGET_CALL_DURATION, took));
         let if_partly_fixed = match self.last {
             Some((fewer, before)) if fewer < objects => {
-                let steps = divide_durations(TARGET_CALL_DURATION.saturating_sub(took), took.abs_diff(before));
+                let steps = divide_durations(
+                    TARGET_CALL_DURATION.saturating_sub(took),
+                    took.abs_diff(before),
+                );
                 objects.saturating_add(steps.saturating_mul(objects - fewer))
             }
             // Estimating the constant overhead per call needs timings for two different batch
