@@ -4,6 +4,7 @@ pub use crate::json::projection::Projection;
 pub use crate::protobuf::envelope::push_watch_event;
 pub use crate::protobuf::known::{type_in, wire_type};
 pub use crate::protobuf::list::ListEnvelope;
+pub use crate::protobuf::metadata::MetadataMessage;
 pub use crate::protobuf::partial::leading_metadata;
 pub use crate::protobuf::transcode::message_of_text;
 pub use crate::yaml::hints::{describe_yaml_error, parse_yaml_file};

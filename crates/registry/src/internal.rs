@@ -95,8 +95,8 @@ pub mod unstored {
 /// Extracts parts of an object from its JSON text, without parsing all of it.
 pub mod parts {
     pub use crate::objects::parts::{
-        is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message, push_metadata,
-        without_managed_fields,
+        is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message,
+        prepare_metadata_message, push_metadata, push_metadata_message, without_managed_fields,
     };
     pub use crate::objects::rows::{TableRow, row, row_cost, row_fields};
 }

@@ -41,12 +41,15 @@ impl ListEnvelope {
         wire::put_bytes(out, ITEMS_FIELD, message);
     }
 
+    /// Appends the start of an item, whose message the caller appends.
+    pub fn push_item_header(out: &mut Vec<u8>, message_len: usize) {
+        wire::put_length(out, ITEMS_FIELD, message_len);
+    }
+
     /// The number of bytes that [`Self::push_item`] appends.
     #[must_use]
-    pub fn item_len(message: &[u8]) -> usize {
-        // One byte for the tag, and one for every seven bits of the length.
-        let length_bytes = message.len().max(1).ilog2() as usize / 7 + 1;
-        1 + length_bytes + message.len()
+    pub fn item_len(message_len: usize) -> usize {
+        wire::bytes_field_len(message_len)
     }
 }
 
@@ -60,7 +63,7 @@ mod tests {
             let message = vec![0; length];
             let mut out = Vec::new();
             ListEnvelope::push_item(&mut out, &message);
-            assert_eq!(ListEnvelope::item_len(&message), out.len(), "{length}");
+            assert_eq!(ListEnvelope::item_len(length), out.len(), "{length}");
         }
     }
 }

@@ -11,6 +11,7 @@ pub(super) mod generate;
 pub mod known;
 mod layout;
 pub(crate) mod list;
+pub(crate) mod metadata;
 pub(crate) mod partial;
 mod raw;
 mod read;

@@ -220,3 +220,10 @@ pub(super) fn put_length(out: &mut Vec<u8>, number: u32, length: usize) {
     put_integer(out, number, length as i64);
     out[tag] |= BYTES;
 }
+
+/// The encoded length of a field that has `length` bytes and a number below 16.
+pub(super) fn bytes_field_len(length: usize) -> usize {
+    // One byte for the tag, and one for every seven bits of the length.
+    let length_bytes = length.max(1).ilog2() as usize / 7 + 1;
+    1 + length_bytes + length
+}

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use api::internal::{Order, push_object, push_value};
 use api::meta::ObjectMeta;
 use api::schema::{Described as _, Shape, TypeDef};
-use codec::internal::{leading_metadata, message_of_text};
+use codec::internal::{MetadataMessage, leading_metadata, message_of_text};
 use codec::json::Members;
 use codec::protobuf::partial_object_metadata;
 use serde_json::Value;
@@ -46,11 +46,32 @@ pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<C
     if let Some(metadata) = whole.and_then(leading_metadata) {
         return Some(metadata.into());
     }
+    if let Some(message) = prepare_metadata_message(object, resource) {
+        let mut out = Vec::with_capacity(message.encoded_len());
+        push_metadata_message(object, &message, &mut out);
+        return Some(out.into());
+    }
     let mut json = Vec::with_capacity(object.metadata.json.len() + 64);
     json.extend_from_slice(br#"{"metadata":"#);
     object.push_stored_metadata(&mut json);
     json.push(b'}');
     message_of_text(partial_object_metadata(), &json).map(Cow::Owned)
+}
+
+/// Encodes the small parts of [`metadata_message`], which gives its length without copying
+/// managedFields. Also returns `None` if the object's protobuf is cached, which is cheaper still.
+#[must_use]
+pub fn prepare_metadata_message(object: &Object, resource: &Resource) -> Option<MetadataMessage> {
+    let is_cached = object.message.get().is_some_and(Option::is_some);
+    if is_cached || !object.can_serve_stored_metadata(resource) {
+        return None;
+    }
+    MetadataMessage::of(&object.metadata.json, &object.metadata.resource_version)
+}
+
+/// Appends the message that [`prepare_metadata_message`] returned for this object.
+pub fn push_metadata_message(object: &Object, message: &MetadataMessage, out: &mut Vec<u8>) {
+    message.push(&object.metadata.json, out);
 }
 
 /// Whether [`Object::push_full_json`] produces the same bytes as serializing [`Object::value`].

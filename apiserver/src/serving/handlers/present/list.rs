@@ -10,8 +10,9 @@ use std::sync::Arc;
 
 use api::status::Status;
 use codec::accept::{Accepted, Transform};
-use codec::internal::{ListEnvelope, wire_type};
+use codec::internal::{ListEnvelope, MetadataMessage, wire_type};
 use codec::{MediaType, json as text, yaml};
+use registry::internal::parts;
 use registry::internal::work::{self, CpuCost};
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::{GroupVersionKind, Resource};
@@ -82,6 +83,31 @@ pub(in super::super) async fn respond_with_list(
     Ok(HandlerReply::Json { code: 200, text: json.into(), accepted: form.accepted })
 }
 
+/// A protobuf item that was encoded to measure the list, and is kept until it is sent.
+enum KeptMessage {
+    Encoded(Vec<u8>),
+    Metadata(MetadataMessage),
+}
+
+impl KeptMessage {
+    fn heap_bytes(&self) -> usize {
+        match self {
+            Self::Encoded(message) => message.len(),
+            Self::Metadata(message) => message.heap_bytes(),
+        }
+    }
+
+    fn push_item(&self, object: &Object, out: &mut Vec<u8>) {
+        match self {
+            Self::Encoded(message) => ListEnvelope::push_item(out, message),
+            Self::Metadata(message) => {
+                ListEnvelope::push_item_header(out, message.encoded_len());
+                parts::push_metadata_message(object, message, out);
+            }
+        }
+    }
+}
+
 struct ListEncoder {
     resource: Arc<Resource>,
     form: ResponseForm,
@@ -95,7 +121,7 @@ struct ListEncoder {
     tail: Option<Vec<u8>>,
     /// The buffered protobuf messages of the next entries. An element is `None` if the message is
     /// already cached on the object.
-    kept_messages: VecDeque<Option<Vec<u8>>>,
+    kept_messages: VecDeque<Option<KeptMessage>>,
 }
 
 impl ListEncoder {
@@ -138,7 +164,7 @@ impl ChunkSource for ListEncoder {
             let is_first = self.written == 0;
             self.written += 1;
             if let Some(message) = self.kept_messages.pop_front().flatten() {
-                ListEnvelope::push_item(out, &message);
+                message.push_item(object, out);
                 continue;
             }
             let cost = match self.syntax {
@@ -211,22 +237,34 @@ impl ObjectPresenter<'_> {
     async fn measure_messages(
         &self,
         entries: &[ObjectEntry],
-        kept: &mut VecDeque<Option<Vec<u8>>>,
+        kept: &mut VecDeque<Option<KeptMessage>>,
     ) -> usize {
         let mut bytes = 0;
+        let mut kept_bytes = 0;
         for entry in entries {
             work::announce(self.cost(&entry.object)).await;
-            let message = self.message(&entry.object).unwrap_or_default();
-            bytes += ListEnvelope::item_len(&message);
-            if bytes <= KEPT_MESSAGE_BYTES_MAX.get() {
-                kept.push_back(if let Cow::Owned(message) = message {
-                    Some(message)
-                } else {
-                    None
-                });
+            let (length, message) = self.measure_message(&entry.object);
+            bytes += ListEnvelope::item_len(length);
+            kept_bytes +=
+                size_of_val(&message) + message.as_ref().map_or(length, KeptMessage::heap_bytes);
+            if kept_bytes <= KEPT_MESSAGE_BYTES_MAX.get() {
+                kept.push_back(message);
             }
         }
         bytes
+    }
+
+    /// Returns the length of an item's message, and the message unless it is cached on the object.
+    fn measure_message(&self, object: &Object) -> (usize, Option<KeptMessage>) {
+        if self.form.accepted.transform != Transform::None
+            && let Some(message) = parts::prepare_metadata_message(object, self.resource)
+        {
+            return (message.encoded_len(), Some(KeptMessage::Metadata(message)));
+        }
+        match self.message(object).unwrap_or_default() {
+            Cow::Owned(message) => (message.len(), Some(KeptMessage::Encoded(message))),
+            Cow::Borrowed(message) => (message.len(), None),
+        }
     }
 
     /// Builds the List, Table or PartialObjectMetadataList that contains `items`.

@@ -247,7 +247,8 @@ async fn a_list_in_chunks_equals_the_list_encoded_as_a_whole() {
     };
     let metadata = ";as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
     for (limit, count) in [("limit=1", 1), ("limit=11", 11), ("", 12)] {
-        for transform in ["", metadata, ";as=Table;v=v1;g=meta.k8s.io"] {
+        // Metadata comes first, so that it is also listed before the objects' protobuf is cached.
+        for transform in [metadata, "", ";as=Table;v=v1;g=meta.k8s.io"] {
             let as_type = |media_type: MediaType| format!("{}{transform}", media_type.name());
             let json = succeed(&ready, get(limit, as_type(MediaType::Json), "")).await;
             let mut list = api::json::parse(&json).unwrap();

@@ -1,0 +1,195 @@
+//! Reads stored metadata, which is valid and compact JSON. Unlike `serde_json`, this reader can
+//! skip `fieldsV1` without parsing it.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+use serde::de::DeserializeOwned;
+
+/// How many bytes of a long text are searched or copied at once.
+const BLOCK_BYTES: usize = 32;
+
+/// The bytes of a string, which are copied only if the JSON has escapes.
+pub(super) type Text<'a> = Cow<'a, [u8]>;
+
+/// A position in JSON text. Each method returns `None` if the text there is not what it reads.
+pub(super) struct JsonReader<'a> {
+    rest: &'a [u8],
+    total_len: usize,
+}
+
+impl<'a> JsonReader<'a> {
+    pub(super) fn new(json: &'a [u8]) -> Self {
+        Self { rest: json, total_len: json.len() }
+    }
+
+    pub(super) fn is_at_end(&self) -> bool {
+        self.rest.is_empty()
+    }
+
+    /// Reads a value with `serde_json`.
+    pub(super) fn value<T: DeserializeOwned>(&mut self) -> Option<T> {
+        let mut values = serde_json::Deserializer::from_slice(self.rest).into_iter();
+        let value = values.next()?.ok()?;
+        self.rest = &self.rest[values.byte_offset()..];
+        Some(value)
+    }
+
+    #[inline(always)]
+    pub(super) fn string(&mut self) -> Option<Text<'a>> {
+        let content = self.rest.strip_prefix(b"\"")?;
+        let end = content.iter().position(|byte| matches!(byte, b'"' | b'\\'))?;
+        if content[end] == b'\\' {
+            return self.string_with_escapes().map(Cow::Owned);
+        }
+        self.rest = &content[end + 1..];
+        Some(content[..end].into())
+    }
+
+    /// `serde_json` is slow on the many escapes of an annotation that contains JSON, such as
+    /// kubectl's last applied configuration. So the common escapes are decoded here.
+    #[inline(never)]
+    fn string_with_escapes(&mut self) -> Option<Vec<u8>> {
+        let mut text = Vec::new();
+        let mut bytes = self.rest[1..].iter();
+        loop {
+            // Filling a block is faster than pushing each byte.
+            let mut block = [0; BLOCK_BYTES];
+            for length in 0..BLOCK_BYTES {
+                block[length] = match *bytes.next()? {
+                    b'"' => {
+                        text.extend_from_slice(&block[..length]);
+                        self.rest = bytes.as_slice();
+                        return Some(text);
+                    }
+                    b'\\' => match *bytes.next()? {
+                        byte @ (b'"' | b'\\') => byte,
+                        b'n' => b'\n',
+                        _ => return self.value().map(String::into_bytes),
+                    },
+                    byte => byte,
+                };
+            }
+            text.extend_from_slice(&block);
+        }
+    }
+
+    /// Reads a time in the form in which it is stored: `"2006-01-02T15:04:05Z"`.
+    pub(super) fn unix_seconds(&mut self) -> Option<i64> {
+        self.skip(b'"')?;
+        let year = i16::from(self.two_digits()?) * 100 + i16::from(self.two_digits()?);
+        let mut parts = [0; 5];
+        for (part, separator) in parts.iter_mut().zip(*b"--T::") {
+            self.skip(separator)?;
+            *part = self.two_digits()?;
+        }
+        self.rest = self.rest.strip_prefix(b"Z\"")?;
+        // Go's zero time, in the year 1, has an encoding of its own.
+        if year == 1 {
+            return None;
+        }
+        let [month, day, hour, minute, second] = parts;
+        let time = DateTime::new(year, month, day, hour, minute, second, 0).ok()?;
+        Some(Offset::UTC.to_timestamp(time).ok()?.as_second())
+    }
+
+    fn two_digits(&mut self) -> Option<i8> {
+        let [tens @ b'0'..=b'9', ones @ b'0'..=b'9', rest @ ..] = self.rest else { return None };
+        self.rest = rest;
+        Some(((tens - b'0') * 10 + (ones - b'0')).cast_signed())
+    }
+
+    /// Reads an object. `read_value` is given the name of each field, and must read its value.
+    pub(super) fn object(
+        &mut self,
+        mut read_value: impl FnMut(&mut Self, Text<'a>) -> Option<()>,
+    ) -> Option<()> {
+        self.sequence(b'{', b'}', |reader| {
+            let name = reader.string()?;
+            reader.skip(b':')?;
+            read_value(reader, name)
+        })
+    }
+
+    pub(super) fn array<T>(&mut self, read: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        let mut items = Vec::new();
+        self.sequence(b'[', b']', |reader| read(reader).map(|item| items.push(item)))?;
+        Some(items)
+    }
+
+    /// Reads a map of strings whose keys are in ascending order.
+    pub(super) fn sorted_map(&mut self) -> Option<Vec<(Text<'a>, Text<'a>)>> {
+        let mut entries = Vec::new();
+        self.object(|reader, key| reader.string().map(|value| entries.push((key, value))))?;
+        entries.is_sorted_by(|left, right| left.0 < right.0).then_some(entries)
+    }
+
+    /// Skips the `fieldsV1` of a managedFields entry, and returns its range in the JSON.
+    ///
+    /// An ordinary `fieldsV1` has no [boundary](is_boundary), so the next boundary directly follows
+    /// the entry. The entry's other fields are strings, so `fieldsV1` ends with the last `}` inside
+    /// the entry.
+    ///
+    /// With unusual text, that `}` can be in a string or can close a nested object. The range is
+    /// then wrong, but what follows it cannot be read as the rest of the entry and of the metadata.
+    /// So the range may be used only after the whole JSON has been read.
+    pub(super) fn skip_fields_v1(&mut self) -> Option<Range<usize>> {
+        if !self.rest.starts_with(b"{") {
+            return None;
+        }
+        let (_, inside_entry) = self.rest[..find_boundary(self.rest)?].split_last()?;
+        let length = inside_entry.iter().rposition(|byte| *byte == b'}')? + 1;
+        let start = self.total_len - self.rest.len();
+        self.rest = &self.rest[length..];
+        Some(start..start + length)
+    }
+
+    /// Reads comma-separated items between two brackets.
+    fn sequence(
+        &mut self,
+        open: u8,
+        close: u8,
+        mut read_item: impl FnMut(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        self.skip(open)?;
+        if self.skip(close).is_some() {
+            return Some(());
+        }
+        loop {
+            read_item(self)?;
+            if self.skip(b',').is_none() {
+                return self.skip(close);
+            }
+        }
+    }
+
+    fn skip(&mut self, byte: u8) -> Option<()> {
+        self.rest = self.rest.strip_prefix(&[byte])?;
+        Some(())
+    }
+}
+
+/// Whether the search for the end of `fieldsV1` stops at `byte`. It stops at whatever can delimit
+/// the items of an array: a square bracket, or a comma that no key follows. It also stops at `\u`,
+/// because stored JSON escapes characters such as `<`, and the message does not.
+#[inline]
+fn is_boundary(byte: u8, next: u8) -> bool {
+    let is_bracket = (byte == b'[') | (byte == b']');
+    // A key such as `k:{"port":80,"protocol":"TCP"}` has commas before escaped quotes.
+    let separates_items = (byte == b',') & (next != b'"') & (next != b'\\');
+    is_bracket | separates_items | ((byte == b'\\') & (next == b'u'))
+}
+
+fn find_boundary(text: &[u8]) -> Option<usize> {
+    let mut rest = text;
+    // A block is tested without branches, so that the compiler can use vector instructions.
+    while let Some(block) = rest.first_chunk::<{ BLOCK_BYTES + 1 }>()
+        && !(0..BLOCK_BYTES).fold(false, |found, at| found | is_boundary(block[at], block[at + 1]))
+    {
+        rest = &rest[BLOCK_BYTES..];
+    }
+    let offset = rest.windows(2).position(|pair| is_boundary(pair[0], pair[1]))?;
+    Some(text.len() - rest.len() + offset)
+}
