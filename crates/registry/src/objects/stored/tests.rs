@@ -4,12 +4,15 @@
 
 use api::meta::ObjectMeta;
 use serde_json::json;
-use storage::{Key, Revision};
+use storage::memory::Memory;
+use storage::{Backend, Change, Key, Revision};
 
 use super::*;
 use crate::RuntimeConfig;
+use crate::options::DeleteOptions;
 use crate::resources::custom::testing::widgets;
 use crate::resources::{Resources, field_text};
+use crate::testing::TestCluster;
 
 fn built_in(plural: &str) -> Arc<Resource> {
     Arc::clone(Resources::built_in(&RuntimeConfig::default()).find("", "v1", plural).unwrap())
@@ -118,6 +121,22 @@ fn a_corrupt_value_is_decoded_as_an_empty_object() {
     let bytes = stored_bytes(&pods, &pod());
     let object = decode(&pods, &bytes.slice(..bytes.len() - 2));
     assert_served_as(&object, &pods, &pods.zero());
+}
+
+#[tokio::test]
+async fn a_delete_that_ignores_read_errors_removes_a_corrupt_value() {
+    let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+    let key = Key::new(built_in("secrets").key("n", "a").as_str());
+    backend.commit(Change::Create { key, value: Bytes::from("{") }).await.unwrap();
+    let cluster = TestCluster::on(backend).await;
+    let metadata = json!({ "namespace": "n", "name": "a" });
+    let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata });
+    let options = DeleteOptions { only_unreadable: true, ..DeleteOptions::default() };
+    assert_eq!(cluster.delete(&secret, &options).await.err(), None);
+    assert_eq!(cluster.get(&secret).await, None);
+
+    cluster.create(&secret).await.unwrap();
+    assert_eq!(cluster.delete(&secret, &options).await.err().unwrap().code, 409);
 }
 
 #[test]

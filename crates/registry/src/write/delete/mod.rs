@@ -155,9 +155,9 @@ impl Deletion<'_> {
             let conflict =
                 |why: &str| precondition_failed_error(self.resource, (namespace, name), false, why);
             // `ignoreStoreReadErrorWithClusterBreakingPotential` is only for objects that cannot be
-            // read. Any object in the cache counts as readable, even the placeholder for a corrupt
-            // value.
-            if options.only_unreadable {
+            // read. Those are cached as placeholders without a name, and are deleted as usual. The
+            // option skips no check, so unlike in kube-apiserver it needs no extra permission.
+            if options.only_unreadable && !entry.object.metadata.name.is_empty() {
                 return Err(conflict(
                     "unsafe deletion is not allowed because the object is decodable from storage",
                 ));
