@@ -27,6 +27,7 @@ const NONE: &str = "none surveyed";
 /// All rows, for a server with `pods` pods. Reads come first, since writes enlarge the objects.
 pub(super) fn all(pods: usize) -> Vec<Shape> {
     let groups = [
+        metadata_lists(pods),
         pod_lists(pods),
         built_in_lists(pods),
         custom_lists(pods),
@@ -39,6 +40,32 @@ pub(super) fn all(pods: usize) -> Vec<Shape> {
         creations(pods),
     ];
     groups.into_iter().flatten().collect()
+}
+
+/// These rows precede all other lists, because a list of whole objects leaves their protobuf in the
+/// cache, from which the metadata could be copied.
+fn metadata_lists(count: usize) -> Vec<Shape> {
+    let stored = |collection| Stored::new(collection, count);
+    let pods = stored(Collection::Pods);
+    let mut shapes = vec![
+        pods.list(METADATA_LIST).first_request().by(NONE),
+        pods.stream(METADATA).first_request().by(RUNTIME),
+        pods.list(METADATA_LIST).by(NONE),
+        pods.informer_list(METADATA_LIST.gzip()).by(RUNTIME),
+        pods.list(JSON_METADATA_LIST).by(NONE),
+        pods.stream(METADATA).by(RUNTIME),
+        pods.stream(JSON_METADATA).by(NONE),
+        stored(Collection::Definitions).informer_list(METADATA_LIST).by(MANAGER),
+        stored(Collection::Secrets).informer_list(METADATA_LIST.gzip()).by(RUNTIME),
+    ];
+    for custom in [Collection::Widgets, Collection::Reports].map(stored) {
+        shapes.extend([
+            custom.informer_list(METADATA_LIST).by(MANAGER),
+            custom.list(JSON_METADATA_LIST).by(NONE),
+            custom.stream(METADATA).by(MANAGER),
+        ]);
+    }
+    shapes
 }
 
 fn pod_lists(count: usize) -> Vec<Shape> {
@@ -70,9 +97,6 @@ fn pod_lists(count: usize) -> Vec<Shape> {
             JSON.gzip(),
         )
         .by("kubectl get --field-selector"),
-        pods.list(METADATA_LIST).by(NONE),
-        pods.informer_list(METADATA_LIST.gzip()).by(RUNTIME),
-        pods.list(JSON_METADATA_LIST).by(NONE),
     ]
 }
 
@@ -89,7 +113,6 @@ fn built_in_lists(pods: usize) -> Vec<Shape> {
         stored(Collection::Nodes).informer_list(PROTOBUF).by(CONTROL_PLANE),
         stored(Collection::Definitions).page(TABLE.gzip()).by(KUBECTL_GET),
         stored(Collection::Definitions).informer_list(JSON.gzip()).by("k9s"),
-        stored(Collection::Definitions).informer_list(METADATA_LIST).by(MANAGER),
         events.page(TABLE.gzip()).by(KUBECTL_GET),
         events
             .select(" of a pod", of_pod, events.count.div_ceil(GROUPS).min(PAGE), PROTOBUF.gzip())
@@ -102,7 +125,6 @@ fn built_in_lists(pods: usize) -> Vec<Shape> {
             .select(" of a release", of_release, secrets.count.div_ceil(GROUPS), PROTOBUF.gzip())
             .by("helm upgrade"),
         secrets.informer_list(PROTOBUF).by(MANAGER),
-        secrets.informer_list(METADATA_LIST.gzip()).by(RUNTIME),
     ]
 }
 
@@ -115,8 +137,6 @@ fn custom_lists(pods: usize) -> Vec<Shape> {
             custom.informer_list(JSON.gzip()).by("controller-runtime, k9s"),
             custom.list(JSON).by(NONE),
             custom.in_other_version().list(JSON).by(NONE),
-            custom.informer_list(METADATA_LIST).by(MANAGER),
-            custom.list(JSON_METADATA_LIST).by(NONE),
         ]
     };
     [Collection::Widgets, Collection::Reports].into_iter().flat_map(of).collect()
@@ -127,8 +147,6 @@ fn streaming_lists(count: usize) -> Vec<Shape> {
     let mut shapes = vec![
         pods.stream(PROTOBUF).by("controller manager, controller-runtime"),
         pods.stream(JSON.gzip()).by("k9s"),
-        pods.stream(METADATA).by(RUNTIME),
-        pods.stream(JSON_METADATA).by(NONE),
         pods.stream(TABLE).by(NONE),
         Stored::new(Collection::Secrets, count).stream(PROTOBUF).by(MANAGER),
     ];
@@ -137,7 +155,6 @@ fn streaming_lists(count: usize) -> Vec<Shape> {
         shapes.extend([
             custom.stream(JSON.gzip()).by("controller-runtime, k9s"),
             custom.in_other_version().stream(JSON.gzip()).by("controller-runtime, k9s"),
-            custom.stream(METADATA).by(MANAGER),
             custom.stream(TABLE).by(NONE),
         ]);
     }

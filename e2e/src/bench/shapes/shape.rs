@@ -19,6 +19,8 @@ pub(super) struct Shape {
     /// The stored objects that it needs.
     pub(super) needs: Option<Collection>,
     pub(super) is_list: bool,
+    /// Whether the survey measures only its first request.
+    pub(super) is_sent_once: bool,
     send: Box<Requests>,
 }
 
@@ -27,7 +29,14 @@ impl Shape {
         name: impl Into<String>,
         send: impl Fn(&mut Session) -> Result<(), Error> + Sync + 'static,
     ) -> Self {
-        Self { name: name.into(), clients: "", needs: None, is_list: false, send: Box::new(send) }
+        Self {
+            name: name.into(),
+            clients: "",
+            needs: None,
+            is_list: false,
+            is_sent_once: false,
+            send: Box::new(send),
+        }
     }
 
     /// A GET of something else than stored objects, whose response contains `mark`.
@@ -43,6 +52,12 @@ impl Shape {
 
     pub(super) fn by(self, clients: &'static str) -> Self {
         Self { clients, ..self }
+    }
+
+    /// Makes this a row that the survey sends once. The other measurements of lists skip it.
+    pub(super) fn first_request(self) -> Self {
+        let name = format!("{}, first request", self.name);
+        Self { name, is_list: false, is_sent_once: true, ..self }
     }
 
     pub(super) fn needing(self, collection: Collection) -> Self {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::form::TEXT;
 use super::markdown::{self, cell, number};
 use super::session::Session;
 use super::shape::Shape;
@@ -14,6 +15,9 @@ use crate::harness::Running;
 
 /// How long each run of a shape lasts by default.
 const EACH: Duration = Duration::from_millis(250);
+
+/// A server that is still busy after this many pauses is measured anyway.
+const PAUSES_MAX: usize = 20;
 
 /// The milliseconds of each server; `None` if it failed.
 type Costs = Vec<Option<f64>>;
@@ -54,6 +58,14 @@ impl Shapes {
         servers: &[Started<'_>],
         failures: &mut Failures,
     ) -> Costs {
+        let each = self.each.unwrap_or(EACH);
+        if shape.is_sent_once {
+            let measure = |server: &Started<'_>| {
+                let cost = first_cost(shape, &server.running, each);
+                failures.note(&shape.name, &server.side.name, cost)
+            };
+            return servers.iter().map(measure).collect();
+        }
         let begin = |server: &Started<'_>| {
             let mut session = Session::new(server.running.target(), USER, 0);
             shape.check(&mut session).map(|()| (session, Vec::new()))
@@ -62,7 +74,7 @@ impl Shapes {
         for _ in 0..self.runs.get() {
             for (server, measurement) in servers.iter().zip(&mut measurements) {
                 let Ok((session, costs)) = measurement else { continue };
-                match cost(shape, &server.running, session, self.each.unwrap_or(EACH)) {
+                match cost(shape, &server.running, session, each) {
                     Ok(cost) => costs.push(cost),
                     Err(why) => *measurement = Err(why),
                 }
@@ -74,6 +86,30 @@ impl Shapes {
         };
         servers.iter().zip(medians).map(note).collect()
     }
+}
+
+/// Returns the milliseconds of CPU time of a shape's first request, on a connection that is already
+/// open.
+fn first_cost(shape: &Shape, running: &Running, pause: Duration) -> Result<f64, Error> {
+    let mut session = Session::new(running.target(), USER, 0);
+    session.send(TEXT.request("GET", "/livez/ping"))?;
+    wait_until_idle(running, pause)?;
+    let cost = cost(shape, running, &mut session, Duration::ZERO)?;
+    shape.check(&mut session)?;
+    Ok(cost)
+}
+
+/// Waits until the server uses less than a tenth of a core during one `pause`. Otherwise work that
+/// earlier writes have caused would be counted for a single request.
+fn wait_until_idle(running: &Running, pause: Duration) -> Result<(), Error> {
+    for _ in 0..PAUSES_MAX {
+        let stopwatch = running.stopwatch()?;
+        std::thread::sleep(pause);
+        if stopwatch.used()? <= pause / 10 {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Repeats a shape for the time `each`, and returns the milliseconds of CPU time of one.
