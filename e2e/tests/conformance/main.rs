@@ -1,8 +1,6 @@
-//! Replays each suite of recorded cases against a new server, and runs the scenarios of
-//! `cargo conformance`.
+//! Replays the recorded cases, and runs the scenarios of `cargo conformance`.
 //!
-//! A step that fails must be listed in `not-yet-passing.txt`, and a step that is listed must fail:
-//! see `e2e ratchet`. The server is the one that `$APISERVER_BINARY` names, or else it is built.
+//! The server is the one that `$APISERVER_BINARY` names, or else it is built.
 
 #![expect(
     clippy::unwrap_used,
@@ -11,94 +9,29 @@
     reason = "all of this is tests"
 )]
 
+mod recorded;
 #[path = "../support/mod.rs"]
 mod support;
 mod switched_off;
 mod tampered;
 mod unattended;
 
-use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use e2e::binary;
-use e2e::ratchet::{FILE, Ratchet};
-use e2e::replay::{Options, Tool};
-use e2e::suite;
-use parking_lot::Mutex;
+use e2e::replay::Tool;
 
 use crate::support::server_binary;
-
-/// Runs one suite at a time: many cases depend on the timing of APF seats, and parallel suites
-/// would compete for the CPU.
-static TURN: Mutex<()> = Mutex::new(());
 
 /// The Kubernetes versions as which broken servers are checked.
 const VERSIONS: [&str; 2] = ["1.37", "1.34"];
 
-fn replay(path: &str) {
-    let _turn = TURN.lock();
-    replay_now(path);
-}
-
-fn replay_now(path: &str) {
-    let suite = suite::find(path).unwrap();
-    let list: Ratchet =
-        std::fs::read_to_string(binary::home().join(FILE)).unwrap().parse().unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let server = suite.start(&server_binary(), folder.path()).unwrap_or_else(|why| panic!("{why}"));
-    let options = Options { only: String::new(), kubectl: Tool::recorded() };
-    let outcomes = suite.replay(server.target(), &options).unwrap();
-    let cases: Vec<_> = outcomes.iter().flat_map(|file| &file.cases).collect();
-    let compared: usize = cases.iter().map(|case| case.steps.len()).sum();
-    let agreeing: usize = cases.iter().map(|case| case.agreeing()).sum();
-    let skipped = cases.iter().filter(|case| case.skipped).count();
-    println!("{path}: {agreeing} of {compared} steps agree, {skipped} cases skipped");
-    if skipped > 0 {
-        // Unlike `eprintln!`, this is shown although the test passes.
-        let notice =
-            format!("{path}: {skipped} cases were skipped, because they need kubectl 1.32\n");
-        std::io::stderr().write_all(notice.as_bytes()).unwrap();
-    }
-    let mismatches = list.check(&outcomes);
-    if !mismatches.is_empty() {
-        let text: Vec<_> = mismatches.iter().map(ToString::to_string).collect();
-        let log = server.log_tail();
-        panic!("{} complaints\n{}\nthe server's log ends with\n{log}", text.len(), text.join("\n"));
-    }
-}
-
+/// Tests start in the order of their names. This one starts early, so that the others can run while
+/// it waits.
 #[test]
-fn the_recorded_cases_agree() {
-    replay("cases");
-}
-
-/// These mostly wait for timers, for two minutes, so they skip the lock. The name sorts first so
-/// that they start early.
-#[test]
-fn slow_cases_agree() {
-    replay_now("cases-slow");
-}
-
-#[test]
-fn the_cases_without_priority_and_fairness_agree() {
-    replay("cases-apf-off");
-}
-
-#[test]
-fn the_cases_of_v1beta2_agree() {
-    replay("cases-versions/v1beta2.json");
-}
-
-#[test]
-fn the_cases_of_v1beta3_agree() {
-    replay("cases-versions/v1beta3.json");
-}
-
-#[test]
-fn the_cases_of_the_other_kinds_agree() {
-    replay("cases-kinds");
+fn all_recorded_cases_agree() {
+    recorded::replay_all();
 }
 
 fn script(folder: &Path, lines: &str) -> PathBuf {
@@ -123,7 +56,6 @@ fn checker(server: &Path, arguments: &[&str]) -> Command {
 
 /// Runs `e2e conformance`, and returns its exit code and all that it printed.
 fn conformance(server: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let _turn = TURN.lock();
     let output = checker(server, arguments).output().unwrap();
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
@@ -216,7 +148,6 @@ cd "$(dirname "$0")" && exec '{}' --storage-backend=memory --secure-port="${{2##
         server_binary().display()
     );
     let etcd = script(assets.path(), &lines);
-    let _turn = TURN.lock();
     let output = Command::new(env!("CARGO_BIN_EXE_e2e"))
         .args(["conformance", "--record", "--only=no-such-file", "--etcd"])
         .arg(&etcd)

@@ -7,11 +7,10 @@ use quick_xml::events::Event;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::server_binary;
-use crate::{TURN, checker, server_with};
+use crate::{checker, server_with};
 
 #[test]
 fn a_failure_is_printed_at_once_and_is_in_the_junit_of_an_interrupted_run() {
-    let _turn = TURN.lock();
     let folder = tempfile::tempdir().unwrap();
     let temporary = tempfile::tempdir().unwrap();
     let junit = folder.path().join("junit.xml");
