@@ -42,7 +42,7 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked --workspace --no-run
-      - run: cargo test --locked --workspace --test test_server --test released
+      - run: "cargo test --locked --workspace --test test_server --test released -- --include-ignored --skip etcd::"
       - run: "cargo test --locked --workspace --test server run::"
 
   licenses:

@@ -80,6 +80,12 @@ impl Released {
         Self { is_encrypted: true, ..self }
     }
 
+    /// Whether the latest release wrote this store. Only the slow tests open the older ones.
+    fn is_latest(&self) -> bool {
+        let [.., latest] = SIMULATED;
+        self.directory.split('/').next() == latest.directory.split('/').next()
+    }
+
     fn file(&self, name: &str) -> Vec<u8> {
         let path = binary::home().join(format!("data/{}/{name}.gz", self.directory));
         let mut bytes = Vec::new();
@@ -138,23 +144,35 @@ impl Released {
     }
 }
 
+fn of_latest_release(stores: &[Released]) -> impl Iterator<Item = &Released> {
+    stores.iter().filter(|store| store.is_latest())
+}
+
+fn of_older_releases(stores: &[Released]) -> impl Iterator<Item = &Released> {
+    stores.iter().filter(|store| !store.is_latest())
+}
+
 #[test]
 fn a_released_data_directory_opens_whole_with_its_ca_and_tokens() {
-    for released in ON_SLED {
-        let directory = tempfile::tempdir().unwrap();
-        let launch = released.launch(directory.path(), &[STORE, PKI].concat());
-        released.assert_stored(&launch);
-        let server = launch.start().unwrap();
-        released.assert_served(&server);
-        for name in PKI {
-            assert_eq!(
-                fs::read(directory.path().join(name)).unwrap(),
-                released.file(name),
-                "{name}"
-            );
-        }
-        released.assert_token_is_valid(&server);
+    of_latest_release(&ON_SLED).for_each(assert_directory_opens_whole);
+}
+
+#[test]
+#[ignore = "slow: starts a server on each store of each release"]
+fn the_data_directories_of_older_releases_open_whole() {
+    of_older_releases(&ON_SLED).for_each(assert_directory_opens_whole);
+}
+
+fn assert_directory_opens_whole(released: &Released) {
+    let directory = tempfile::tempdir().unwrap();
+    let launch = released.launch(directory.path(), &[STORE, PKI].concat());
+    released.assert_stored(&launch);
+    let server = launch.start().unwrap();
+    released.assert_served(&server);
+    for name in PKI {
+        assert_eq!(fs::read(directory.path().join(name)).unwrap(), released.file(name), "{name}");
     }
+    released.assert_token_is_valid(&server);
 }
 
 /// sled does not sync its blob files, so a power cut can lose the writes that follow one.
@@ -210,18 +228,32 @@ fn exported_keys(export: &str) -> BTreeSet<String> {
 
 #[test]
 fn a_released_export_imports_whole() {
-    for released in ON_SLED {
-        let directory = tempfile::tempdir().unwrap();
-        let launch = released.launch(directory.path(), &["export.jsonl"]);
-        storage(&launch, &["import", "-f", "export.jsonl"]);
-        released.assert_stored(&launch);
-        released.assert_served(&launch.start().unwrap());
-    }
+    of_latest_release(&ON_SLED).for_each(assert_export_imports_whole);
+}
+
+#[test]
+#[ignore = "slow: starts a server on each export of each release"]
+fn the_exports_of_older_releases_import_whole() {
+    of_older_releases(&ON_SLED).for_each(assert_export_imports_whole);
+}
+
+fn assert_export_imports_whole(released: &Released) {
+    let directory = tempfile::tempdir().unwrap();
+    let launch = released.launch(directory.path(), &["export.jsonl"]);
+    storage(&launch, &["import", "-f", "export.jsonl"]);
+    released.assert_stored(&launch);
+    released.assert_served(&launch.start().unwrap());
 }
 
 #[test]
 fn a_released_simulation_goes_on_with_its_pods_and_revisions() {
-    SIMULATED.iter().for_each(assert_simulation_goes_on);
+    of_latest_release(&SIMULATED).for_each(assert_simulation_goes_on);
+}
+
+#[test]
+#[ignore = "slow: scales workloads on the store of each release"]
+fn the_simulations_of_older_releases_go_on() {
+    of_older_releases(&SIMULATED).for_each(assert_simulation_goes_on);
 }
 
 fn assert_simulation_goes_on(simulated: &Released) {

@@ -31,6 +31,7 @@ fn crd(plural: &str, categories: usize, description: &str) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "slow: writes CRDs at the size limit"]
 async fn a_crd_whose_status_is_too_large_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
     let (server, mut admin) = start_from(on_disk(&directory)).await;

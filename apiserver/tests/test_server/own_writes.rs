@@ -268,6 +268,7 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for a webhook that hangs"]
 async fn a_webhook_that_hangs_holds_up_no_other_deletion_and_no_start() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let client = json!({"url": format!("https://{}", silent.local_addr().unwrap())});

@@ -28,7 +28,7 @@ fn instructions(size: usize) -> u64 {
     let output = Command::new("valgrind")
         .args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/stdout"])
         .arg(std::env::current_exe().unwrap())
-        .args(["--exact", std::thread::current().name().unwrap()])
+        .args(["--include-ignored", "--exact", std::thread::current().name().unwrap()])
         .env(SIZE, size.to_string())
         .output()
         .unwrap();

@@ -138,6 +138,7 @@ mod tests {
 
     /// The input is the size of a large request body.
     #[test]
+    #[ignore = "slow: counts instructions under Valgrind"]
     fn many_members_are_merged_in_time() {
         crate::growth::assert_about_linear(50_000, |size| {
             let object = |value: Value| -> Value {

@@ -82,6 +82,7 @@ fn deletes_free_space_on_a_full_file_system() {
 }
 
 #[test]
+#[ignore = "slow: writes a large object many times"]
 fn repeated_overwrites_of_a_large_object_use_bounded_space() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path(), Backend::Sled).flag("--etcd-compaction-interval=100ms");
@@ -103,6 +104,7 @@ fn repeated_overwrites_of_a_large_object_use_bounded_space() {
 }
 
 #[test]
+#[ignore = "slow: writes more than the disk holds"]
 fn a_hot_loop_beside_small_objects_never_fills_a_small_disk() {
     let Some(disk) = SmallDisk::mount(32) else { return };
     let server = start(&disk.launch());

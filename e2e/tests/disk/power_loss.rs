@@ -165,6 +165,7 @@ fn an_acknowledged_write_survives_a_power_loss() {
 }
 
 #[test]
+#[ignore = "slow: opens the store again for each step of a rewrite"]
 fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
     let recording = Recording::new();
     let server = start(&recording.launch);

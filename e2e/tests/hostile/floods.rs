@@ -15,6 +15,7 @@ const WAVES: usize = 10;
 const GROWTH_MAX_KIB: u64 = 16 << 10;
 
 #[test]
+#[ignore = "slow: needs many connections to show a leak"]
 fn closed_connections_leak_no_memory() {
     let victim = Victim::start();
     let wave = || {

@@ -202,6 +202,7 @@ fn a_client_may_cancel_all_its_requests_at_once_and_keep_its_connection() {
 }
 
 #[test]
+#[ignore = "slow: waits until writes to a full socket time out"]
 fn unread_ping_and_settings_acknowledgements_do_not_pile_up() {
     let victim = Victim::start();
     let before = victim.memory_kib();

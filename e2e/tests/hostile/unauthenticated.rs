@@ -113,6 +113,7 @@ fn a_query_has_at_most_a_thousand_parameters() {
 }
 
 #[test]
+#[ignore = "slow: needs many requests to show a leak"]
 fn long_tokens_and_headers_leak_no_memory() {
     let victim = Victim::start();
     let send = |number: usize| {

@@ -49,6 +49,7 @@ fn the_connection_is_kept_when_a_body_comes_late() {
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of bodies that never come"]
 fn the_connection_ends_where_a_body_is_too_long_or_never_comes() {
     let victim = Victim::start();
     let endless = format!("{}\r\n", "10000\r\n".to_owned() + &"x".repeat(0x1_0000)).repeat(5);

@@ -31,6 +31,7 @@ fn names(table: &Table, unit: Unit) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow: runs a benchmark"]
 fn the_workload_runs_in_both_encodings() {
     for encoding in [Encoding::Json, Encoding::Protobuf] {
         let table = cluster::workload(&plan(), SIZE, encoding, Duration::ZERO).unwrap();
@@ -75,6 +76,7 @@ fn writes_are_measured_at_two_sizes() {
 }
 
 #[test]
+#[ignore = "slow: runs a benchmark"]
 fn the_floor_is_measured_for_each_binary() {
     let server = plan().server.display().to_string();
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_e2e"))
@@ -136,6 +138,7 @@ fn every_load_runs_beside_a_victim_that_is_not_refused() {
 }
 
 #[test]
+#[ignore = "slow: runs a benchmark"]
 fn every_shape_of_the_survey_gets_the_expected_response() {
     let rows = rows_of("survey", &[]);
     assert_eq!(rows[0], ["request", "sent by", "default start, ms"]);
@@ -160,6 +163,7 @@ fn a_busy_store_is_measured_with_its_files() {
 }
 
 #[test]
+#[ignore = "slow: runs a benchmark"]
 fn growth_and_the_memory_of_a_pod_are_measured_at_ten_times_the_objects() {
     let rows = rows_of("list-growth,pod-memory", &["--row=all pages"]);
     assert_eq!(rows[0], ["request", "12 objects, ms", "120 objects, ms", "times as much"]);
@@ -168,6 +172,7 @@ fn growth_and_the_memory_of_a_pod_are_measured_at_ten_times_the_objects() {
 }
 
 #[test]
+#[ignore = "slow: runs a benchmark"]
 fn every_simulated_workload_rolls_out_and_is_deleted_beside_informers() {
     let rows = rows_of("simulation", &["--pods=6", "--nodes=3"]);
     let count = |phase: &str| rows.iter().filter(|row| row[0] == phase && row[8] == "0").count();

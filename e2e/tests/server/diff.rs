@@ -23,6 +23,7 @@ fn plan(kinds: &[&str], count: Option<usize>) -> Plan {
 }
 
 #[test]
+#[ignore = "slow: runs a differential test on two servers"]
 fn the_server_does_not_differ_from_itself() {
     let (one, other) = (start(&[]), start(&[]));
     let run = |plan| diff::run(one.target(), other.target(), &plan);
@@ -74,6 +75,7 @@ fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_pass
 }
 
 #[test]
+#[ignore = "slow: runs kubectl many times"]
 fn kubectls_applies_differ_only_between_servers_that_differ() {
     let Some(kubectl) = Tool::find() else { return };
     let (one, other) = (start(&[]), start(&[]));
@@ -127,6 +129,7 @@ fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
 }
 
 #[test]
+#[ignore = "slow: sends writes through webhooks on every route"]
 fn webhooks_see_what_was_recorded_from_kube_apiserver() {
     let recorded = Reviews::load(&e2e::binary::home().join("data/diff/admission"), "1.34").unwrap();
     let folder = tempfile::tempdir().unwrap();

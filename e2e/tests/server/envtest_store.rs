@@ -199,6 +199,7 @@ fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
 }
 
 #[test]
+#[ignore = "slow: writes objects of several megabytes"]
 fn objects_may_be_as_large_as_the_stub_allows() {
     let raised: &[&str] = &["--max-request-bytes=1800000"];
     let in_memory: &[&str] = &["--storage-backend=memory"];

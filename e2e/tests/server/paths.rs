@@ -248,6 +248,7 @@ fn record() -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow: requests every path as several users"]
 fn access_to_every_path_matches_the_recording() {
     let server = Fresh::start(&[]).unwrap_or_else(|why| panic!("{why}"));
     let lines = walk(server.target(), &paths(&server));

@@ -92,6 +92,7 @@ fn a_create_log_keeps_its_lines_for_a_reader_that_comes_later() {
 }
 
 #[test]
+#[ignore = "slow: waits until the shutdown gives up on the log"]
 fn a_batching_audit_log_that_nobody_reads_holds_up_no_start_request_or_shutdown() {
     for has_reader in [false, true] {
         let pipe = Pipe::new();

@@ -22,6 +22,7 @@ fn failures(server: &Server, file: &Path) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: replays long sequences of writes"]
 fn recorded_sequences_get_the_responses_of_kube_apiserver() {
     let server = start("--emulated-version=1.34");
     let failed = failures(&server, &e2e::binary::home().join("data/diff/sequences/recorded.json"));

@@ -112,6 +112,7 @@ async fn delete_bystander(admin: &mut Client, policy: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = local(&mut admin, "owner", &[]).await;
@@ -139,6 +140,7 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_deletion() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
@@ -179,6 +181,7 @@ async fn a_deletion_reaches_a_new_dependent_although_one_request_fails() {
 }
 
 #[tokio::test]
+#[ignore = "slow: outlasts the wait of a deletion"]
 async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
@@ -264,6 +267,7 @@ async fn an_orphaning_deletion_removes_the_reference() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn local_dependents_share_a_list_and_are_deleted_although_it_fails() {
     const DEPENDENTS: usize = 40;
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
@@ -278,6 +282,7 @@ async fn local_dependents_share_a_list_and_are_deleted_although_it_fails() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_unavailable_server_holds_only_known_owners_until_its_api_service_is_deleted() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("held", &[&local(&mut admin, "owner", &[]).await], &[]);

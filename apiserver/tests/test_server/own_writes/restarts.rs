@@ -84,6 +84,7 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for a slow webhook"]
 async fn a_test_begins_only_when_its_manifests_are_applied() {
     let has_failed = AtomicBool::new(false);
     let mock = Mock::start(move |seen| {
@@ -140,6 +141,7 @@ async fn a_webhook_can_read_the_api_while_it_reviews_a_manifest() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for a slow webhook"]
 async fn a_temporary_server_outwaits_a_slow_webhook() {
     let directory = tempfile::tempdir().unwrap();
     let _listener = store_silent_webhook(&directory, 11).await;

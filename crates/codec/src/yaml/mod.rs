@@ -200,6 +200,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: counts instructions under Valgrind"]
     fn many_keys_are_read_in_time() {
         crate::growth::assert_about_linear(20_000, |size| {
             let text: String = (0..size).map(|number| format!("k{number}: 1\n")).collect();

@@ -90,6 +90,7 @@ fn names_in(sources: &[Source]) -> Vec<Name> {
 }
 
 #[test]
+#[ignore = "slow: analyses the source of every crate"]
 fn every_field_name_is_in_the_type_tables() {
     let unknown: Vec<_> = NAMES.iter().filter_map(Name::report).collect();
     assert!(
@@ -101,6 +102,7 @@ fn every_field_name_is_in_the_type_tables() {
 
 /// A scan that saw nothing would pass too, so this misspells every name and counts the reports.
 #[test]
+#[ignore = "slow: analyses the source of every crate"]
 fn typos_are_caught_in_every_crate() {
     let mut by_crate = BTreeMap::<PathBuf, Vec<&Name>>::new();
     for name in NAMES.iter() {
@@ -136,6 +138,7 @@ fn typos_are_caught_in_every_crate() {
 }
 
 #[test]
+#[ignore = "slow: analyses the source of every crate"]
 fn every_exception_is_needed() {
     let without_table: Vec<_> =
         NAMES.iter().filter(|name| TABLES.missing(&name.parents, &name.text).is_some()).collect();

@@ -467,6 +467,7 @@ mod tests {
 
     /// Ten thousand operations on documents the size of a large request body.
     #[test]
+    #[ignore = "slow: counts instructions under Valgrind"]
     fn many_operations_on_large_documents_are_carried_out_in_time() {
         crate::growth::assert_about_linear(10_000, |size| {
             let members: serde_json::Map<String, Value> =

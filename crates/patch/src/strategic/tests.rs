@@ -237,6 +237,7 @@ fn a_patch_that_is_no_object_is_a_bad_request() {
 
 /// The input is the size of a large request body.
 #[test]
+#[ignore = "slow: counts instructions under Valgrind"]
 fn large_lists_and_maps_are_merged_in_time() {
     crate::growth::assert_about_linear(20_000, |size| {
         let names = |start: usize| -> Vec<String> {

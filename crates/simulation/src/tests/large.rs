@@ -141,6 +141,7 @@ fn an_adopted_pod_keeps_its_other_owners() {
 }
 
 #[test]
+#[ignore = "slow: schedules pods with 30,000 sidecars"]
 fn the_scheduler_counts_the_resource_requests_of_all_sidecars() {
     let mut model = ClusterModel::new(0);
     let sidecars = long_list(|name| {

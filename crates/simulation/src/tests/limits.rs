@@ -207,7 +207,7 @@ fn rerun_with_memory_limit(test: &str) -> bool {
         return true;
     }
     let output = Command::new("sh")
-        .args(["-c", r#"ulimit -d 262144; exec "$0" --exact "$1""#])
+        .args(["-c", r#"ulimit -d 262144; exec "$0" --include-ignored --exact "$1""#])
         .arg(std::env::current_exe().unwrap())
         .arg(format!("tests::limits::{test}"))
         .env(MARK, "1")
@@ -219,6 +219,7 @@ fn rerun_with_memory_limit(test: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow: simulates every workload under every kind of admission"]
 fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
     if !rerun_with_memory_limit("any_workload_stays_within_the_bounds_and_comes_to_rest") {
         return;

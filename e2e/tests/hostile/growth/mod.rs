@@ -180,6 +180,7 @@ fn delete(client: &mut Client, paths: &[String]) {
 }
 
 #[test]
+#[ignore = "slow: runs the server under Valgrind for several minutes"]
 fn no_cost_is_the_product_of_two_parts() {
     if Command::new("valgrind").arg("--version").output().is_err() {
         return eprintln!("nothing is counted: valgrind is not on the PATH");

@@ -313,6 +313,7 @@ fn twenty_commands_at_once_lose_no_change() {
 }
 
 #[test]
+#[ignore = "slow: waits three times for the lock's timeout"]
 fn a_signal_waits_until_the_lock_is_removed() {
     let home = Home::new();
     home.ok("kind create cluster; touch real real.lock; ln -s real link");

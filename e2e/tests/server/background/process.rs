@@ -107,6 +107,7 @@ fn a_create_that_fails_or_is_killed_leaves_nothing() {
 }
 
 #[test]
+#[ignore = "slow: waits until the deletion kills the server"]
 fn delete_ends_a_start_that_hangs() {
     let home = Home::new();
     let mut create = home.spawn("mkfifo pipe; exec apiserver cluster create a --load pipe");

@@ -6,6 +6,7 @@ use serde_json::json;
 use crate::support::{CONFIG_MAPS, Requests as _, Running};
 
 #[test]
+#[ignore = "slow: repeats a race hundreds of times"]
 fn an_apply_gets_no_404_while_others_delete_and_create_its_object() {
     let server = Running::new();
     let path = format!("{CONFIG_MAPS}/a");

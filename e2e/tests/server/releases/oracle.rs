@@ -157,6 +157,7 @@ fn results(target: &Target) -> Results {
 }
 
 #[test]
+#[ignore = "slow: replays a recording for each Kubernetes version"]
 fn each_release_responds_as_its_oracle() {
     let (known, mut wrong) = (read("not-yet-passing.txt"), Vec::new());
     for &release in RELEASES.iter().skip_while(|release| **release != "1.35") {

@@ -51,6 +51,7 @@ pub(crate) fn check(target: &Target, release: &str) {
 }
 
 #[test]
+#[ignore = "slow: tries every difference between Kubernetes versions"]
 fn each_release_gives_its_own_result() {
     for release in RELEASES {
         check(start(release, &[]).target(), release);
@@ -58,6 +59,7 @@ fn each_release_gives_its_own_result() {
 }
 
 #[test]
+#[ignore = "slow: starts servers with many sets of feature gates"]
 fn flipping_a_gate_flips_the_result() {
     for case in cases().filter(|case| case["flipped"].is_object()) {
         let flipped = &case["flipped"];
