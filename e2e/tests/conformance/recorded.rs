@@ -46,7 +46,7 @@ pub(super) fn replay_all() {
     };
     thread::scope(|scope| {
         for (suite, path) in &idle {
-            scope.spawn(|| check(suite, path));
+            scope.spawn(move || check(suite, path));
         }
         for _ in 0..CONCURRENT_FILES {
             scope.spawn(|| {
