@@ -2,7 +2,9 @@
 //! Upstream: `matchesFlowSchema`.
 
 mod classifier;
+mod indexed_rule;
 mod router;
+mod subject_index;
 mod target_index;
 
 use api::flowcontrol::v1::{
@@ -13,7 +15,10 @@ use api::flowcontrol::v1::{
 use crate::digest::{RequestDigest, ResourceTarget, Target};
 
 pub use classifier::{Claim, Classifier};
+pub(crate) use indexed_rule::RankedSchema;
+pub(crate) use router::effective_method;
 pub use router::{Route, Router};
+pub(crate) use subject_index::SubjectIndex;
 
 /// The wildcard in rule lists and subject names.
 pub const ALL: &str = "*";

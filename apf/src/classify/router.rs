@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use api::flowcontrol::v1::FlowSchema;
 
-use super::{Classifier, DistinguisherMethod};
-use crate::config::{CATCH_ALL, LevelInUse};
+use super::{Claim, Classifier, DistinguisherMethod};
+use crate::config::{CATCH_ALL, LevelInUse, LevelSpec};
 use crate::digest::RequestDigest;
 use crate::shuffle_shard::flow_hash;
 
@@ -14,8 +14,7 @@ use crate::shuffle_shard::flow_hash;
 #[derive(Debug, Default)]
 pub struct Router {
     classifier: Classifier,
-    /// Each FlowSchema's distinguisher method. It is `None` if the priority level has fewer than
-    /// two queues, because there is then no queue to choose and no need to tell flows apart.
+    /// The [`effective_method`] of each FlowSchema.
     methods: Vec<Option<DistinguisherMethod>>,
     /// The index of the `catch-all` FlowSchema.
     catch_all: usize,
@@ -42,8 +41,7 @@ impl Router {
     pub fn new(schemas: Vec<Arc<FlowSchema>>, levels: &BTreeMap<String, LevelInUse>) -> Self {
         let method = |schema: &Arc<FlowSchema>| {
             let level = levels.get(&schema.spec.priority_level_configuration.name)?;
-            let method = DistinguisherMethod::from_api(schema.spec.distinguisher_method.as_ref());
-            (level.spec.queuing()?.dealer.deck_size() > 1).then_some(method)
+            effective_method(schema, &level.spec)
         };
         let methods = schemas.iter().map(method).collect();
         let catch_all = schemas.iter().position(|schema| schema.metadata.name == CATCH_ALL);
@@ -60,15 +58,37 @@ impl Router {
     /// Routes a request, falling back to `catch-all`. `None` only if that FlowSchema is missing.
     #[must_use]
     pub fn route(&self, digest: &RequestDigest<'_>) -> Option<Route> {
-        let claim = self.classifier.classify(digest);
-        let position = claim.map_or(self.catch_all, |claim| claim.position);
-        let name = &self.schemas().get(position)?.metadata.name;
-        let (distinguished, flow_hash) = match *self.methods.get(position)? {
+        let catch_all = Claim { position: self.catch_all, of_all_resources: false };
+        let claim = self.classifier.classify(digest).unwrap_or(catch_all);
+        let name = &self.schemas().get(claim.position)?.metadata.name;
+        Some(Route::new(claim, name, *self.methods.get(claim.position)?, digest))
+    }
+}
+
+impl Route {
+    /// Computes the flow of a request that belongs to the FlowSchema `name`.
+    pub(crate) fn new(
+        claim: Claim,
+        name: &str,
+        method: Option<DistinguisherMethod>,
+        digest: &RequestDigest<'_>,
+    ) -> Self {
+        let (distinguished, flow_hash) = match method {
             Some(method) => (method, flow_hash(name, method.distinguisher(digest))),
             None => (DistinguisherMethod::None, 0),
         };
-        let holds_for_all_resources = distinguished != DistinguisherMethod::ByNamespace
-            && claim.is_some_and(|claim| claim.of_all_resources);
-        Some(Route { position, distinguished, flow_hash, holds_for_all_resources })
+        let holds_for_all_resources =
+            distinguished != DistinguisherMethod::ByNamespace && claim.of_all_resources;
+        Self { position: claim.position, distinguished, flow_hash, holds_for_all_resources }
     }
+}
+
+/// A FlowSchema's distinguisher method. It is `None` if the priority level has fewer than two
+/// queues, because there is then no queue to choose and no need to tell flows apart.
+pub(crate) fn effective_method(
+    schema: &FlowSchema,
+    level: &LevelSpec,
+) -> Option<DistinguisherMethod> {
+    let method = DistinguisherMethod::from_api(schema.spec.distinguisher_method.as_ref());
+    (level.queuing()?.dealer.deck_size() > 1).then_some(method)
 }

@@ -1,10 +1,11 @@
 //! An index that speeds up classification when one user or group has many rules. It looks up rules
 //! by verb, API group, resource, namespace or path.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::flowcontrol::v1::{PolicyRulesWithSubjects, ResourcePolicyRule};
 
+use super::indexed_rule::IndexedRule;
 use super::{ResourceField, is_all};
 use crate::digest::Target;
 
@@ -28,70 +29,112 @@ pub(super) fn is_too_large_to_index(rule: &PolicyRulesWithSubjects) -> bool {
 }
 
 /// Maps a request's verb, API group, resource, namespace or path to the rules that may match it.
-/// Each list holds rule indexes in ascending order.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct TargetIndex {
-    /// One map per field of [`ResourceField::ALL`]. Each resource rule is indexed only under its
-    /// most selective field.
-    by_field: [BTreeMap<String, Vec<usize>>; 4],
+    /// One map per field of [`ResourceField::ALL`]. Each resource rule is indexed only under the
+    /// field that was its most selective one when the rule was added.
+    by_field: [BTreeMap<String, RulesOfValue>; 4],
     /// Rules with `*` in every field.
-    of_any_resource: Vec<usize>,
+    of_any_resource: BTreeSet<IndexedRule>,
     /// Non-resource rules, keyed by URL pattern without its trailing `/*`.
-    by_path: BTreeMap<String, Vec<usize>>,
+    by_path: BTreeMap<String, BTreeSet<IndexedRule>>,
     /// Unindexed rules (see [`is_too_large_to_index`]). They are candidates for every request.
-    wide: Vec<usize>,
+    wide: BTreeSet<IndexedRule>,
+}
+
+/// The rules that are indexed under one value of a field, such as the verb `get`.
+#[derive(Debug, Clone, Default)]
+struct RulesOfValue {
+    rules: BTreeSet<IndexedRule>,
+    /// How often any rule names the value, including rules that are indexed under another field.
+    uses: usize,
 }
 
 impl TargetIndex {
-    pub(super) fn new(rules: &[&PolicyRulesWithSubjects]) -> Self {
-        let mut uses: BTreeMap<(ResourceField, &str), usize> = BTreeMap::new();
-        for rule in rules
-            .iter()
-            .filter(|rule| !is_too_large_to_index(rule))
-            .flat_map(|rule| &rule.resource_rules)
-        {
-            for field in ResourceField::ALL {
-                for key in index_keys(rule, field).unwrap_or_default() {
-                    *uses.entry((field, key)).or_default() += 1;
-                }
-            }
-        }
+    pub(super) fn new(rules: &BTreeSet<IndexedRule>) -> Self {
         let mut index = Self::default();
-        for (number, rule) in rules.iter().enumerate() {
-            if is_too_large_to_index(rule) {
-                index.wide.push(number);
-                continue;
-            }
-            for rule in &rule.resource_rules {
-                let named = ResourceField::ALL.into_iter();
-                let named = named.filter_map(|field| Some((field, index_keys(rule, field)?)));
-                let rarest = named.min_by_key(|(field, keys)| {
-                    keys.iter().filter_map(|key| uses.get(&(*field, *key))).max().copied()
-                });
-                let Some((field, keys)) = rarest else {
-                    index.of_any_resource.push(number);
-                    continue;
-                };
-                for key in keys {
-                    index.by_field[field as usize].entry(key.to_owned()).or_default().push(number);
-                }
-            }
-            for pattern in rule.non_resource_rules.iter().flat_map(|rule| &rule.non_resource_urls) {
-                let key = pattern.trim_end_matches(['*', '/']).to_owned();
-                index.by_path.entry(key).or_default().push(number);
-            }
+        for rule in rules {
+            index.count_uses(rule);
         }
-        // A rule that repeats a value was added to the same list several times. Remove the
-        // duplicates, because one evaluation covers the whole rule.
-        let keyed =
-            index.by_field.iter_mut().chain([&mut index.by_path]).flat_map(BTreeMap::values_mut);
-        keyed.chain([&mut index.of_any_resource]).for_each(Vec::dedup);
+        for rule in rules {
+            index.insert_counted(rule);
+        }
         index
     }
 
-    /// Returns lists of the indexes of rules that may match `target`. Every rule that does match is
-    /// in at least one list.
-    pub(super) fn candidates(&self, target: &Target<'_>) -> Vec<&Vec<usize>> {
+    /// Adds a rule that is not in the index.
+    pub(super) fn insert(&mut self, rule: &IndexedRule) {
+        self.count_uses(rule);
+        self.insert_counted(rule);
+    }
+
+    /// Removes a rule that is in the index.
+    pub(super) fn remove(&mut self, rule: &IndexedRule) {
+        if rule.is_too_large_to_index {
+            self.wide.remove(rule);
+            return;
+        }
+        self.of_any_resource.remove(rule);
+        for (field, keys) in rule.spec().resource_rules.iter().flat_map(keys_by_field) {
+            let values = &mut self.by_field[field as usize];
+            for key in keys {
+                let Some(value) = values.get_mut(key) else { continue };
+                value.rules.remove(rule);
+                value.uses -= 1;
+                if value.uses == 0 {
+                    values.remove(key);
+                }
+            }
+        }
+        for key in path_keys(rule.spec()) {
+            let Some(rules) = self.by_path.get_mut(key) else { continue };
+            rules.remove(rule);
+            if rules.is_empty() {
+                self.by_path.remove(key);
+            }
+        }
+    }
+
+    fn count_uses(&mut self, rule: &IndexedRule) {
+        if rule.is_too_large_to_index {
+            return;
+        }
+        for (field, keys) in rule.spec().resource_rules.iter().flat_map(keys_by_field) {
+            for key in keys {
+                self.by_field[field as usize].entry(key.to_owned()).or_default().uses += 1;
+            }
+        }
+    }
+
+    /// Adds a rule for which [`Self::count_uses`] was called.
+    fn insert_counted(&mut self, rule: &IndexedRule) {
+        if rule.is_too_large_to_index {
+            self.wide.insert(rule.clone());
+            return;
+        }
+        for resource_rule in &rule.spec().resource_rules {
+            let rarest = keys_by_field(resource_rule).min_by_key(|(field, keys)| {
+                let values = &self.by_field[*field as usize];
+                keys.iter().filter_map(|key| values.get(*key)).map(|value| value.uses).max()
+            });
+            let Some((field, keys)) = rarest else {
+                self.of_any_resource.insert(rule.clone());
+                continue;
+            };
+            for key in keys {
+                if let Some(value) = self.by_field[field as usize].get_mut(key) {
+                    value.rules.insert(rule.clone());
+                }
+            }
+        }
+        for key in path_keys(rule.spec()) {
+            self.by_path.entry(key.to_owned()).or_default().insert(rule.clone());
+        }
+    }
+
+    /// Returns sets of rules that may match `target`. Every rule that does match is in at least one
+    /// set.
+    pub(super) fn candidates(&self, target: &Target<'_>) -> Vec<&BTreeSet<IndexedRule>> {
         match target {
             Target::Resource(target) => {
                 let values = [
@@ -101,7 +144,7 @@ impl TargetIndex {
                     without_subresource(target.resource),
                 ];
                 let lists = self.by_field.iter().zip(values);
-                let lists = lists.filter_map(|(lists, value)| lists.get(value));
+                let lists = lists.filter_map(|(lists, value)| Some(&lists.get(value)?.rules));
                 lists.chain([&self.of_any_resource, &self.wide]).collect()
             }
             Target::NonResource { path, .. } => {
@@ -111,6 +154,16 @@ impl TargetIndex {
             }
         }
     }
+}
+
+fn path_keys(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = &str> {
+    let patterns = rule.non_resource_rules.iter().flat_map(|rule| &rule.non_resource_urls);
+    patterns.map(|pattern| pattern.trim_end_matches(['*', '/']))
+}
+
+/// The index keys of each field that is not the wildcard.
+fn keys_by_field(rule: &ResourcePolicyRule) -> impl Iterator<Item = (ResourceField, Vec<&str>)> {
+    ResourceField::ALL.into_iter().filter_map(|field| Some((field, index_keys(rule, field)?)))
 }
 
 /// The index keys for one field of a rule; `None` if the field is the wildcard.

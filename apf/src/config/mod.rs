@@ -13,7 +13,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use api::flowcontrol::v1::{FlowSchema, FlowSchemaStatus, PriorityLevelConfiguration};
 use features::Release;
 
 use crate::bootstrap;
@@ -95,8 +95,7 @@ pub fn digest(
     Digested { condition_updates, ..activate(flow_schemas, levels, previous, is_idle) }
 }
 
-/// Like [`digest`], but skips computing the FlowSchemas' status conditions. This is faster, which
-/// matters when requests are blocked until the new configuration takes effect.
+/// Like [`digest`], but without the FlowSchemas' status conditions.
 pub(crate) fn activate(
     flow_schemas: Vec<Arc<FlowSchema>>,
     levels: BTreeMap<String, LevelInUse>,
@@ -172,7 +171,27 @@ fn precedence_sort_key(schema: &FlowSchema) -> (i32, &str) {
     (schema.spec.matching_precedence, &schema.metadata.name)
 }
 
-fn priority_level_exists(schema: &FlowSchema, levels: &BTreeMap<String, LevelInUse>) -> bool {
+/// The built-in replacement for the FlowSchema `name`, if that FlowSchema is mandatory.
+pub(crate) fn fallback_schema(name: &str) -> Option<&'static Arc<FlowSchema>> {
+    FALLBACK_SCHEMAS.get(name)
+}
+
+/// A FlowSchema's matching precedence, except that the built-in replacement for `exempt` comes
+/// before all stored FlowSchemas, and the one for `catch-all` after them.
+pub(crate) fn matching_rank(schema: &Arc<FlowSchema>) -> i64 {
+    let name = schema.metadata.name.as_str();
+    let is_fallback = fallback_schema(name).is_some_and(|fallback| Arc::ptr_eq(fallback, schema));
+    match name {
+        EXEMPT if is_fallback => i64::MIN,
+        CATCH_ALL if is_fallback => i64::MAX,
+        _ => schema.spec.matching_precedence.into(),
+    }
+}
+
+pub(crate) fn priority_level_exists(
+    schema: &FlowSchema,
+    levels: &BTreeMap<String, LevelInUse>,
+) -> bool {
     levels.contains_key(&schema.spec.priority_level_configuration.name)
 }
 
@@ -180,16 +199,17 @@ pub(crate) fn condition_updates(
     schemas: &[Arc<FlowSchema>],
     levels: &BTreeMap<String, LevelInUse>,
 ) -> Vec<ConditionUpdate> {
-    schemas
-        .iter()
-        .filter_map(|schema| condition_update(schema, priority_level_exists(schema, levels)))
-        .collect()
+    schemas.iter().filter_map(|schema| condition_update(schema, &schema.status, levels)).collect()
 }
 
 /// The `Dangling` condition to write, if it changed (kube-apiserver's `presyncFlowSchemaStatus`).
-fn condition_update(schema: &FlowSchema, found: bool) -> Option<ConditionUpdate> {
+pub(crate) fn condition_update(
+    schema: &FlowSchema,
+    stored_status: &FlowSchemaStatus,
+    levels: &BTreeMap<String, LevelInUse>,
+) -> Option<ConditionUpdate> {
     let name = &schema.spec.priority_level_configuration.name;
-    let (status, reason, end) = if found {
+    let (status, reason, end) = if priority_level_exists(schema, levels) {
         ("False", "Found", "and it exists")
     } else {
         ("True", "NotFound", "but there is no such object")
@@ -198,7 +218,7 @@ fn condition_update(schema: &FlowSchema, found: bool) -> Option<ConditionUpdate>
     let start = "This FlowSchema references the PriorityLevelConfiguration object named \"";
     let message = [start, name, "\" ", end].concat();
     let current =
-        schema.status.conditions.iter().find(|condition| condition.condition_type == "Dangling");
+        stored_status.conditions.iter().find(|condition| condition.condition_type == "Dangling");
     if current.is_some_and(|condition| {
         condition.status == status && condition.reason == reason && condition.message == message
     }) {

@@ -10,6 +10,7 @@
 mod admission;
 #[cfg(test)]
 mod edit_tests;
+pub(crate) mod incremental;
 mod occupation;
 mod reconfigure;
 mod snapshot;

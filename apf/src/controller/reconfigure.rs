@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 
-use super::snapshot::{ActiveConfig, ActiveLevel};
+use super::snapshot::{ActiveConfig, ActiveLevel, ActiveLevels};
 use super::{FlowController, LevelState, PriorityLevels};
 use crate::borrowing::AdjustedLevel;
-use crate::classify::Router;
 use crate::config::{self, ConditionUpdate, LevelInUse, Limits};
 use crate::digest::RequestKind;
 use crate::gate::{GateListeners, LevelGate, NameAndUid};
@@ -42,16 +41,22 @@ impl FlowController {
     ) -> Vec<ConditionUpdate> {
         let usable = config::parse_valid_levels(priority_levels);
         let updates = config::condition_updates(&flow_schemas, &usable);
-        self.activate(flow_schemas, usable);
+        let mut levels = self.levels.lock();
+        let schemas = self.activate(&mut levels, flow_schemas, usable);
+        let generation = self.in_use.load().generation + 1;
+        let snapshot = ActiveConfig::new(schemas, self.active_levels(&levels), generation);
+        self.in_use.store(Arc::new(snapshot));
         updates
     }
 
-    pub(crate) fn activate(
+    /// Reconfigures the running priority levels, and returns the FlowSchemas that are active with
+    /// them. The caller must publish a snapshot before it unlocks `levels`.
+    pub(super) fn activate(
         &self,
+        levels: &mut PriorityLevels,
         flow_schemas: Vec<Arc<FlowSchema>>,
         usable: BTreeMap<String, LevelInUse>,
-    ) {
-        let mut levels = self.levels.lock();
+    ) -> Vec<Arc<FlowSchema>> {
         let PriorityLevels { in_use, states, ratios, .. } = &mut *levels;
         let is_idle = |name: &str| states.get(name).is_none_or(|state| state.gate.retire_if_idle());
         let digested = config::activate(flow_schemas, usable, in_use, is_idle);
@@ -64,10 +69,10 @@ impl FlowController {
                 .record_totals(Moment::now(), &Totals::default());
         }
         *in_use = digested.levels;
-        self.configure_levels(&mut levels);
-        self.adjust_levels(&mut levels);
-        self.set_server_utilization_denominators(&levels);
-        self.in_use.store(Arc::new(self.build_snapshot(digested.flow_schemas, &levels)));
+        self.configure_levels(levels);
+        self.adjust_levels(levels);
+        self.set_server_utilization_denominators(levels);
+        digested.flow_schemas
     }
 
     /// Lends and borrows seats based on recent demand. Call every [`super::ADJUSTMENT_PERIOD`].
@@ -101,7 +106,7 @@ impl FlowController {
         LevelState { gate, observer }
     }
 
-    fn adjust_levels(&self, levels: &mut PriorityLevels) {
+    pub(super) fn adjust_levels(&self, levels: &mut PriorityLevels) {
         let PriorityLevels { seating, states, .. } = levels;
         let demand = |name: &str| states.get(name).map(|state| state.gate.end_period());
         let seat_fair_frac = seating.adjust(|name| demand(name).unwrap_or_default());
@@ -137,22 +142,18 @@ impl FlowController {
         }
     }
 
-    fn build_snapshot(
-        &self,
-        flow_schemas: Vec<Arc<FlowSchema>>,
-        levels: &PriorityLevels,
-    ) -> ActiveConfig {
+    pub(super) fn active_levels(&self, levels: &PriorityLevels) -> ActiveLevels {
         let active = levels.in_use.iter().filter_map(|(name, level)| {
             let active = ActiveLevel {
                 identity: NameAndUid::new(name, &level.object.metadata.uid),
+                spec: level.spec,
                 gate: Arc::clone(&levels.states.get(name)?.gate),
                 max_seats: levels.seating.levels().get(name)?.max_seats,
                 observer: Arc::clone(&self.options.observer),
             };
             Some((name.clone(), active))
         });
-        let router = Router::new(flow_schemas, &levels.in_use);
-        self.in_use.load().next_generation(router, active.collect())
+        Arc::new(active.collect())
     }
 
     /// The configured and current limits of each priority level, by name.

@@ -7,26 +7,49 @@ use std::sync::{Arc, OnceLock};
 
 use api::flowcontrol::v1::FlowSchema;
 
-use crate::classify::{Route, Router};
+use crate::classify::{
+    Claim, DistinguisherMethod, RankedSchema, Route, SubjectIndex, effective_method,
+};
+use crate::config::{CATCH_ALL, LevelSpec, matching_rank};
 use crate::digest::{RequestDigest, Target};
 use crate::gate::{LevelGate, NameAndUid, SchemaAndLevel};
 use crate::observe::Observer;
 
-/// An immutable snapshot of the active FlowSchemas and priority levels.
-#[derive(Default)]
+/// A snapshot of the active FlowSchemas and priority levels. It is edited only while no request can
+/// read it.
+#[derive(Clone, Default)]
 pub(super) struct ActiveConfig {
-    router: Router,
-    /// The runtime data of each FlowSchema, in the same order as in `router`. Entries are built
-    /// lazily, because most are never used and requests may be waiting for the new snapshot.
-    schemas: Vec<OnceLock<ActiveSchema>>,
-    levels: BTreeMap<String, ActiveLevel>,
+    rules: SubjectIndex,
+    /// The FlowSchemas, in no particular order. A FlowSchema's *position* is its index here.
+    schemas: Vec<Option<SchemaSlot>>,
+    free_positions: Vec<usize>,
+    positions_by_name: BTreeMap<String, usize>,
+    levels: ActiveLevels,
     /// Incremented by each configuration change.
-    generation: u64,
+    pub(super) generation: u64,
+}
+
+pub(super) type ActiveLevels = Arc<BTreeMap<String, ActiveLevel>>;
+
+#[derive(Clone)]
+struct SchemaSlot {
+    ranked: Arc<RankedSchema>,
+    /// Built lazily, because most FlowSchemas never match a request.
+    active: OnceLock<ActiveSchema>,
+}
+
+/// The difference between one snapshot and the next.
+pub(super) struct SnapshotEdit {
+    /// The changed FlowSchemas by name. `None` removes a FlowSchema.
+    pub(super) schemas: Vec<(String, Option<Arc<FlowSchema>>)>,
+    /// All priority levels, if any of them has changed.
+    pub(super) levels: Option<ActiveLevels>,
 }
 
 /// The data of a priority level that is shared by all FlowSchemas that refer to it.
 pub(super) struct ActiveLevel {
     pub(super) identity: NameAndUid,
+    pub(super) spec: LevelSpec,
     pub(super) gate: Arc<LevelGate>,
     pub(super) max_seats: Option<u64>,
     pub(super) observer: Arc<dyn Observer>,
@@ -40,15 +63,22 @@ impl ActiveLevel {
             self.identity.clone(),
             Arc::clone(&self.observer),
         ));
-        ActiveSchema { flow, gate: Arc::clone(&self.gate), level_max_seats: self.max_seats }
+        ActiveSchema {
+            flow,
+            gate: Arc::clone(&self.gate),
+            level_max_seats: self.max_seats,
+            method: effective_method(object, &self.spec),
+        }
     }
 }
 
 /// An active FlowSchema, together with the priority level that its requests are submitted to.
+#[derive(Clone)]
 pub(super) struct ActiveSchema {
     pub(super) flow: Arc<SchemaAndLevel>,
     pub(super) gate: Arc<LevelGate>,
     pub(super) level_max_seats: Option<u64>,
+    method: Option<DistinguisherMethod>,
 }
 
 /// The FlowSchema and priority level of a request.
@@ -75,13 +105,58 @@ impl Precedent {
 }
 
 impl ActiveConfig {
-    pub(super) fn next_generation(
-        &self,
-        router: Router,
-        levels: BTreeMap<String, ActiveLevel>,
+    pub(super) fn new(
+        schemas: Vec<Arc<FlowSchema>>,
+        levels: ActiveLevels,
+        generation: u64,
     ) -> Self {
-        let schemas = router.schemas().iter().map(|_| OnceLock::new()).collect();
-        Self { router, schemas, levels, generation: self.generation + 1 }
+        let mut snapshot = Self { levels, generation, ..Self::default() };
+        for schema in schemas {
+            snapshot.insert_schema(schema);
+        }
+        snapshot
+    }
+
+    pub(super) fn schema_names(&self) -> impl Iterator<Item = &String> {
+        self.positions_by_name.keys()
+    }
+
+    /// Turns this snapshot into the next generation.
+    pub(super) fn apply(&mut self, edit: &SnapshotEdit) {
+        self.generation += 1;
+        for (name, schema) in &edit.schemas {
+            self.remove_schema(name);
+            if let Some(schema) = schema {
+                self.insert_schema(Arc::clone(schema));
+            }
+        }
+        if let Some(levels) = &edit.levels {
+            self.levels = Arc::clone(levels);
+            // A change to one level's shares changes the seat limits of all levels.
+            for slot in self.schemas.iter_mut().flatten() {
+                slot.active.take();
+            }
+        }
+    }
+
+    fn insert_schema(&mut self, object: Arc<FlowSchema>) {
+        let position = self.free_positions.pop().unwrap_or(self.schemas.len());
+        if position == self.schemas.len() {
+            self.schemas.push(None);
+        }
+        self.positions_by_name.insert(object.metadata.name.clone(), position);
+        let ranked = Arc::new(RankedSchema { rank: matching_rank(&object), position, object });
+        self.rules.insert(&ranked);
+        self.schemas[position] = Some(SchemaSlot { ranked, active: OnceLock::new() });
+    }
+
+    fn remove_schema(&mut self, name: &str) {
+        if let Some(position) = self.positions_by_name.remove(name)
+            && let Some(slot) = self.schemas[position].take()
+        {
+            self.rules.remove(&slot.ranked);
+            self.free_positions.push(position);
+        }
     }
 
     /// Classifies a request, reusing the cached result `earlier` if it is still valid. `earlier`
@@ -102,15 +177,21 @@ impl ActiveConfig {
     }
 
     fn classify_uncached(&self, digest: &RequestDigest<'_>) -> Option<Precedent> {
-        Some(Precedent { generation: self.generation, route: self.router.route(digest)? })
+        let claim = self.rules.classify(digest).or_else(|| {
+            let position = *self.positions_by_name.get(CATCH_ALL)?;
+            Some(Claim { position, of_all_resources: false })
+        })?;
+        let schema = self.schema(claim.position)?;
+        let route = Route::new(claim, &schema.flow.flow_schema.name, schema.method, digest);
+        Some(Precedent { generation: self.generation, route })
     }
 
     fn schema(&self, position: usize) -> Option<&ActiveSchema> {
-        let schema = self.schemas.get(position)?;
-        schema.get().or_else(|| {
-            let object = self.router.schemas().get(position)?;
+        let slot = self.schemas.get(position)?.as_ref()?;
+        slot.active.get().or_else(|| {
+            let object = &slot.ranked.object;
             let level = self.levels.get(&object.spec.priority_level_configuration.name)?;
-            Some(schema.get_or_init(|| level.build_active_schema(object)))
+            Some(slot.active.get_or_init(|| level.build_active_schema(object)))
         })
     }
 }

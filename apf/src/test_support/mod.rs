@@ -6,11 +6,13 @@ pub(crate) use serde_json::Value as Json;
 
 mod counting;
 mod harness;
+mod random_schemas;
 mod request_info;
 pub(crate) use counting::CountingObserver;
 pub(crate) use harness::{
     ControllerHarness, TestRequest, queue_level, reject_level, schema_for_user,
 };
+pub(crate) use random_schemas::{arbitrary_schema_for_all_users, subject};
 pub(crate) use request_info::RequestInfo;
 
 /// Loads the recorded test vectors in `tests/data/{name}.json`.

@@ -105,7 +105,7 @@ async fn the_next_request_follows_a_new_flow_schema_among_many() {
     const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
     let (server, mut admin) = start(&[]).await;
     let mut alice = connect_as(&server, "alice", &[]).await;
-    // From 500 on, the controller pauses between its passes. Each FlowSchema precedes the earlier ones.
+    // Each FlowSchema precedes the earlier ones.
     for number in 0..520 {
         let rule = json!({"subjects": [{"kind": "User", "user": {"name": "alice"}}],
             "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]});

@@ -1,35 +1,43 @@
-//! Puts the stored FlowSchemas and priority levels in force.
+//! Puts the stored FlowSchemas and priority levels in force, change by change.
 //!
-//! Each sync digests all FlowSchemas, so the consumer pauses between syncs. A request that waits for
-//! a change ends that pause, and does not wait for the writes of conditions either.
+//! A request that waits for a change does not wait for the writes of conditions.
 
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 
 use apf::config::ConditionUpdate;
 use apf::controller::FlowController;
-use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use apf::internal::IncrementalConfig;
+use api::flowcontrol::v1::{FlowSchema, FlowSchemaSpec, FlowSchemaStatus};
+use api::meta::ObjectMeta;
 use registry::blocking;
+use serde::Deserialize;
 use storage::cache::Freshness;
 use tuning::Tunable;
 
 use super::CountWatch;
-use super::view::{Changed, View};
+use super::counted_watch::CountedWatch;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::informer::in_force::{Applier, InForce, Seen};
+use crate::informer::InformerEvent;
+use crate::informer::in_force::{Applier, InForce};
 
-/// Up to this many FlowSchemas, a sync is short.
-pub(super) const FEW_SCHEMAS: Tunable = Tunable::new(500);
+/// Up to this many FlowSchemas, a change of a priority level is applied quickly.
+const FEW_SCHEMAS: Tunable = Tunable::new(500);
+/// Changed objects of up to this total size are applied quickly.
+const FEW_BYTES: Tunable = Tunable::new(256 * 1024);
 
 pub(super) struct Configuration {
-    schemas: View<FlowSchema>,
-    levels: View<PriorityLevelConfiguration>,
-    controller: Arc<FlowController>,
+    schemas: CountedWatch,
+    levels: CountedWatch,
+    config: IncrementalConfig,
     applier: Applier,
-    /// Whether a change was applied for a request, so that the conditions of the last sync are outdated.
-    has_applied_ahead: bool,
+    /// The names of the FlowSchemas whose `Dangling` condition may be outdated.
+    unchecked: BTreeSet<String>,
+    /// Whether a change was applied since the last [`Self::take_unchecked`].
+    has_changed: bool,
 }
 
 impl Configuration {
@@ -44,88 +52,129 @@ impl Configuration {
         let stores = [Arc::clone(&schemas.store), Arc::clone(&levels.store)];
         // The caches all advance together.
         schemas.store.cache.wait_until(Freshness::Consistent).await?;
-        Ok(Self {
-            schemas: View::new(schemas, count),
-            levels: View::new(levels, count),
-            controller,
+        let mut configuration = Self {
+            schemas: CountedWatch::new(schemas, count),
+            levels: CountedWatch::new(levels, count),
+            config: IncrementalConfig::new(controller),
             applier: in_force.follow("FlowSchemas and priority levels", &stores),
-            has_applied_ahead: false,
-        })
+            unchecked: BTreeSet::new(),
+            has_changed: false,
+        };
+        configuration.apply_events();
+        Ok(configuration)
     }
 
-    pub(super) fn schema_count(&self) -> usize {
-        self.schemas.resource_client.store.cache.size().0
+    /// Takes the names of the FlowSchemas whose condition may be outdated.
+    pub(super) fn take_unchecked(&mut self) -> Vec<String> {
+        self.apply_events();
+        self.has_changed = false;
+        std::mem::take(&mut self.unchecked).into_iter().collect()
     }
 
-    /// Applies the whole configuration, and returns the conditions to write.
-    pub(super) fn sync(&mut self) -> Vec<ConditionUpdate> {
-        let seen = self.take_events();
-        self.has_applied_ahead = false;
-        let updates = self.digest();
-        self.applier.applied(seen);
+    /// The conditions to write for these FlowSchemas. A write can fail or be postponed, so each
+    /// FlowSchema that needs one is checked again after the next [`Self::take_unchecked`].
+    pub(super) fn condition_updates(&mut self, names: &[String]) -> Vec<ConditionUpdate> {
+        self.apply_events();
+        let updates: Vec<_> =
+            names.iter().filter_map(|name| self.config.condition_update(name)).collect();
+        self.unchecked.extend(updates.iter().map(|update| update.flow_schema_name.clone()));
         updates
     }
 
-    /// Waits until another sync is needed.
+    /// Applies events until the conditions must be checked again.
     pub(super) async fn changed(&mut self) {
-        loop {
-            let seen = self.take_events();
-            if self.is_superseded() || self.schemas.changed == Changed::Status {
-                return;
-            }
-            self.applier.applied(seen);
-            tokio::select! {
-                () = self.schemas.watch.ready() => {}
-                () = self.levels.watch.ready() => {}
-                () = self.applier.wanted() => {}
-                () = self.controller.unwanted_level_idle() => return,
-            }
+        while !self.has_changed {
+            self.wait_for_events().await;
+            tasks::delay_in_tests().await;
+            self.apply_events();
         }
     }
 
-    /// Awaits other work, and meanwhile applies the changes that requests wait for.
+    /// Awaits other work, and meanwhile applies events.
     pub(super) async fn serve_during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
             tokio::select! {
                 output = &mut work => return output,
-                () = self.applier.wanted() => {}
+                () = self.wait_for_events() => self.apply_events(),
             }
-            let seen = self.take_events();
-            if self.has_new_spec() {
-                self.activate();
-                self.has_applied_ahead = true;
-            }
-            self.applier.applied(seen);
         }
     }
 
-    /// Whether a spec has changed since the last sync.
-    pub(super) fn is_superseded(&self) -> bool {
-        self.has_applied_ahead || self.has_new_spec()
+    /// Waits until there may be events to apply, and removes a deleted level that becomes idle.
+    async fn wait_for_events(&mut self) {
+        tokio::select! {
+            () = self.schemas.ready() => {}
+            () = self.levels.ready() => {}
+            () = self.applier.wanted() => {}
+            () = self.config.controller().unwanted_level_idle() => self.apply(),
+        }
     }
 
-    /// Takes the queued events, which include those of the returned changes.
-    pub(super) fn take_events(&mut self) -> Seen {
+    /// Applies the queued events, and releases the requests that wait for them.
+    fn apply_events(&mut self) {
         let seen = self.applier.seen();
-        self.schemas.drain();
-        self.levels.drain();
-        seen
-    }
-
-    fn has_new_spec(&self) -> bool {
-        self.schemas.changed.max(self.levels.changed) == Changed::Spec
-    }
-
-    fn activate(&mut self) {
-        blocking::run(self.schema_count() > FEW_SCHEMAS.get(), || {
-            apf::internal::activate(&self.controller, self.schemas.list(), self.levels.list());
+        let schema_events = self.schemas.drain();
+        let level_events = self.levels.drain();
+        let entries = schema_events.iter().chain(&level_events).flat_map(InformerEvent::entries);
+        let bytes: usize = entries.map(|entry| entry.bytes).sum();
+        let is_long = bytes > FEW_BYTES.get()
+            || (!level_events.is_empty() && self.schemas.object_count() > FEW_SCHEMAS.get());
+        blocking::run(is_long, || {
+            self.record(&schema_events, &level_events);
+            if self.config.has_changes() {
+                self.apply();
+            }
         });
+        self.applier.applied(seen);
     }
 
-    fn digest(&mut self) -> Vec<ConditionUpdate> {
-        blocking::run(self.schema_count() > FEW_SCHEMAS.get(), || {
-            self.controller.digest(self.schemas.list(), self.levels.list())
-        })
+    fn record(&mut self, schema_events: &[InformerEvent], level_events: &[InformerEvent]) {
+        for event in schema_events {
+            if matches!(event, InformerEvent::All(..)) {
+                self.config.clear_schemas();
+            }
+            for (name, schema) in self.schemas.decode::<SchemaFields>(event) {
+                self.config.set_schema(name, schema.map(FlowSchema::from));
+            }
+        }
+        for event in level_events {
+            if matches!(event, InformerEvent::All(..)) {
+                self.config.clear_levels();
+            }
+            for (name, level) in self.levels.decode(event) {
+                self.config.set_level(name, level);
+            }
+        }
+    }
+
+    fn apply(&mut self) {
+        self.unchecked.extend(self.config.apply());
+        self.has_changed = true;
+    }
+}
+
+/// The fields of a FlowSchema that flow control reads. Decoding and keeping `managedFields` would
+/// cost more than all of these.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SchemaFields {
+    metadata: SchemaIdentity,
+    spec: FlowSchemaSpec,
+    status: FlowSchemaStatus,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SchemaIdentity {
+    name: String,
+    uid: String,
+}
+
+impl From<SchemaFields> for FlowSchema {
+    fn from(fields: SchemaFields) -> Self {
+        let SchemaFields { metadata: SchemaIdentity { name, uid }, spec, status } = fields;
+        let metadata = ObjectMeta { name, uid, ..ObjectMeta::default() };
+        Self { metadata, spec, status, ..Self::default() }
     }
 }

@@ -1,6 +1,7 @@
 //! Applies changes of FlowSchemas and priority levels, and maintains the Dangling condition.
 //!
-//! Contention: the lock of all levels is held for one pass over all FlowSchemas and levels.
+//! Contention: the lock of all levels is held for one pass over the levels and the changed
+//! FlowSchemas. Only a change of a level visits all FlowSchemas.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::CountWatch;
-use super::configuration::{Configuration, FEW_SCHEMAS};
+use super::configuration::Configuration;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
@@ -27,12 +28,8 @@ use tuning::Tunable;
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(8 * 3600);
 
-/// Conditions written per batch. Configuration changes are checked for between batches.
+/// Conditions written per batch.
 const WRITES_AT_A_TIME: Tunable = Tunable::new(16);
-
-/// The pause after a sync, per FlowSchema: a few times the sync's cost. Every sync digests all
-/// FlowSchemas, which with thousands would keep a CPU busy.
-const REST_PER_SCHEMA: Duration = Duration::from_micros(10);
 
 /// Applies the configuration, now and after every change.
 pub async fn start(
@@ -59,7 +56,6 @@ pub(crate) async fn try_start(
     };
     let mut retry = if client.rules.postponed.is_some() {
         // Webhooks and policies must see the conditions, so the task writes them.
-        consumer.configuration.sync();
         Some(Duration::ZERO)
     } else {
         consumer.run().await
@@ -76,9 +72,7 @@ pub(crate) async fn try_start(
                 () = sleep_until(again) => {}
                 () = client.stop.cancelled() => break,
             }
-            tasks::delay_in_tests().await;
             retry = client.acting_as.writes(consumer.run()).await;
-            consumer.rest().await;
         }
     });
     Ok(())
@@ -92,10 +86,10 @@ struct Consumer {
 }
 
 impl Consumer {
-    /// Applies the whole configuration. Returns the delay after which to retry, if any.
+    /// Writes the outdated conditions. Returns the delay after which to retry, if any.
     async fn run(&mut self) -> Option<Duration> {
-        let updates = self.configuration.sync();
-        match self.write_conditions(updates, Instant::now()).await {
+        let names = self.configuration.take_unchecked();
+        match self.write_conditions(&names).await {
             Ok(None) => {
                 self.failures = 0;
                 None
@@ -110,22 +104,13 @@ impl Consumer {
         }
     }
 
-    async fn rest(&mut self) {
-        let schemas = self.configuration.schema_count();
-        if schemas > FEW_SCHEMAS.get() {
-            let rest = REST_PER_SCHEMA * u32::try_from(schemas).unwrap_or(u32::MAX);
-            self.configuration.serve_during(tokio::time::sleep(rest)).await;
-        }
-    }
-
-    async fn write_conditions(
-        &mut self,
-        updates: Vec<ConditionUpdate>,
-        now: Instant,
-    ) -> Result<Option<Duration>, Error> {
-        let (mut errors, mut again_after, jitter) = (Vec::new(), None, jitter_seconds());
-        for updates in updates.chunks(WRITES_AT_A_TIME.get()) {
-            let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
+    async fn write_conditions(&mut self, names: &[String]) -> Result<Option<Duration>, Error> {
+        let mut errors = Vec::new();
+        let mut again_after = None;
+        let jitter = jitter_seconds();
+        for names in names.chunks(WRITES_AT_A_TIME.get()) {
+            let updates = self.configuration.condition_updates(names);
+            let writes = self.status_writes.plan(Instant::now().into_std(), updates, jitter);
             if writes.again_after.is_some() {
                 crate::hot_loops::warn_of_flow_schemas();
             }
@@ -138,12 +123,6 @@ impl Consumer {
                     let failed = "failed to set a status.condition for FlowSchema";
                     errors.push(Error::of_object(failed, &update.flow_schema_name, error));
                 }
-            }
-            // The next sync finds the remaining updates. Each write here is an event too, but to sync
-            // after every batch would be quadratic.
-            self.configuration.take_events();
-            if self.configuration.is_superseded() {
-                break;
             }
         }
         if errors.is_empty() { Ok(again_after) } else { Err(Error::Several(errors)) }

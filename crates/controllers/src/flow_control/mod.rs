@@ -2,8 +2,8 @@
 
 mod configuration;
 pub mod consumer;
+mod counted_watch;
 pub mod producer;
-mod view;
 
 use registry::resources::Resource;
 
