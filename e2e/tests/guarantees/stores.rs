@@ -7,14 +7,17 @@
 mod machine;
 mod samples;
 
+use std::io::Write as _;
 use std::path::Path;
 use std::process::Output;
 
 use self::Action::{Check, Compact, Export, Mistake, Start};
 use self::machine::Room::{Ample, ForNoCopy, ForOneCopy, NotOneByte};
 use self::machine::{Machine, Room, can_mount, killing_library};
-use self::samples::Health::{Broken, Intact, Recoverable};
+use self::samples::Health::{Broken, Intact};
 use self::samples::{Sample, offsets, read_files};
+
+const SEGMENT_BYTES: usize = 2 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Action {
@@ -60,7 +63,7 @@ fn no_command_makes_a_store_worse() {
     let released = Sample::released("release-cc9a9dee");
     let copied_over = Sample::released("release-8c74bc6f/refreshed");
     let with_blobs = Sample::released("release-0eaf7a06/blobs");
-    let unused_bit = healthy.with("a flipped unused bit", Recoverable, "db", |log| {
+    let unused_bit = healthy.with("a flipped unused bit", Intact, "db", |log| {
         let offset = offsets(log, "/registry/")[0];
         log[offset] ^= 1;
     });
@@ -68,9 +71,10 @@ fn no_command_makes_a_store_worse() {
         let offset = offsets(log, "/shop/newest").pop().unwrap();
         log[offset] ^= 1;
     });
+    let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
     let variants = [
-        unused_bit.with("a flipped unused bit and an empty tip", Recoverable, "tip", Vec::clear),
-        healthy.with("a damaged segment header", Recoverable, "db", |log| log[5] ^= 1),
+        unused_bit.with("a flipped unused bit and an empty tip", Intact, "tip", Vec::clear),
+        healthy.with("a damaged segment header", Intact, "db", |log| log[5] ^= 1),
         healthy.with("a damaged snapshot", Intact, "snap.", |snapshot| snapshot[9] ^= 1),
         healthy.with(
             "an unfinished snapshot",
@@ -86,6 +90,16 @@ fn no_command_makes_a_store_worse() {
         healthy.with("a damaged tip", Broken, "tip", |tip| tip[7] ^= 1),
         healthy.with("damaged settings", Broken, "conf", |settings| settings[14] ^= 1),
         with_blobs.with("a blob that is cut short", Broken, "blobs/", |blob| blob.truncate(9)),
+        with_blobs.with("a zeroed segment that was reused", Broken, "db", |log| {
+            log[..SEGMENT_BYTES].fill(0)
+        }),
+        with_blobs.with("a log without its last segment", Broken, "db", |log| {
+            log.truncate(7 * SEGMENT_BYTES)
+        }),
+        with_blobs.without("lost blobs whose records are also in the log", Intact, "blobs/"),
+        zeroed.with("a zeroed segment and a damaged snapshot", Broken, "snap.", |snapshot| {
+            snapshot[9] ^= 1
+        }),
     ];
 
     let mut rows = Vec::new();
@@ -106,6 +120,8 @@ fn no_command_makes_a_store_worse() {
     add(&copied_over, &[Ample], &[Start, Export, Check], false);
     add(&released, &[ForNoCopy], &[Start, Compact], false);
     add(&with_blobs, &[ForOneCopy], &[Compact], false);
+    add(&with_blobs, &[ForNoCopy], &[Start, Export], false);
+    add(&zeroed, &[ForNoCopy], &[Start, Export, Check, Compact], false);
     // A start opens a store as a compaction does, but takes longer.
     for sample in &variants {
         add(sample, &[Ample, ForNoCopy], &[Compact], false);
@@ -114,6 +130,9 @@ fn no_command_makes_a_store_worse() {
 
     let folder = tempfile::tempdir().unwrap();
     if !can_mount(folder.path()) {
+        // The test harness would hide the output of `eprintln!`.
+        let note = b"skipped: the rows with a small disk, because `unshare -rm` cannot mount one\n";
+        std::io::stderr().write_all(note).unwrap();
         rows.retain(|row| row.room == Ample);
     }
     let library = killing_library(folder.path());
@@ -167,9 +186,8 @@ impl Row<'_> {
     /// `None` where that depends on the last bytes of the disk.
     fn must_succeed(&self) -> Option<bool> {
         match (self.sample.health, self.room, self.action) {
-            (Broken, ..) | (.., Mistake(_)) | (Recoverable, ForNoCopy | NotOneByte, _) => {
-                Some(false)
-            }
+            (Broken, ..) | (.., Mistake(_)) => Some(false),
+            (.., Export | Check) => Some(true),
             (_, NotOneByte, _) => None,
             _ => Some(true),
         }
@@ -182,7 +200,7 @@ impl Row<'_> {
         if after != *before {
             require(self.sample.health != Broken, "the broken store was changed")?;
             self.check_whole(machine, Ample)?;
-            let reads_a_copy = self.room == Ample && matches!(self.action, Export | Check);
+            let reads_a_copy = matches!(self.action, Export | Check);
             require(!reads_a_copy && self.must_succeed() != Some(false), "its files were changed")?;
         }
         let has_succeeded = output.status.success();

@@ -11,7 +11,7 @@ use super::directory::StoreDirectory;
 use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{TestStore, copy_of, copy_over, opens_without_trial_copy};
+use super::rewrite_tests::{TestStore, copy_of, copy_over};
 use super::{opening, tools};
 
 #[test]
@@ -37,7 +37,6 @@ fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
         for copy in copies.iter().chain([source]) {
             copy_over(copy.path(), target.path());
         }
-        assert!(opens_without_trial_copy(target.path()));
         assert!(tools::read(target.path()).unwrap() == expected);
         assert!(DiskJournal::open(target.path()).unwrap().1 == expected);
     }
@@ -76,7 +75,6 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let mut subject = TestStore::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);
-    assert!(opens_without_trial_copy(copy.path()));
     // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
     // can be stale, so recovery must not rely on it to detect a truncated log.
     fs::write(copy.path().join("tip"), "").unwrap();
@@ -98,7 +96,6 @@ fn a_damaged_store_is_left_unchanged_and_the_error_names_its_path() {
             None => fs::remove_file(path.join("db")).unwrap(),
         }
         let before = files(path);
-        assert!(!opens_without_trial_copy(path));
         assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()));
         for error in [tools::read(path).err(), DiskJournal::open(path).err()] {
             let error = error.unwrap().to_string();
@@ -125,7 +122,6 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
         let mut damaged = log.clone();
         damaged[offset] ^= 0xff;
         fs::write(path.join("db"), damaged).unwrap();
-        assert!(!opens_without_trial_copy(path), "at {offset}");
         let passed = tools::check(path).ok().filter(|checked| checked.broken.is_empty());
         assert!(passed.is_none_or(|checked| checked.entries == expected), "at {offset}");
     }
@@ -144,9 +140,8 @@ fn a_torn_write_counts_as_corruption_only_if_it_was_acknowledged() {
         let path = copy.path();
         let log = fs::read(path.join("db")).unwrap();
         fs::write(path.join("db"), &log[..log.len() - 10]).unwrap();
-        assert!(!opens_without_trial_copy(path), "{bytes} bytes");
+        assert!(DiskJournal::open(path).is_err(), "{bytes} bytes");
         fs::write(path.join("tip"), earlier_tip).unwrap();
-        assert!(opens_without_trial_copy(path), "{bytes} bytes");
         assert_eq!(DiskJournal::open(path).unwrap().1.entries.len(), 1);
     }
 }

@@ -255,17 +255,12 @@ impl StoreDirectory {
             .sum()
     }
 
-    /// Copies the files needed to recover from `source` into the directory `target`.
-    pub(super) fn copy_to(&self, source: &RecoverySource, target: &Path) -> io::Result<()> {
-        let copy = |from: &Path, to: &Path| -> io::Result<()> {
-            if let Some(mut file) =
-                ignore_not_found(File::open(from)).map_err(with_path_context(from))?
-            {
-                let mut copy = File::create_new(to).map_err(with_path_context(to))?;
-                io::copy(&mut file, &mut copy).map_err(with_path_context(from))?;
-            }
-            Ok(())
-        };
+    /// Lists the existing files that are needed to recover from `source`. Each is paired with the
+    /// relative path that it must have in a copy of the store.
+    pub(super) fn files_to_copy(
+        &self,
+        source: &RecoverySource,
+    ) -> io::Result<Vec<(PathBuf, PathBuf)>> {
         let mut log = self.log.clone();
         let mut others = blob_files(&self.path)?;
         others.push(self.path.join(super::tip::NAME));
@@ -277,11 +272,14 @@ impl StoreDirectory {
             RecoverySource::LogWithSnapshot(snapshot) => others.push(snapshot.clone()),
             RecoverySource::Rewritten => log = self.legacy_rewritten_log_path(),
         }
-        fs::create_dir_all(target.join(BLOBS)).map_err(with_path_context(target))?;
-        for file in &others {
-            copy(file, &target.join(file.strip_prefix(&self.path).map_err(io::Error::other)?))?;
+        let mut files = Vec::new();
+        for file in others {
+            let name = file.strip_prefix(&self.path).map_err(io::Error::other)?.to_owned();
+            files.push((file, name));
         }
-        copy(&log, &target.join(LOG))
+        files.push((log, LOG.into()));
+        files.retain(|(file, _)| file.try_exists().unwrap_or(true));
+        Ok(files)
     }
 
     /// The free and total space on the log's file system.

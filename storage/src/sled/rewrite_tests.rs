@@ -64,11 +64,6 @@ impl TestStore {
     #[track_caller]
     pub(super) fn assert_stored_in(&self, path: &Path) {
         let copy = copy_of(path);
-        let has_two_logs = path.join("db.rewritten").exists();
-        assert!(
-            has_two_logs || opens_without_trial_copy(copy.path()),
-            "it would not open without room for a copy"
-        );
         let checked = tools::check(copy.path()).unwrap();
         assert_eq!((checked.broken, checked.revision), (Vec::new(), self.revision));
         assert!(checked.entries.iter().eq(self.entries.values()), "other keys or values");
@@ -85,13 +80,6 @@ impl TestStore {
             assert!(!path.join(leftover).exists(), "{leftover}");
         }
     }
-}
-
-pub(super) fn opens_without_trial_copy(path: &Path) -> bool {
-    let directory = directory::StoreDirectory::lock(path).unwrap();
-    source::RecoverySources::find(&directory, directory.lock_log().unwrap().as_ref())
-        .unwrap()
-        .is_certain
 }
 
 pub(super) fn copy_of(path: &Path) -> TempDir {
@@ -129,7 +117,25 @@ fn a_log_rewrite_finishes_at_any_write_rate() {
     let folder = tempdir().unwrap();
     let mut subject = TestStore::filled(folder.path());
     assert!(!subject.disk.rewrite_step().unwrap());
-    (10..50).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
+    (10..370).for_each(|key| subject.write(key, Some(30_000)));
+    assert!(!subject.disk.is_rewrite_behind(), "small changes must not hold up large ones");
+    assert!(subject.disk.rewrite_step().unwrap());
+    subject.assert_stored_in(folder.path());
+}
+
+#[test]
+fn a_large_change_adds_steps_to_a_rewrite_and_does_not_lengthen_them() {
+    let folder = tempdir().unwrap();
+    let mut subject = TestStore::filled(folder.path());
+    (6..11).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
+    assert!(!subject.disk.rewrite_step().unwrap());
+    subject.write(0, Some(LARGE_BYTES));
+    // Four steps copy eight values.
+    for _ in 0..4 {
+        assert!(subject.disk.is_rewrite_behind());
+        assert!(!subject.disk.rewrite_step().unwrap());
+    }
+    assert!(!subject.disk.is_rewrite_behind());
     assert!(subject.disk.rewrite_step().unwrap());
     subject.assert_stored_in(folder.path());
 }
@@ -158,19 +164,6 @@ fn a_legacy_rewritten_log_is_used_only_if_the_main_log_is_unusable() {
     fs::write(without.path().join("db"), "must not be used").unwrap();
     subject.assert_stored_in(without.path());
     subject.assert_opens_in(without.path());
-}
-
-#[test]
-fn an_interrupted_swap_with_missing_blob_files_requires_a_trial_copy() {
-    let folder = tempdir().unwrap();
-    let path = folder.path();
-    let (log, _) = opening::open(&directory::StoreDirectory::lock(path).unwrap()).unwrap();
-    log.db.insert("large", vec![1; 600_000]).unwrap();
-    drop(log);
-    fs::write(path.join("db.rewritten"), "").unwrap();
-    assert!(opens_without_trial_copy(path));
-    fs::remove_file(&blob_files(path).unwrap()[0]).unwrap();
-    assert!(!opens_without_trial_copy(path));
 }
 
 #[test]
@@ -279,7 +272,12 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
     tip::TipFile::open(folder.path(), folder.path()).unwrap().write(Revision(2)).unwrap();
-    assert!(opens_without_trial_copy(folder.path()), "the tip's record is in the blob file");
+    let without_blob = copy_of(folder.path());
+    fs::remove_file(&blob_files(without_blob.path()).unwrap()[0]).unwrap();
+    let read_log = || fs::read(without_blob.path().join("db")).unwrap();
+    let before = read_log();
+    assert!(DiskJournal::open(without_blob.path()).is_err());
+    assert!(read_log() == before, "a store that lacks a needed blob file was changed");
 
     let mut subject = TestStore::open(folder.path());
     assert_eq!(subject.entries.len(), 1);

@@ -11,8 +11,6 @@ use std::path::PathBuf;
 
 use super::directory::{BLOBS, StoreDirectory, snapshot_position};
 use super::scan::LogScan;
-use super::tip::TipFile;
-use crate::backend::Revision;
 
 /// A set of files in a store's directory from which sled can try to recover the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,43 +27,31 @@ pub(super) struct RecoverySources {
     pub(super) likeliest: RecoverySource,
     /// The sources to try if `likeliest` cannot be read.
     pub(super) others: Vec<RecoverySource>,
-    /// Whether `likeliest` is safe to open without testing a copy first: the scan found no damage,
-    /// and no other source could be the right one.
-    pub(super) is_certain: bool,
 }
 
 impl RecoverySources {
     pub(super) fn find(directory: &StoreDirectory, log: Option<&File>) -> io::Result<Self> {
-        let tip = TipFile::read_revision_from_dir(&directory.path);
-        let scan = LogScan::read(log, &directory.path.join(BLOBS), tip.unwrap_or(Revision::FIRST))?;
+        let scan = LogScan::read(log, &directory.path.join(BLOBS))?;
         let mut sources = Vec::new();
         let mut needless = Vec::new();
-        let mut covered = 0;
         for snapshot in directory.snapshots()?.into_iter().rev() {
             let Some(position) = snapshot_position(&snapshot) else { continue };
             if position > scan.end() {
                 continue;
             }
             if scan.has_gap_before(position) || scan.has_damage_before(position) {
-                covered = covered.max(position);
                 sources.push(RecoverySource::LogWithSnapshot(snapshot));
             } else {
                 needless.push(RecoverySource::LogWithSnapshot(snapshot));
             }
         }
-        let has_rewritten = directory.legacy_rewritten_log_path().exists();
-        // Version 0.1.7 was interrupted while replacing its log if `db.rewritten` exists. That file
-        // is needed only if the old log's blob files were already removed.
-        let may_need_rewritten = has_rewritten && scan.has_missing_blob;
-        let is_certain =
-            tip.is_some() && scan.is_intact(covered) && sources.len() <= 1 && !may_need_rewritten;
         sources.push(RecoverySource::LogAlone);
         // Keep the remaining snapshots as fallbacks. With the matching snapshot, sled can get past
         // damage that checksums do not reveal, such as a missing file.
         sources.extend(needless);
-        if has_rewritten {
+        if directory.legacy_rewritten_log_path().exists() {
             sources.push(RecoverySource::Rewritten);
         }
-        Ok(Self { likeliest: sources.remove(0), others: sources, is_certain })
+        Ok(Self { likeliest: sources.remove(0), others: sources })
     }
 }

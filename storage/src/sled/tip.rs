@@ -9,7 +9,6 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::directory::ignore_not_found;
 use super::errors::with_path_context;
 use crate::backend::{Error, Revision};
 
@@ -31,17 +30,6 @@ impl TipFile {
         options.read(true).write(true).create(true).truncate(false);
         let file = options.open(directory.join(NAME)).map_err(with_path_context(&path))?;
         Ok(Self { file, path })
-    }
-
-    /// Reads the last acknowledged revision from the file `tip` in `directory`, without creating
-    /// the file. Returns `Revision::FIRST` if the file is missing, and `None` if it is unreadable
-    /// or corrupt.
-    pub(super) fn read_revision_from_dir(directory: &Path) -> Option<Revision> {
-        let path = directory.join(NAME);
-        match ignore_not_found(File::open(&path)).ok()? {
-            Some(file) => Self { file, path }.read().ok(),
-            None => Some(Revision::FIRST),
-        }
     }
 
     /// Records that a revision was reached.

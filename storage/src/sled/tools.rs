@@ -38,7 +38,7 @@ pub struct Compacted {
     pub after_bytes: u64,
 }
 
-/// Reads a store. Its files stay as they are, unless no disk has room for a temporary copy.
+/// Reads a store. Its files stay as they are.
 ///
 /// # Errors
 ///

@@ -16,9 +16,8 @@ pub(super) type StoreFiles = BTreeMap<PathBuf, Vec<u8>>;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Health {
+    /// It opens whole, although files or bytes that it does not need may be damaged.
     Intact,
-    /// It opens whole, but only a trial on a copy shows that.
-    Recoverable,
     /// It has lost data, so every command must refuse it.
     Broken,
 }
@@ -87,6 +86,13 @@ impl Sample {
         let mut sample = Self { name, health, ..self.clone() };
         let found = self.files.keys().find(|path| path.to_str().unwrap().starts_with(file));
         change(sample.files.entry(found.cloned().unwrap_or_else(|| file.into())).or_default());
+        sample
+    }
+
+    /// A variant without the files whose paths begin with `prefix`.
+    pub(super) fn without(&self, name: &'static str, health: Health, prefix: &str) -> Self {
+        let mut sample = Self { name, health, ..self.clone() };
+        sample.files.retain(|path, _| !path.to_str().unwrap().starts_with(prefix));
         sample
     }
 
