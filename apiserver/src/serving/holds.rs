@@ -1,14 +1,19 @@
-//! Blocks requests while a `--load` manifest that would restrict them, such as a webhook
-//! configuration, has not been applied yet.
+//! Blocks requests while a `--load` manifest that would restrict them, such as a quota, has not
+//! been applied yet. A filter checks the requests of clients. Built-in controllers pass no filter,
+//! so an admission plugin rejects their writes, which they then retry.
 
 use std::sync::Arc;
 
+use admission::internal::Exemption;
 use api::json::Fields as _;
 use api::status::Status;
 use arc_swap::ArcSwap;
 use auth::User;
 use auth::request_info::RequestInfo;
+use https::internal::LogLimit;
+use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
 use registry::catalog::REVIEW_GROUPS;
+use registry::internal::own_writes::ControllerUser;
 use registry::internal::try_again_later;
 use serde_json::Value;
 
@@ -39,13 +44,9 @@ impl HeldRequests {
     ) -> bool {
         let Self::Writes { namespace: held, rule } = self else { return false };
         let mut patterns = rule.items("resources").iter().filter_map(Value::as_str);
-        // The wildcard `*` does not block Leases, because an operator may have to win its leader
-        // election before its webhook starts.
-        let is_lease = (group, plural) == ("coordination.k8s.io", "leases");
         let is_listed = patterns.any(|pattern| {
             let (resource, part) = pattern.split_once('/').unwrap_or((pattern, ""));
-            (resource == plural || (resource == "*" && !is_lease))
-                && ["*", subresource].contains(&part)
+            ["*", plural].contains(&resource) && ["*", subresource].contains(&part)
         });
         is_listed
             && rule_field_matches(rule, "apiGroups", group)
@@ -68,13 +69,50 @@ impl HeldRequests {
             ("delete" | "deletecollection", _) => &["DELETE"],
             _ => &[],
         };
-        // Webhook configurations stay writable, because removing a broken webhook can unblock the
-        // manifest.
         request.is_resource_request
-            && api_group != admission::dynamic::GROUP
-            && !REVIEW_GROUPS.contains(&api_group.as_str())
+            && !is_always_writable(api_group)
             && operations.iter().any(|operation| self.matches_operation(operation))
             && self.has_resource(namespace, api_group, resource, subresource)
+    }
+
+    fn matches_write(&self, write: &Attributes<'_>) -> bool {
+        let (group, _) = write.group_kind();
+        let plural = &write.resource.described.plural;
+        let namespace = match write.group_kind() {
+            ("", "Namespace") => write.name,
+            _ => write.namespace,
+        };
+        !is_always_writable(group)
+            && self.matches_operation(write.operation.name())
+            && self.has_resource(namespace, group, plural, write.subresource)
+    }
+}
+
+/// Webhook configurations stay writable, because removing a broken webhook can unblock the
+/// manifest. Reviews store nothing.
+fn is_always_writable(group: &str) -> bool {
+    group == admission::dynamic::GROUP || REVIEW_GROUPS.contains(&group)
+}
+
+/// Whether a write may go ahead of a waiting manifest of this kind.
+fn is_exempt(write: &Attributes<'_>, manifest_kind: &str) -> bool {
+    if write.is_admitted || Exemption::is_active() {
+        return true;
+    }
+    if write.user.is_some() {
+        return false;
+    }
+    match (write.group_kind(), write.name) {
+        // Without the server's own Lease, the controllers that `--load` waits for would not run.
+        (("coordination.k8s.io", "Lease"), _) if write.operation != Operation::Delete => true,
+        // Every start creates these objects before the quotas, and a loaded pod needs its account.
+        (("", "ServiceAccount"), "default") | (("", "ConfigMap"), "kube-root-ca.crt")
+            if manifest_kind == "ResourceQuota" =>
+        {
+            true
+        }
+        // Webhooks and policies do not see a write without any user.
+        _ => ControllerUser::current().is_none(),
     }
 }
 
@@ -84,8 +122,8 @@ fn rule_field_matches(rule: &Value, field: &str, value: &str) -> bool {
 
 /// The sets of requests that are currently blocked. Each is paired with the kind of the unapplied
 /// manifest, for the error message.
-#[derive(Debug, Default)]
-pub(crate) struct ManifestHolds(ArcSwap<Vec<(HeldRequests, String)>>);
+#[derive(Debug, Default, Clone)]
+pub(crate) struct ManifestHolds(Arc<ArcSwap<Vec<(HeldRequests, String)>>>);
 
 impl ManifestHolds {
     pub(crate) fn replace(&self, holds: Vec<(HeldRequests, String)>) {
@@ -101,10 +139,56 @@ impl ManifestHolds {
     /// manifest's object, because the request is not authorized yet.
     pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {
         match self.0.load().iter().find(|(held, _)| held.matches_request(user, request)) {
-            Some((_, kind)) => Err(try_again_later(&format!(
-                "a {kind} of --load is not in force yet (the server's log says why)"
-            ))),
+            Some((_, kind)) => Err(reject(kind, &request.resource, &request.namespace)),
             None => Ok(()),
         }
     }
+
+    /// Returns the kind of an unapplied manifest that blocks the write.
+    fn blocking_kind(&self, write: &Attributes<'_>) -> Option<String> {
+        let holds = self.0.load();
+        let found =
+            holds.iter().find(|(held, kind)| held.matches_write(write) && !is_exempt(write, kind));
+        found.map(|(_, kind)| kind.clone())
+    }
+}
+
+/// The check runs first in the mutating phase, before any other plugin has read an outdated object.
+impl Plugin for ManifestHolds {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Mutate && self.blocking_kind(request).is_some()
+    }
+
+    /// Makes startup and the controllers expect a rejection, as they do from a webhook.
+    fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        self.handles(phase, request)
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        _object: &'a mut Value,
+        _pass: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        let result = match self.blocking_kind(request) {
+            Some(kind) => Err(reject(&kind, &request.resource.described.plural, request.namespace)),
+            None => Ok(Mutated::Unchanged),
+        };
+        Box::pin(std::future::ready(result))
+    }
+}
+
+/// Logs that a request waits for a manifest of this kind, and returns the 429.
+fn reject(kind: &str, resource: &str, namespace: &str) -> Status {
+    static LIMIT: LogLimit = LogLimit::new();
+    if LIMIT.admit(kind).is_some() {
+        tracing::warn!(
+            resource,
+            namespace,
+            "clients and controllers wait until a {kind} of --load is applied. If the webhook \
+             that holds it up needs their writes, for example for its pod or its Lease, start \
+             once without --load, or delete the webhook's configuration"
+        );
+    }
+    try_again_later(&format!("a {kind} of --load is not in force yet (the server's log says why)"))
 }

@@ -164,6 +164,7 @@ pub(super) async fn build(
         QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));
     let services = ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports);
     let gates = Gates { declarative_beta: features.enforces_beta_tags() };
+    let rules = RulesInForce::default();
     let registry = Registry {
         catalog: Arc::clone(&catalog),
         clock: Arc::clone(&clock),
@@ -175,7 +176,8 @@ pub(super) async fn build(
             &parts.restrictions,
             &dynamic,
             &quota_locks,
-        ),
+        )
+        .with_first(Box::new(rules.holds.clone())),
         hooks: Hooks::built_in(services.clone(), access.rbac.is_some())
             .with_pod_deletion_pause(settings.pod_deletion_pause),
     };
@@ -218,7 +220,7 @@ pub(super) async fn build(
         cpu: Arc::new(CpuScheduler::new(metrics.stalls())),
         metrics,
         stop: shutdown.refusing.child_token(),
-        rules: RulesInForce::default(),
+        rules,
         rehearsal,
         aggregator,
         backend,

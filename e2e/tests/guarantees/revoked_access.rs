@@ -3,6 +3,7 @@
 //! `objects` has the rows in which a stored object takes access away. Each runs under every one of
 //! [`CONDITIONS`]. `credentials` has the rows of tokens, webhooks' decisions and reloaded files.
 
+mod controllers;
 mod credentials;
 mod objects;
 mod operator;

@@ -35,6 +35,12 @@ pub enum Exemption {
 }
 
 impl Exemption {
+    /// Whether the current task is making a request with an exemption.
+    #[must_use]
+    pub fn is_active() -> bool {
+        LOADING.try_with(|_| ()).is_ok()
+    }
+
     /// Runs a future whose requests have this exemption.
     pub fn covers<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
         LOADING.scope(LoadRequest { exemption: self, unanswered: RefCell::default() }, future)

@@ -49,6 +49,14 @@ impl FromIterator<Box<dyn Plugin>> for Chain {
 }
 
 impl Chain {
+    /// Adds a plugin that runs before all others, and has no metrics of its own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_first(mut self, plugin: Box<dyn Plugin>) -> Self {
+        self.plugins.insert(0, TimedPlugin { plugin, timer: None });
+        self
+    }
+
     fn plugins_for(&self, phase: Phase, request: &Attributes<'_>) -> Vec<&TimedPlugin> {
         self.plugins.iter().filter(|each| each.plugin.handles(phase, request)).collect()
     }

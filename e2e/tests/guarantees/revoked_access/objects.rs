@@ -193,7 +193,7 @@ fn aggregated(name: &'static str) -> ObjectRow {
     ObjectRow::new(name, objects)
 }
 
-fn admission_rows() -> Vec<ObjectRow> {
+pub(super) fn admission_rows() -> Vec<ObjectRow> {
     let quota =
         |count| object("ResourceQuota", "a", json!({ "spec": { "hard": { "pods": count } } }));
     let limits = json!({ "spec": { "limits": [{ "type": "Container", "max": { "cpu": "2" } }] } });

@@ -1,4 +1,4 @@
-//! Withholding access must not keep the webhook down that the manifests wait for.
+//! The operator behind a webhook keeps every write that the waiting manifests cannot affect.
 
 use serde_json::{Value, json};
 
@@ -29,12 +29,12 @@ fn secret(namespace: &str, name: &str) -> Value {
 }
 
 #[test]
-fn an_operator_can_write_its_lease_and_its_certificate_during_the_wait() {
+fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_them() {
     // A namespace, its waiting manifest, and the codes of a Lease, a changed Secret and a new Secret.
     let rows = [
         ("exempted", labelled("exempted", "ignored"), [201, 200, 201]),
         ("other-label", labelled("other-label", "name"), [201, 200, 201]),
-        ("selected", labelled("selected", "guarded"), [201, 429, 429]),
+        ("selected", labelled("selected", "guarded"), [429, 429, 429]),
         ("fewer-pods", quota("fewer-pods", "1", "9"), [201, 200, 201]),
         ("fewer-secrets", quota("fewer-secrets", "9", "1"), [201, 200, 429]),
     ];

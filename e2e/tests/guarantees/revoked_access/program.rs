@@ -37,8 +37,12 @@ impl Program {
         Self { target: target.unwrap(), log, _process: process }
     }
 
+    pub(super) fn log(&self) -> String {
+        fs::read_to_string(&self.log).unwrap()
+    }
+
     pub(super) fn wait_until_ready(&self) {
-        wait_for("readiness").with_log(&|| fs::read_to_string(&self.log).unwrap()).until(
+        wait_for("readiness").with_log(&|| self.log()).until(
             || send(&self.target, "GET", "/readyz", &Value::Null),
             |(status, _)| *status == 200,
         );
