@@ -40,6 +40,12 @@ impl MockAggregatedServer {
                     {"name": "as", "kind": "A", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "hiddens", "kind": "Hidden", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "metrics", "kind": "Metric", "namespaced": true, "verbs": ["get", "list"]}]}),
+                "as" if seen.target().contains("watch=true") => {
+                    let event =
+                        |metadata| json!({"type": "ADDED", "object": {"metadata": metadata}});
+                    let lines = stored.values().map(|metadata| event(metadata).to_string() + "\n");
+                    return response("200 OK", &String::from_iter(lines));
+                }
                 "as" => {
                     if let Some(status) = *failing.lock() {
                         return response(status, "{}");
@@ -154,6 +160,28 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
     *remote.failure.lock() = None;
     wait_until_gone(&mut admin, OWNER).await;
     assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
+}
+
+#[tokio::test]
+async fn an_owner_waits_for_a_dependent_that_only_a_watch_has_seen() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    delete_bystander(&mut admin, "Foreground").await;
+    *remote.failure.lock() = Some("500 Internal Server Error");
+    remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
+    // The mock ends each watch at once. A new resource makes the collector watch again.
+    let mut spec = admin.get(&format!("{API_SERVICES}/v1.a.example.com")).await.1["spec"].take();
+    spec["group"] = json!("b.example.com");
+    create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    wait_for("a new watch")
+        .until_async(async || remote.calls("/b.example.com/v1/as?watch"), |calls| *calls > 0)
+        .await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
+    delete_bystander(&mut admin, "Orphan").await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    *remote.failure.lock() = None;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["new"]["ownerReferences"], json!([]));
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! Deletes or orphans a waiting owner's dependents on aggregated API servers. They are not watched, so
-//! the owner's task repeats this until a list shows none that holds it.
+//! Deletes or orphans a waiting owner's dependents on aggregated API servers. The owner's task
+//! repeats this until a list shows no dependent that holds it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

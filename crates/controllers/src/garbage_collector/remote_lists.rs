@@ -1,19 +1,20 @@
 //! Lists the objects with owners on aggregated API servers.
 //!
-//! Kubernetes' collector watches them, so a short failure hides no dependent from it, and in an outage it
-//! waits only for those that it has seen. Here a deletion repeats a failed list for a while, once in each
-//! outage. After that the last list stands in, and a server that is down holds up no other owner.
-//! A 429 is no outage, because a watch would go on.
+//! In an outage, Kubernetes' collector waits only for the dependents that its watch has seen. Here a
+//! deletion repeats a failed list for a while, once in each outage. After that it uses the last list
+//! and what a watch has seen since, so a server that is down holds up no other owner. A 429 does not
+//! count as an outage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
 use delegation::aggregation::Remote;
 use delegation::internal::{ContentError, RemoteNamespace};
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use https::internal::LogLimit;
 use parking_lot::Mutex;
 use registry::objects::metadata;
@@ -86,6 +87,8 @@ struct ListHistory {
     has_succeeded: bool,
     /// How long a deletion has waited in vain in the current outage.
     waited: Duration,
+    /// The objects with owners that a watch has seen since the last list, and when, by uid.
+    watched: BTreeMap<String, (Instant, RemoteObject)>,
 }
 
 pub(super) struct RemoteLists {
@@ -136,11 +139,14 @@ impl RemoteLists {
     /// Lists all resources now and then, and when there is a new one, to know their objects in an outage.
     pub(super) async fn keep_refreshing(&self) -> Infallible {
         let (mut tried, mut due) = (BTreeSet::new(), Instant::now());
+        let mut watches: BoxFuture<'_, Infallible> = Box::pin(pending());
         loop {
-            sleep(RETRY).await;
+            let Err(_elapsed) = timeout(RETRY, &mut watches).await;
             if self.client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
                 self.known.lock().clear();
                 self.histories.lock().clear();
+                watches = Box::pin(pending());
+                tried.clear();
                 continue;
             }
             let found = self.discover("");
@@ -154,9 +160,42 @@ impl RemoteLists {
                 for source in &found.sources {
                     lists.push(self.list_once(source, "", REFRESH_TIMEOUT));
                 }
-                self.remember(&found, "", join_all(lists).await);
+                // Each round starts new watches, which replaces any that have ended or hang.
+                watches = Box::pin(self.watch_all(found.sources.clone()));
+                tokio::select! {
+                    lists = join_all(lists) => self.remember(&found, "", lists),
+                    never = &mut watches => match never {},
+                }
                 (tried, due) = (ids, Instant::now() + RECHECK);
             }
+        }
+    }
+
+    async fn watch_all(&self, sources: Vec<Arc<Source>>) -> Infallible {
+        let mut watches = Vec::new();
+        for source in &sources {
+            watches.push(self.watch(source));
+        }
+        join_all(watches).await;
+        pending().await
+    }
+
+    /// Records the dependents that appear between two lists, in case the second list fails.
+    async fn watch(&self, source: &Arc<Source>) {
+        let record = |value: Value| {
+            let uid = metadata::text(&value, "uid").to_owned();
+            let mut histories = self.histories.lock();
+            let watched = &mut histories.entry(source.key()).or_default().watched;
+            if value.member("metadata").items("ownerReferences").is_empty() {
+                watched.remove(&uid);
+            } else {
+                let object =
+                    RemoteObject { source: Arc::clone(source), value, is_unreachable: true };
+                watched.insert(uid, (Instant::now(), object));
+            }
+        };
+        if let Err(error) = source.at(&self.client, "").watch_owners(&source.plural, record).await {
+            tracing::debug!(%error, resource = source.plural, "cannot watch an aggregated resource");
         }
     }
 
@@ -167,8 +206,29 @@ impl RemoteLists {
         for source in &found.sources {
             lists.push(self.list_with_retries(source, namespace));
         }
-        self.remember(&found, namespace, join_all(lists).await);
-        self.known.lock().iter().filter(|object| is_in(object, namespace)).cloned().collect()
+        let lists = join_all(lists).await;
+        let mut objects = self.watched_without_list(&found, &lists);
+        self.remember(&found, namespace, lists);
+        objects.retain(|object| is_in(object, namespace));
+        objects.extend(self.known.lock().iter().filter(|object| is_in(object, namespace)).cloned());
+        objects
+    }
+
+    /// Returns what the watches have seen of the resources that can no longer be listed.
+    fn watched_without_list(
+        &self,
+        found: &Discovered,
+        lists: &[Result<Vec<Value>, ListError>],
+    ) -> Vec<RemoteObject> {
+        let mut objects = Vec::new();
+        for (key, history) in self.histories.lock().iter() {
+            let mut results = found.sources.iter().zip(lists);
+            let has_failed = results.any(|(source, list)| list.is_err() && source.key() == *key);
+            if history.has_succeeded && (has_failed || found.unavailable.contains(&key.0)) {
+                objects.extend(history.watched.values().map(|(_, object)| object.clone()));
+            }
+        }
+        objects
     }
 
     /// Waits for servers that were available until now: one failed check makes a server unavailable.
@@ -250,8 +310,10 @@ impl RemoteLists {
     }
 
     fn end_outage(&self, source: &Source) {
-        let history = ListHistory { has_succeeded: true, waited: Duration::ZERO };
-        self.histories.lock().insert(source.key(), history);
+        let mut histories = self.histories.lock();
+        let history = histories.entry(source.key()).or_default();
+        history.has_succeeded = true;
+        history.waited = Duration::ZERO;
     }
 
     /// How long a deletion waits in all after this error. `None` if that time is used up in this outage.
@@ -310,9 +372,13 @@ impl RemoteLists {
         limit: Duration,
     ) -> Result<Vec<Value>, ListError> {
         let remote = source.at(&self.client, namespace);
+        let began = Instant::now();
         let listed = timeout(limit, remote.list_owned(&source.plural)).await;
         let objects = listed.map_err(|_| ListError::TimedOut)??;
         self.end_outage(source);
+        if let Some(history) = self.histories.lock().get_mut(&source.key()) {
+            history.watched.retain(|_, (seen, object)| *seen >= began || !is_in(object, namespace));
+        }
         Ok(objects)
     }
 

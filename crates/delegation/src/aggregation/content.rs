@@ -1,5 +1,7 @@
 //! Reads, patches and deletes a namespace's objects on an aggregated API server.
 
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::time::Duration;
 
 use api::json::Fields as _;
@@ -8,8 +10,9 @@ use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response};
 use https::client::Cause;
-use https::internal::with_response_limit;
+use https::internal::{stream_to_any, with_response_limit};
 use https::webhook::Services;
+use hyper::body::Body as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -22,6 +25,8 @@ const CALL_MAX: Duration = Duration::from_secs(60);
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const METADATA_ONLY: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
+const METADATA_EVENTS: &str =
+    "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 const ONE_OBJECT: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 /// A server may ignore `limit`, and send whole objects instead of their metadata.
@@ -63,6 +68,21 @@ struct Page {
 struct Item {
     #[serde(default)]
     metadata: Value,
+}
+
+impl Item {
+    /// Returns an object that has only the small parts of the metadata.
+    fn into_object(mut self) -> Value {
+        self.metadata.take_member("managedFields");
+        self.metadata.take_member("annotations");
+        json!({"metadata": self.metadata})
+    }
+}
+
+#[derive(Deserialize)]
+struct WatchEvent {
+    r#type: String,
+    object: Item,
 }
 
 /// One namespace on one server.
@@ -174,6 +194,45 @@ impl RemoteNamespace<'_> {
         }
     }
 
+    /// Calls `on_change` with the metadata of each existing or changed object, until the watch ends
+    /// or is cut off. A deleted object is reported as having no owners.
+    ///
+    /// # Errors
+    ///
+    /// [`ContentError`], if the watch does not begin.
+    pub async fn watch_owners(
+        &self,
+        plural: &str,
+        on_change: impl Fn(Value),
+    ) -> Result<(), ContentError> {
+        let path = format!("{}?watch=true", self.collection(plural)?);
+        let request = self.request(Method::GET, &path, METADATA_EVENTS, Bytes::new())?;
+        let client = self.remote.available_client().ok_or(ForwardError::Unavailable)?;
+        let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
+        let response = Box::pin(stream_to_any(client, &addresses, |_| request.clone())).await;
+        let response = response.map_err(|cause| ForwardError::Unreachable(cause.to_string()))?;
+        if response.status().as_u16() != 200 {
+            return Err(ContentError::Failed(response.status().as_u16()));
+        }
+        let mut body = response.into_body();
+        let mut line = Vec::new();
+        while line.len() <= RESPONSE_BYTES_MAX
+            && let Some(Ok(frame)) =
+                poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
+        {
+            for part in frame.into_data().unwrap_or_default().split_inclusive(|byte| *byte == b'\n')
+            {
+                line.extend_from_slice(part);
+                if line.ends_with(b"\n")
+                    && let Some(object) = read_event(&std::mem::take(&mut line))
+                {
+                    on_change(object);
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes a listed object with a `propagationPolicy`.
     ///
     /// # Errors
@@ -245,13 +304,13 @@ impl RemoteNamespace<'_> {
         body_of(&Box::pin(self.send(method, path, METADATA_ONLY, body.into())).await?)
     }
 
-    async fn send(
+    fn request(
         &self,
         method: Method,
         path: &str,
         accept: &'static str,
         body: Bytes,
-    ) -> Result<Response<Bytes>, ForwardError> {
+    ) -> Result<Request<Bytes>, ForwardError> {
         let mut request = Request::new(body);
         let (header, value) = match method {
             Method::DELETE => (CONTENT_TYPE, ONE_OBJECT),
@@ -262,10 +321,21 @@ impl RemoteNamespace<'_> {
         *request.method_mut() = method;
         *request.uri_mut() = self.remote.url(path).map_err(ForwardError::Unreachable)?;
         identify(request.headers_mut(), self.user)?;
+        request.extensions_mut().insert(self.remote.proxy_target(self.services));
+        Ok(request)
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        accept: &'static str,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, ForwardError> {
+        let request = self.request(method, path, accept, body)?;
         let client = self.remote.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
         let client = &with_response_limit(client, RESPONSE_BYTES_MAX);
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
-        request.extensions_mut().insert(self.remote.proxy_target(self.services));
         let mut failure = ForwardError::Unavailable;
         for address in client.order(&addresses) {
             // No redirect is followed: the request carries the front proxy's credentials.
@@ -296,12 +366,16 @@ fn read_list(body: &[u8]) -> Result<(Vec<Value>, String), ContentError> {
     if page.items.is_none() && !page.kind.ends_with("List") {
         return Err(ContentError::NoList);
     }
-    let objects = page.items.into_iter().flatten().map(|Item { mut metadata }| {
-        metadata.take_member("managedFields");
-        metadata.take_member("annotations");
-        json!({"metadata": metadata})
-    });
+    let objects = page.items.into_iter().flatten().map(Item::into_object);
     Ok((objects.collect(), page.metadata.text("continue").to_owned()))
+}
+
+fn read_event(line: &[u8]) -> Option<Value> {
+    let mut event: WatchEvent = serde_json::from_slice(line).ok()?;
+    if event.r#type == "DELETED" {
+        event.object.metadata.take_member("ownerReferences");
+    }
+    Some(event.object.into_object())
 }
 
 fn preconditions(object: &Value) -> Value {
