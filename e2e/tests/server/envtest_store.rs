@@ -156,6 +156,16 @@ fn a_server_that_cannot_use_the_data_directory_warns_and_serves() {
 }
 
 #[test]
+fn a_silent_etcd_address_that_delays_the_start_is_logged() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap();
+    let etcd = format!("--etcd-servers=http://{address}");
+    let flags = ["--secure-port=0", "--cert-dir=certificates", "--storage-backend=memory", &etcd];
+    let log = Program::start(&assets(), "kube-apiserver", &flags).log();
+    assert!(log.contains(&format!("waited 5s for {address}")), "{log}");
+}
+
+#[test]
 fn a_link_does_not_lead_the_server_into_another_directory() {
     let etcd = EtcdStub::start(".");
     let other = tempfile::tempdir().unwrap();

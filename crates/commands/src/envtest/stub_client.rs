@@ -89,7 +89,8 @@ fn request_with_tries(
     stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     stream.write_all(format!("{method} {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
     let mut response = Vec::new();
-    stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).ok()?;
+    let read = stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response);
+    read.inspect_err(|error| warn_if_timed_out(address, error)).ok()?;
     let status = StatusCode::from_bytes(response.split(|byte| *byte == b' ').nth(1)?).ok()?;
     let head_bytes = response.windows(END_OF_HEAD.len()).position(|bytes| bytes == END_OF_HEAD)?;
     Some((status, response.split_off(head_bytes + END_OF_HEAD.len())))
@@ -100,10 +101,11 @@ fn connect(address: &str, tries: u32) -> Option<TcpStream> {
     let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
     for attempt in 1..=tries {
         let mut is_closed = false;
-        for address in &addresses {
-            match TcpStream::connect_timeout(address, TIMEOUT) {
+        for resolved in &addresses {
+            match TcpStream::connect_timeout(resolved, TIMEOUT) {
                 Ok(stream) => return Some(stream),
-                Err(error) => is_closed |= error.kind() == ErrorKind::ConnectionRefused,
+                Err(error) if error.kind() == ErrorKind::ConnectionRefused => is_closed = true,
+                Err(error) => warn_if_timed_out(address, &error),
             }
         }
         if !is_closed || attempt == tries {
@@ -112,4 +114,13 @@ fn connect(address: &str, tries: u32) -> Option<TcpStream> {
         std::thread::sleep(CONNECT_PAUSE);
     }
     None
+}
+
+fn warn_if_timed_out(address: &str, error: &io::Error) {
+    if matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock) {
+        tracing::warn!(
+            "waited {TIMEOUT:?} for {address}, which did not respond; correct or remove that \
+             address in --etcd-servers"
+        );
+    }
 }
