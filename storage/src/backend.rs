@@ -302,14 +302,14 @@ pub const WATCH_EVENTS_MAX: usize = 8192;
 /// A stream of all events under one prefix, in order.
 #[derive(Debug)]
 pub struct Watch {
-    backlog: std::vec::IntoIter<Arc<Event>>,
+    backlog: std::vec::IntoIter<SharedChange>,
     live: mpsc::Receiver<Arc<Event>>,
     too_slow: Arc<std::sync::atomic::AtomicBool>,
 }
 
 impl Watch {
     pub(crate) fn new(
-        backlog: Vec<Arc<Event>>,
+        backlog: Vec<SharedChange>,
         live: mpsc::Receiver<Arc<Event>>,
         too_slow: Arc<std::sync::atomic::AtomicBool>,
     ) -> Self {
@@ -318,7 +318,11 @@ impl Watch {
 
     /// Returns the next event without waiting, or `None` if no event is buffered.
     pub(crate) fn try_next(&mut self) -> Option<Arc<Event>> {
-        self.backlog.next().or_else(|| self.live.try_recv().ok())
+        self.next_of_backlog().or_else(|| self.live.try_recv().ok())
+    }
+
+    fn next_of_backlog(&mut self) -> Option<Arc<Event>> {
+        self.backlog.next().map(|change| Arc::new(change.event()))
     }
 
     /// Waits for the next event. Cancel-safe.
@@ -327,7 +331,7 @@ impl Watch {
     ///
     /// [`WatchEnd`] after the last event.
     pub async fn next(&mut self) -> Result<Arc<Event>, WatchEnd> {
-        if let Some(event) = self.backlog.next() {
+        if let Some(event) = self.next_of_backlog() {
             return Ok(event);
         }
         match self.live.recv().await {

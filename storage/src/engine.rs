@@ -2,7 +2,10 @@
 //!
 //! Every request needs the index's lock, so long operations work in steps and unlock it in between.
 //!
-//! Contention: the index is locked for at most 512 keys or changes at a time.
+//! Contention: the index is locked for at most 512 keys or changes at a time. Diffs of old versions
+//! are computed and applied without that lock.
+
+mod diff_worker;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,13 +13,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use tuning::Tunable;
 
+use self::diff_worker::DiffWorker;
 use crate::backend::{
     At, BoxFuture, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot,
     Status, WATCH_EVENTS_MAX, Watch,
 };
 use crate::failure::ReadOnlyCause;
 use crate::internal::SharedChange;
-use crate::mvcc::{Index, stored_bytes};
+use crate::mvcc::shared_change::SharedVersion;
+use crate::mvcc::{Index, rebuild_values, stored_bytes};
 use crate::queue::EventSender;
 use crate::registry::Options;
 
@@ -60,6 +65,7 @@ pub(crate) struct StoreEngine {
     /// How many bytes of unread events a watcher may have before it is dropped.
     watch_bytes_max: usize,
     watchers: Mutex<Vec<StoreWatcher>>,
+    diffs: DiffWorker,
     failure: ReadOnlyCause,
     full: AtomicBool,
     /// Set while the index is known to be invalid, until [`Self::reset`].
@@ -92,6 +98,7 @@ impl StoreEngine {
             history_bytes_max: AtomicU64::new(HISTORY_BYTES_MAX),
             watch_bytes_max: usize::MAX,
             watchers: Mutex::default(),
+            diffs: DiffWorker::default(),
             failure: ReadOnlyCause::default(),
             full: AtomicBool::new(false),
             is_suspended: AtomicBool::new(false),
@@ -106,7 +113,11 @@ impl StoreEngine {
     }
 
     pub(crate) fn get(&self, key: &Key, at: At) -> Result<Snapshot<Option<KeyValue>>, Error> {
-        self.index.read().get(key, at)
+        let index = self.index.read();
+        let revision = index.resolve(at)?;
+        let version = index.shared_version(key, revision);
+        drop(index);
+        Ok(Snapshot { revision, value: version.map(SharedVersion::into_key_value) })
     }
 
     pub(crate) fn range(
@@ -119,7 +130,7 @@ impl StoreEngine {
         let mut rest = Some(page.clone());
         while let Some(part) = rest {
             let index = self.index.read();
-            rest = match index.range_step(prefix, &part, reads_per_lock(&index), &mut read) {
+            rest = match index.range_step(prefix, &part, STEP.get(), &mut read) {
                 // A compaction removed the revision while the index was unlocked between steps.
                 // Start over at the latest revision, this time holding the lock throughout.
                 Err(Error::Compacted { .. }) if at == At::Latest => {
@@ -128,7 +139,7 @@ impl StoreEngine {
                 rest => rest?,
             };
         }
-        Ok(read)
+        Ok(rebuild_values(read))
     }
 
     pub(crate) fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
@@ -192,9 +203,7 @@ impl StoreEngine {
     pub(crate) fn apply(&self, change: &Change) -> Result<Committed, Error> {
         let mut index = self.index.write();
         let (committed, event) = index.apply(change)?;
-        // Notify under the index's lock, so that a new watch misses nothing and sees nothing twice.
-        self.notify(&Arc::new(event));
-        self.enforce_history_limit(index);
+        self.finish_change(index, event);
         Ok(committed)
     }
 
@@ -206,8 +215,23 @@ impl StoreEngine {
         value: Option<bytes::Bytes>,
     ) {
         let mut index = self.index.write();
-        self.notify(&Arc::new(index.apply_at_revision(revision, key, value)));
+        let event = index.apply_at_revision(revision, key, value);
+        self.finish_change(index, event);
+    }
+
+    /// Notifies the watchers of a change, unlocks the index, and shrinks the history.
+    fn finish_change(&self, index: RwLockWriteGuard<'_, Index>, event: Event) {
+        let update = if DiffWorker::wants(&event) {
+            index.shared_change(&event.current.key, event.revision())
+        } else {
+            None
+        };
+        // Notify under the index's lock, so that a new watch misses nothing and sees nothing twice.
+        self.notify(&Arc::new(event));
         self.enforce_history_limit(index);
+        if let Some(update) = update {
+            self.diffs.submit(update);
+        }
     }
 
     /// Drops the oldest versions if the history has become too large. Open watches are unaffected,
@@ -270,7 +294,7 @@ impl StoreEngine {
         let _index = loop {
             let index = self.index.read();
             self.check_not_suspended()?;
-            match index.events_step(prefix, after, reads_per_lock(&index), &mut backlog)? {
+            match index.events_step(prefix, after, STEP.get(), &mut backlog)? {
                 Some(reached) => after = reached,
                 None => break index,
             }
@@ -377,12 +401,6 @@ impl StoreEngine {
             full: self.is_full(),
         }
     }
-}
-
-/// Returns how many keys or changes to read before unlocking the index. The number is lower if old
-/// versions are stored as diffs, because rebuilding them takes time.
-fn reads_per_lock(index: &Index) -> usize {
-    if index.stores_diffs { STEP.get().div_ceil(8) } else { STEP.get() }
 }
 
 #[cfg(test)]

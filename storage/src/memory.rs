@@ -34,8 +34,7 @@ impl Memory {
         Self::from_index(Index::default(), options)
     }
 
-    pub(crate) fn from_index(mut index: Index, options: Options) -> Self {
-        index.stores_diffs = true;
+    pub(crate) fn from_index(index: Index, options: Options) -> Self {
         Self { engine: Arc::new(StoreEngine::new(index, options)), writing: Mutex::new(()) }
     }
 

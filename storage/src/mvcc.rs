@@ -1,6 +1,7 @@
 //! The in-memory index of keys and their recent versions. It has no clock, lock or I/O.
 
 mod content;
+mod diff;
 pub(crate) mod shared_change;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::content::VersionValue;
-use self::shared_change::SharedChange;
+use self::shared_change::{SharedChange, SharedVersion};
 use crate::backend::{
     At, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision, Snapshot,
 };
@@ -24,9 +25,14 @@ struct KeyVersion {
 }
 
 impl KeyVersion {
-    fn to_key_value(&self, key: &Key) -> Option<KeyValue> {
-        let value = self.value.as_ref()?.value();
-        Some(KeyValue { key: key.clone(), value, created: self.created, modified: self.revision })
+    fn share(&self, key: &Key) -> Option<SharedVersion> {
+        let value = self.value.clone()?;
+        Some(SharedVersion {
+            key: key.clone(),
+            value,
+            created: self.created,
+            modified: self.revision,
+        })
     }
 }
 
@@ -55,8 +61,6 @@ pub struct Index {
     bytes: u64,
     /// The part of `bytes` that overwritten versions and deletions take.
     history_bytes: u64,
-    /// Whether overwritten versions are kept as diffs against the next version.
-    pub(crate) stores_diffs: bool,
 }
 
 impl Default for Index {
@@ -77,7 +81,6 @@ impl Index {
             live_keys: 0,
             bytes: 0,
             history_bytes: 0,
-            stores_diffs: false,
         };
         for KeyValue { key, value, created, modified } in entries {
             index.live_keys += 1;
@@ -194,12 +197,6 @@ impl Index {
         // Reuse the stored key, so that all versions here and in the caches share one allocation.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
-        if self.stores_diffs
-            && let Some(next) = &version.value
-            && let Some(KeyVersion { value: Some(last), .. }) = versions.back()
-        {
-            last.replace_with_diff(next);
-        }
         versions.push_back(version);
         self.log.push_back(LoggedChange {
             revision,
@@ -222,8 +219,7 @@ impl Index {
     /// [`Error::Compacted`], [`Error::FutureRevision`].
     pub fn get(&self, key: &Key, at: At) -> Result<Snapshot<Option<KeyValue>>, Error> {
         let revision = self.resolve(at)?;
-        let value =
-            self.keys.get(key).and_then(|versions| entry_at_revision(key, versions, revision));
+        let value = self.shared_version(key, revision).map(SharedVersion::into_key_value);
         Ok(Snapshot { revision, value })
     }
 
@@ -240,7 +236,7 @@ impl Index {
     ) -> Result<Snapshot<Vec<KeyValue>>, Error> {
         let mut read = Snapshot { revision: self.resolve(at)?, value: Vec::new() };
         self.range_step(prefix, page, usize::MAX, &mut read)?;
-        Ok(read)
+        Ok(rebuild_values(read))
     }
 
     /// Performs one step of a range read: visits up to `keys_max` keys (including deleted keys),
@@ -251,7 +247,7 @@ impl Index {
         prefix: &str,
         page: &Page,
         keys_max: usize,
-        read: &mut Snapshot<Vec<KeyValue>>,
+        read: &mut Snapshot<Vec<SharedVersion>>,
     ) -> Result<Option<Page>, Error> {
         let revision = self.resolve(At::Exact(read.revision))?;
         let from = page.from.as_deref().filter(|from| *from > prefix).unwrap_or(prefix);
@@ -268,8 +264,7 @@ impl Index {
         Ok(None)
     }
 
-    /// Like [`Self::range_step`], but only counts, so no value is rebuilt from a diff. Returns the
-    /// key to continue from.
+    /// Like [`Self::range_step`], but only counts. Returns the key to continue from.
     pub(crate) fn count_step(
         &self,
         prefix: &str,
@@ -295,7 +290,7 @@ impl Index {
     pub fn events_after(&self, prefix: &str, after: Revision) -> Result<Vec<Arc<Event>>, Error> {
         let mut events = Vec::new();
         self.events_step(prefix, after, usize::MAX, &mut events)?;
-        Ok(events)
+        Ok(events.iter().map(|change| Arc::new(change.event())).collect())
     }
 
     /// Scans the next `changes_max` changes, and adds those under the prefix to `events`. Returns
@@ -305,7 +300,7 @@ impl Index {
         prefix: &str,
         after: Revision,
         changes_max: usize,
-        events: &mut Vec<Arc<Event>>,
+        events: &mut Vec<SharedChange>,
     ) -> Result<Option<Revision>, Error> {
         if after < self.compacted {
             return Err(Error::Compacted { oldest: self.compacted });
@@ -315,7 +310,7 @@ impl Index {
         let changes =
             self.log.range(start..end).filter(|change| change.key.as_str().starts_with(prefix));
         let changes = changes.filter_map(|change| self.shared_change(&change.key, change.revision));
-        events.extend(changes.map(|change| Arc::new(change.event())));
+        events.extend(changes);
         Ok(self.log.get(end).map(|next| Revision(next.revision.0 - 1)))
     }
 
@@ -386,7 +381,12 @@ impl Index {
     }
 
     fn latest(&self, key: &Key) -> Option<KeyValue> {
-        self.keys.get(key).and_then(|versions| entry_at_revision(key, versions, self.revision))
+        self.shared_version(key, self.revision).map(SharedVersion::into_key_value)
+    }
+
+    /// The version of a key at a revision that [`Self::resolve`] has accepted.
+    pub(crate) fn shared_version(&self, key: &Key, revision: Revision) -> Option<SharedVersion> {
+        entry_at_revision(key, self.keys.get(key)?, revision)
     }
 
     pub(crate) fn resolve(&self, at: At) -> Result<Revision, Error> {
@@ -421,13 +421,19 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
     key.as_str().len() as u64 + value.map_or(0, |value| value.len() as u64) + OVERHEAD_BYTES
 }
 
+/// Completes a range read. This can be slow for old versions, and does not need the index.
+pub(crate) fn rebuild_values(read: Snapshot<Vec<SharedVersion>>) -> Snapshot<Vec<KeyValue>> {
+    let value = read.value.into_iter().map(SharedVersion::into_key_value).collect();
+    Snapshot { revision: read.revision, value }
+}
+
 fn entry_at_revision(
     key: &Key,
     versions: &VecDeque<KeyVersion>,
     revision: Revision,
-) -> Option<KeyValue> {
+) -> Option<SharedVersion> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
-    versions[at].to_key_value(key)
+    versions[at].share(key)
 }
 
 #[cfg(test)]

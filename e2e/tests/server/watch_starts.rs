@@ -6,7 +6,7 @@ use e2e::case::Call;
 use e2e::http::Timeouts;
 use serde_json::{Value, json};
 
-use crate::support::{Requests as _, Running, SECRETS, named};
+use crate::support::{CONFIG_MAPS, Requests as _, Running, SECRETS, named};
 
 const WITH_STATE: &str = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
 const WITHOUT_STATE: &str = "sendInitialEvents=false&resourceVersionMatch=NotOlderThan";
@@ -61,5 +61,55 @@ fn a_watch_sends_exactly_the_changes_after_its_start() {
             .map(|event| (event["type"].clone(), revision_of(&event["object"])))
             .collect();
         assert_eq!(found, expected, "{query}");
+    }
+}
+
+/// The server keeps old versions of a large object as diffs, unless they are encrypted.
+#[test]
+fn watches_and_lists_from_an_old_revision_get_the_exact_versions_of_a_large_object() {
+    let provider = json!({ "aesgcm": { "keys": [{ "name": "a", "secret": "A".repeat(32) }] } });
+    let configuration = json!({
+        "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+        "resources": [{ "resources": ["secrets"], "providers": [provider] }],
+    });
+    let keys = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&keys, configuration.to_string()).unwrap();
+    let encryption = format!("--encryption-provider-config={}", keys.path().display());
+    let rows = [
+        (encryption.as_str(), SECRETS),
+        (encryption.as_str(), CONFIG_MAPS),
+        ("--watch-lag=builtin=300ms", CONFIG_MAPS),
+    ];
+    for (flag, collection) in rows {
+        let server = Running::with(&[flag]);
+        let large = json!({ "metadata": { "name": "a" }, "data": { "b": "A".repeat(400_000) } });
+        let start = revision_of(&server.create(collection, large));
+        let change = |number: usize| {
+            let text = "BBBB".repeat(number + 1);
+            let metadata = json!({ "labels": { "late": (number >= 10).to_string() } });
+            let patch = json!({ "metadata": metadata, "data": { "a": text, "c": text } });
+            server.call_ok("PATCH", &format!("{collection}/a"), patch)
+        };
+        let mut versions = Vec::from_iter((0..30).map(change));
+
+        let query = format!(
+            "resourceVersionMatch=Exact&resourceVersion={}&labelSelector=late",
+            revision_of(&versions[3])
+        );
+        let (_, list) = server.get(&format!("{collection}?{query}"));
+        assert!(list["items"][0]["data"] == versions[3]["data"], "{flag} {collection}");
+
+        for (selector, first) in [("late%3Dtrue", 10), ("late", 0)] {
+            let query = format!("watch=1&resourceVersion={start}&labelSelector={selector}");
+            let call = Call::of("GET", format!("{collection}?{query}"));
+            let (_, body) = server.target().open(&call, Timeouts::of_seconds(60)).unwrap();
+            versions.push(change(versions.len()));
+            let mut lines = BufReader::new(body).lines();
+            for (number, version) in versions.iter().enumerate().skip(first) {
+                let event: Value = lines.next().unwrap().unwrap().parse().unwrap();
+                assert_eq!(event["type"], if number == first { "ADDED" } else { "MODIFIED" });
+                assert!(event["object"] == *version, "{flag} {collection} {selector} {number}");
+            }
+        }
     }
 }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::past::{PastList, StoredList};
 use super::selection::select;
-use super::state::{CacheState, List, ListLookup};
+use super::state::{CacheState, List, ListLookup, ResumedWatch};
 use super::timeline::RevisionTimeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
@@ -178,9 +178,8 @@ impl<D: Decoder> Cache<D> {
         prefix: &str,
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
-        let rollback =
-            self.lock_with_events_decoded_since(revision).rollback_for_prefix(prefix, revision)?;
-        Some(rollback.list().entries.to_vec())
+        let rollback = self.state.lock().rollback_for_prefix(prefix, revision)?;
+        Some(self.roll_back(&rollback).entries.to_vec())
     }
 
     /// Lists all objects.
@@ -219,16 +218,11 @@ impl<D: Decoder> Cache<D> {
         if revision < oldest && revision < self.fresh_since() {
             return Err(ReadError::TooOld { requested: revision, oldest });
         }
-        // First try without decoding old events. If a snapshot of this list is cached, that work is
-        // unnecessary.
-        let mut lookup = self.state.lock().list_at(revision);
-        if matches!(lookup, ListLookup::TooOld) {
-            lookup = self.lock_with_events_decoded_since(revision).list_at(revision);
-        }
+        let lookup = self.state.lock().list_at(revision);
         let entries = match lookup {
             ListLookup::Cached(entries) => entries,
             ListLookup::Rollback(rollback) => {
-                let list = rollback.list();
+                let list = self.roll_back(&rollback);
                 let entries = Arc::clone(&list.entries);
                 self.state.lock().cache_snapshot(list);
                 entries
@@ -247,11 +241,16 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
-        self.lock_with_events_decoded_since(after).subscribe(
-            EventFilter::Internal,
-            after,
-            self.progress(),
-        )
+        let (subscription, backlog) = self.resume(EventFilter::Internal, after)?;
+        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
+    }
+
+    pub(super) fn resume(
+        &self,
+        wanted: EventFilter<D::Object>,
+        after: Revision,
+    ) -> Result<ResumedWatch<D::Object>, ReadError> {
+        self.state.lock().resume(wanted, after, self.progress())
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
@@ -322,11 +321,19 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         filter: Filter,
         after: Revision,
     ) -> Result<Subscription<D::Object>, ReadError> {
-        self.lock_with_events_decoded_since(after).subscribe(
-            self.event_filter_for(filter),
-            after,
-            self.progress(),
-        )
+        let (subscription, backlog) = self.resume_matching(filter, after)?;
+        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
+    }
+
+    /// Like [`Self::subscribe_matching`], but returns the past events beside the subscription, so
+    /// that the caller can decode them one at a time.
+    #[doc(hidden)]
+    pub fn resume_matching(
+        &self,
+        filter: Filter,
+        after: Revision,
+    ) -> Result<ResumedWatch<D::Object>, ReadError> {
+        self.resume(self.event_filter_for(filter), after)
     }
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.

@@ -6,18 +6,19 @@
 //! 410 Gone for the watches of a quiet resource.
 
 use std::collections::VecDeque;
-use std::collections::vec_deque::Iter;
 use std::sync::Arc;
 
 use tuning::Tunable;
 
 use super::Event;
-use crate::backend::Revision;
-use crate::internal::SharedChange;
+use super::packing::PackedEvent;
+use crate::backend::{Key, Revision};
 
-/// The number of most recent events that are always kept decoded. Most watches and paginated lists
+/// The number of most recent events that are kept decoded. Most watches and paginated lists
 /// start from a recent revision, and so need no decoding.
 pub(super) const DECODED_MIN: Tunable = Tunable::new(512);
+/// Fewer events are kept decoded if their objects total more than this size.
+const DECODED_BYTES_MAX: Tunable = Tunable::new(4 << 20);
 /// The number of old events that are replaced by references to the store's diffs in one batch.
 pub(super) const BATCH: Tunable = Tunable::new(64);
 
@@ -25,7 +26,47 @@ pub(super) const BATCH: Tunable = Tunable::new(64);
 #[derive(Debug)]
 pub(super) enum EventForm<T> {
     Decoded(Arc<Event<T>>),
-    Packed(Arc<SharedChange>),
+    Packed(Arc<PackedEvent<T>>),
+}
+
+impl<T> Clone for EventForm<T> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Decoded(event) => Self::Decoded(Arc::clone(event)),
+            Self::Packed(packed) => Self::Packed(Arc::clone(packed)),
+        }
+    }
+}
+
+impl<T> EventForm<T> {
+    pub(super) fn key(&self) -> &Key {
+        match self {
+            Self::Decoded(event) => &event.current.key,
+            Self::Packed(packed) => &packed.change.key,
+        }
+    }
+
+    pub(super) fn revision(&self) -> Revision {
+        match self {
+            Self::Decoded(event) => event.revision(),
+            Self::Packed(packed) => packed.change.revision(),
+        }
+    }
+
+    /// The event, if it can be read without decoding.
+    pub(super) fn decoded(&self) -> Option<&Arc<Event<T>>> {
+        match self {
+            Self::Decoded(event) => Some(event),
+            Self::Packed(packed) => packed.decoded.get(),
+        }
+    }
+
+    pub(super) fn bytes_to_decode(&self) -> usize {
+        match self {
+            Self::Packed(packed) if packed.decoded.get().is_none() => packed.change.bytes(),
+            Self::Packed(_) | Self::Decoded(_) => 0,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -35,15 +76,6 @@ struct HistoryEntry<T> {
     form: EventForm<T>,
 }
 
-impl<T> HistoryEntry<T> {
-    fn decoded(&self) -> Option<&Arc<Event<T>>> {
-        match &self.form {
-            EventForm::Decoded(event) => Some(event),
-            EventForm::Packed(_) => None,
-        }
-    }
-}
-
 #[derive(Debug)]
 pub(super) struct EventHistory<T> {
     /// The changes, oldest first.
@@ -51,11 +83,18 @@ pub(super) struct EventHistory<T> {
     bytes: u64,
     /// The revision of the last change that [`Self::next_batch_to_store_as_diffs`] has returned.
     batched_up_to: Revision,
+    /// The part of `bytes` that the changes after `batched_up_to` take.
+    unbatched_bytes: u64,
 }
 
 impl<T> Default for EventHistory<T> {
     fn default() -> Self {
-        Self { records: VecDeque::new(), bytes: 0, batched_up_to: Revision::default() }
+        Self {
+            records: VecDeque::new(),
+            bytes: 0,
+            batched_up_to: Revision::default(),
+            unbatched_bytes: 0,
+        }
     }
 }
 
@@ -74,6 +113,7 @@ impl<T> EventHistory<T> {
         let revision = event.revision();
         let bytes = event.bytes() as u64;
         self.bytes += bytes;
+        self.unbatched_bytes += bytes;
         self.records.push_back(HistoryEntry { revision, bytes, form: EventForm::Decoded(event) });
     }
 
@@ -84,6 +124,9 @@ impl<T> EventHistory<T> {
     pub(super) fn pop_oldest(&mut self) -> Option<Revision> {
         let record = self.records.pop_front()?;
         self.bytes -= record.bytes;
+        if record.revision > self.batched_up_to {
+            self.unbatched_bytes -= record.bytes;
+        }
         Some(record.revision)
     }
 
@@ -92,36 +135,26 @@ impl<T> EventHistory<T> {
         Some(self.records[self.count_up_to(revision).checked_sub(1)?].revision)
     }
 
-    /// Returns the changes after `revision`, or `None` if any of them is not in decoded form.
-    pub(super) fn decoded_after(
-        &self,
-        revision: Revision,
-    ) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
-        let is_decoded = self.undecoded_changes_after(revision).next().is_none();
-        is_decoded.then_some(self.after(revision).filter_map(HistoryEntry::decoded))
-    }
-
-    pub(super) fn undecoded_changes_after(
-        &self,
-        revision: Revision,
-    ) -> impl Iterator<Item = &Arc<SharedChange>> {
-        self.after(revision).filter_map(|record| match &record.form {
-            EventForm::Decoded(_) => None,
-            EventForm::Packed(change) => Some(change),
-        })
+    pub(super) fn events_after(&self, revision: Revision) -> impl Iterator<Item = &EventForm<T>> {
+        self.records.range(self.count_up_to(revision)..).map(|record| &record.form)
     }
 
     /// Returns the next batch of changes that are old enough to drop their decoded form. Each
     /// change is returned only once.
     pub(super) fn next_batch_to_store_as_diffs(&mut self) -> Option<Vec<Arc<Event<T>>>> {
-        let waiting = self.after(self.batched_up_to);
-        if waiting.len() < DECODED_MIN.get() + BATCH.get() {
-            return None;
+        let waiting = self.records.range(self.count_up_to(self.batched_up_to)..);
+        let is_batch_due = waiting.len() >= DECODED_MIN.get() + BATCH.get();
+        let events_min = if is_batch_due { BATCH.get() } else { 0 };
+        let mut batch = Vec::new();
+        for record in waiting {
+            if batch.len() >= events_min && self.unbatched_bytes <= DECODED_BYTES_MAX.get() as u64 {
+                break;
+            }
+            self.batched_up_to = record.revision;
+            self.unbatched_bytes -= record.bytes;
+            batch.extend(record.form.decoded().cloned());
         }
-        let batch: Vec<_> =
-            waiting.take(BATCH.get()).filter_map(HistoryEntry::decoded).cloned().collect();
-        self.batched_up_to = batch.last()?.revision();
-        Some(batch)
+        if batch.is_empty() { None } else { Some(batch) }
     }
 
     /// Switches the changes at the given revisions to the given `EventForm`. Skips changes that are
@@ -132,10 +165,6 @@ impl<T> EventHistory<T> {
                 self.records[at].form = form;
             }
         }
-    }
-
-    fn after(&self, revision: Revision) -> Iter<'_, HistoryEntry<T>> {
-        self.records.range(self.count_up_to(revision)..)
     }
 
     fn count_up_to(&self, revision: Revision) -> usize {

@@ -7,6 +7,7 @@
 //! The first list that selects by a field or label builds an index for it. Watchers are indexed by
 //! the value that they select, and receive the changes of a commit as one batch.
 
+pub(crate) mod backlog;
 mod feed;
 mod fill;
 mod filter;

@@ -1,34 +1,101 @@
 //! Saves memory by "packing" the older events of a history: each decoded event is replaced by a
 //! reference to the store's own copy, which is usually a small diff.
 //!
-//! The first reader who needs such an event decodes it again, outside the cache's lock. It then
-//! stays decoded, so many watches that resume at once share that work.
+//! A reader who needs such an event decodes it again, outside the cache's lock. The result is kept,
+//! so many watches that resume at once share that work.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 
-use parking_lot::MutexGuard;
 use tasks::run_blocking;
 use tuning::Tunable;
 
 use super::history::EventForm;
-use super::state::CacheState;
+use super::snapshots::{ListRollback, ListSnapshot};
 use super::{Cache, Decoder, Entry, Event};
-use crate::backend::{KeyValue, Revision};
-use crate::internal::SharedChange;
+use crate::backend::Key;
+use crate::mvcc::shared_change::{SharedChange, SharedVersion};
 
 /// Events of objects below this size stay decoded: the saving is not worth a lookup in the store.
 const BYTES_MIN: Tunable = Tunable::new(512);
-/// Events of objects above this size stay decoded, because the store does not keep them as diffs.
-const BYTES_MAX: usize = 32 << 10;
+/// An event of a larger object is kept decoded only from its second read on. Otherwise a single
+/// watch from an old revision would bring the history back to its full size.
+const KEPT_AT_FIRST_READ_BYTES_MAX: usize = 32 << 10;
+
+#[derive(Debug)]
+pub(super) struct PackedEvent<T> {
+    pub(super) change: SharedChange,
+    pub(super) decoded: OnceLock<Arc<Event<T>>>,
+    was_read: AtomicBool,
+}
+
+/// Decodes packed events for one reader.
+#[derive(Debug)]
+pub(super) struct EventUnpacker<T> {
+    /// The new object of each key's last event, which is also the old object of its next event.
+    latest: BTreeMap<Key, Weak<Entry<T>>>,
+}
+
+impl<T> Default for EventUnpacker<T> {
+    fn default() -> Self {
+        Self { latest: BTreeMap::new() }
+    }
+}
+
+impl<T> EventUnpacker<T> {
+    pub(super) fn unpack<D: Decoder<Object = T>>(
+        &mut self,
+        cache: &Cache<D>,
+        form: &EventForm<T>,
+    ) -> Arc<Event<T>> {
+        let packed = match form {
+            EventForm::Decoded(event) => return Arc::clone(event),
+            EventForm::Packed(packed) => packed,
+        };
+        let event = packed.decoded.get().cloned().unwrap_or_else(|| self.decode(cache, packed));
+        self.latest.insert(event.current.key.clone(), Arc::downgrade(&event.current));
+        event
+    }
+
+    fn decode<D: Decoder<Object = T>>(
+        &self,
+        cache: &Cache<D>,
+        packed: &PackedEvent<T>,
+    ) -> Arc<Event<T>> {
+        let change = &packed.change;
+        let known =
+            [self.latest.get(&change.key).and_then(Weak::upgrade), cache.peek(change.key.as_str())];
+        let entry = |version: SharedVersion| match known
+            .iter()
+            .flatten()
+            .find(|entry| entry.modified == version.modified)
+        {
+            Some(entry) => Arc::clone(entry),
+            None => Entry::decoded(&cache.decoder, &version.into_key_value()),
+        };
+        let current = entry(change.current());
+        let previous = change.previous().map(entry);
+        let event = Arc::new(Event { kind: change.kind(), current, previous });
+        let was_read = packed.was_read.swap(true, Ordering::Relaxed);
+        if was_read || event.bytes() <= KEPT_AT_FIRST_READ_BYTES_MAX {
+            return Arc::clone(packed.decoded.get_or_init(|| event));
+        }
+        event
+    }
+}
 
 impl<D: Decoder> Cache<D> {
     pub(super) fn replace_events_with_diffs(&self, events: &[Arc<Event<D::Object>>]) {
-        let sizes = BYTES_MIN.get()..=BYTES_MAX;
         let forms =
-            events.iter().filter(|event| sizes.contains(&event.bytes())).filter_map(|event| {
+            events.iter().filter(|event| event.bytes() >= BYTES_MIN.get()).filter_map(|event| {
                 let change = self.backend.shared_change(&event.current.key, event.revision())?;
-                Some((event.revision(), EventForm::Packed(Arc::new(change))))
+                let packed = PackedEvent {
+                    change,
+                    decoded: OnceLock::new(),
+                    was_read: AtomicBool::new(false),
+                };
+                Some((event.revision(), EventForm::Packed(Arc::new(packed))))
             });
         let forms = forms.collect();
         let mut state = self.state.lock();
@@ -37,64 +104,24 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// Locks the state, after decoding any events since `revision` that are kept only as diffs.
-    /// Decodes nothing if `revision` is older than the history.
-    pub(super) fn lock_with_events_decoded_since(
-        &self,
-        revision: Revision,
-    ) -> MutexGuard<'_, CacheState<D::Object>> {
-        let state = self.state.lock();
-        if !state.has_undecoded_events_after(revision) {
-            return state;
-        }
-        let building = Arc::clone(&state.building);
-        drop(state);
-        let (_only_builder, forms) = run_blocking(true, || {
-            let only_builder = building.lock();
-            let packed: Vec<_> =
-                self.state.lock().history.undecoded_changes_after(revision).cloned().collect();
-            (only_builder, self.decode_shared_changes(&packed))
-        });
-        let mut state = self.state.lock();
-        state.history.replace_event_forms(forms);
-        state
-    }
-
-    fn decode_shared_changes(
-        &self,
-        changes: &[Arc<SharedChange>],
-    ) -> Vec<(Revision, EventForm<D::Object>)> {
-        // Decode each version once: the new value of one change is the old value of the key's next
-        // change.
-        let mut entries = BTreeMap::new();
-        let mut entry = |stored: &KeyValue| {
-            let decode = || match self.peek(stored.key.as_str()) {
-                Some(cached) if cached.modified == stored.modified => cached,
-                _ => Entry::decoded(&self.decoder, stored),
-            };
-            let version = (stored.modified, stored.key.clone());
-            Arc::clone(entries.entry(version).or_insert_with(decode))
-        };
-        let mut forms = Vec::with_capacity(changes.len());
-        for stored in changes.iter().map(|change| change.event()) {
-            let previous = stored.previous.as_ref().map(&mut entry);
-            let event = Event { kind: stored.kind, current: entry(&stored.current), previous };
-            forms.push((event.revision(), EventForm::Decoded(Arc::new(event))));
-        }
-        forms
+    /// Builds an earlier list. It decodes at most one packed event for each key.
+    pub(super) fn roll_back(&self, rollback: &ListRollback<D::Object>) -> ListSnapshot<D::Object> {
+        let must_decode = rollback.undo.iter().any(|form| form.decoded().is_none());
+        let mut unpacker = EventUnpacker::default();
+        run_blocking(must_decode, || rollback.list(|form| unpacker.unpack(self, form)))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Weak;
 
     use bytes::Bytes;
 
     use super::*;
-    use crate::backend::{Backend, Change, Key};
+    use crate::backend::{Backend, Change, KeyValue, Revision};
     use crate::cache::CacheSet;
     use crate::cache::history::{BATCH, DECODED_MIN};
+    use crate::cache::watchers::EventFilter;
     use crate::memory::Memory;
 
     struct BytesDecoder;
@@ -111,6 +138,39 @@ mod tests {
         let version =
             |entry: &Entry<Bytes>| (entry.key.clone(), entry.modified, entry.object.clone());
         (event.kind, version(&event.current), event.previous.as_deref().map(version))
+    }
+
+    #[tokio::test]
+    async fn old_versions_of_a_large_object_are_freed_and_one_watch_does_not_bring_them_back() {
+        let store = Arc::new(Memory::new());
+        let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
+        let cache = set.cache("/", BytesDecoder).await.unwrap();
+        tokio::spawn(set.feed().0.run());
+        let text = |number: usize| format!("{number}{}{number}", "x".repeat(400_000)).into_bytes();
+        let values = Vec::from_iter((0..40).map(|number| Arc::<[u8]>::from(text(number))));
+        for value in &values {
+            let key = Key::new("/a");
+            let value = Bytes::from_owner(Arc::clone(value));
+            let change = match cache.peek("/a") {
+                None => Change::Create { key, value },
+                Some(entry) => Change::Update { key, value, expected: entry.modified },
+            };
+            cache.wait_for(store.commit(change).await.unwrap().revision).await.unwrap();
+        }
+        let held = || values.iter().filter(|value| Arc::strong_count(value) > 1).count();
+        eventually::wait_for("old versions to be freed").until(held, |held| *held <= 12);
+
+        let (_, mut backlog) = cache.resume(EventFilter::All, Revision::FIRST).unwrap();
+        for number in 0..20 {
+            let event = backlog.take_next(&cache).unwrap();
+            assert!(event.current.object == text(number));
+            let previous = event.previous.as_ref().map(|entry| entry.object.to_vec());
+            assert!(previous == number.checked_sub(1).map(text));
+            assert_eq!(Arc::strong_count(&event), 1);
+        }
+        let [second, third] = [(); 2].map(|()| cache.subscribe(Revision::FIRST).unwrap().backlog);
+        assert!(Arc::ptr_eq(&second[19], &third[19]));
+        assert!(!Arc::ptr_eq(&second[20], &third[20]), "the first watch has read ahead");
     }
 
     #[tokio::test(start_paused = true)]

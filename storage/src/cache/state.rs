@@ -12,8 +12,9 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use super::backlog::WatchBacklog;
 use super::filter::{Attribute, Filter};
-use super::history::EventHistory;
+use super::history::{EventForm, EventHistory};
 use super::indexes::{AttributeIndex, AttributeIndexes};
 use super::shares::EVENT_OVERHEAD_BYTES;
 use super::snapshots::{ListRollback, ListSnapshot, ListSnapshots, SortedEntries};
@@ -72,6 +73,8 @@ impl<T> Clone for List<T> {
     }
 }
 
+pub(super) type ResumedWatch<T> = (Subscription<T>, WatchBacklog<T>);
+
 /// The result of looking up the list at an earlier revision.
 #[derive(Debug)]
 pub(super) enum ListLookup<T> {
@@ -79,7 +82,7 @@ pub(super) enum ListLookup<T> {
     Cached(SortedEntries<T>),
     /// The list must be built from the history.
     Rollback(ListRollback<T>),
-    /// The decoded events do not reach back to the revision.
+    /// The history does not reach back to the revision.
     TooOld,
 }
 
@@ -97,8 +100,8 @@ pub(super) struct CacheState<T> {
     listed: Option<SortedEntries<T>>,
     snapshots: ListSnapshots<T>,
     indexes: AttributeIndexes<T>,
-    /// Serializes two slow jobs that run without the cache's main lock: building an index, and
-    /// decoding old events. While this lock is held, no event is replaced by its diff.
+    /// Held while an index is built without the cache's main lock. Meanwhile no event is replaced by
+    /// its diff, because the new index must catch up with the decoded events.
     pub(super) building: Arc<Mutex<()>>,
     watchers: WatcherIndex<T>,
 }
@@ -234,8 +237,7 @@ impl<T> CacheState<T> {
     }
 
     /// Returns the data needed to rebuild the list under `prefix` at `revision`: the current
-    /// objects, and the events to undo. Returns `None` if the decoded history does not go back that
-    /// far.
+    /// objects, and the events to undo. Returns `None` if the history does not go back that far.
     pub(super) fn rollback_for_prefix(
         &self,
         prefix: &str,
@@ -244,28 +246,18 @@ impl<T> CacheState<T> {
         let since = self.events_after(revision)?;
         Some(ListRollback {
             now: self.below(prefix).cloned().collect(),
-            undo: since
-                .filter(|event| event.current.key.as_str().starts_with(prefix))
-                .cloned()
-                .collect(),
+            undo: since.filter(|event| event.key().as_str().starts_with(prefix)).cloned().collect(),
             from: revision,
             until: revision.next(),
         })
     }
 
-    /// The changes after a revision, if the history reaches back to it and all of them are in
-    /// decoded form.
-    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
+    /// The changes after a revision, if the history reaches back to it.
+    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &EventForm<T>>> {
         if revision < self.oldest {
             return None;
         }
-        self.history.decoded_after(revision)
-    }
-
-    /// Whether some events after `revision` must be decoded before they can be read. Returns false
-    /// if `revision` is older than the history.
-    pub(super) fn has_undecoded_events_after(&self, revision: Revision) -> bool {
-        revision >= self.oldest && self.history.undecoded_changes_after(revision).next().is_some()
+        Some(self.history.events_after(revision))
     }
 
     /// Whether to build an index for `filter`: one of its attributes can still get an index, and
@@ -294,7 +286,8 @@ impl<T> CacheState<T> {
         from: Revision,
     ) {
         let Some(events) = self.events_after(from) else { return };
-        for event in events {
+        for form in events {
+            let Some(event) = form.decoded() else { return };
             let before = event.previous.as_ref().map(|entry| &entry.object);
             let after = (event.kind == EventKind::Put).then_some(&event.current.object);
             index.update(attribute, &event.current.key, before, after);
@@ -327,7 +320,7 @@ impl<T> CacheState<T> {
         let Some(since) = self.events_after(revision) else { return ListLookup::TooOld };
         let undo: Vec<_> = since.cloned().collect();
         let from = self.history.last_revision_up_to(revision).unwrap_or(self.oldest);
-        let until = undo.first().map_or(self.newest, |event| event.revision());
+        let until = undo.first().map_or(self.newest, EventForm::revision);
         ListLookup::Rollback(ListRollback { now: self.entries(), undo, from, until })
     }
 
@@ -338,18 +331,19 @@ impl<T> CacheState<T> {
         }
     }
 
-    pub(super) fn subscribe(
+    /// Watches from a past revision. The past events are returned beside the subscription.
+    pub(super) fn resume(
         &mut self,
         wanted: EventFilter<T>,
         after: Revision,
         progress: Revision,
-    ) -> Result<Subscription<T>, ReadError> {
+    ) -> Result<ResumedWatch<T>, ReadError> {
         let too_old = ReadError::TooOld { requested: after, oldest: self.oldest };
         let since = self.events_after(after).ok_or(too_old)?;
-        let backlog = since.filter(|event| wanted.includes(event)).cloned().collect();
-        let events = self.add_watcher(wanted);
         let revision = self.revision(progress);
-        Ok(Subscription { initial: None, backlog, events, revision })
+        let backlog = WatchBacklog::new(since, wanted.clone(), revision);
+        let events = self.add_watcher(wanted);
+        Ok((Subscription { initial: None, backlog: Vec::new(), events, revision }, backlog))
     }
 
     /// Watches all objects from their current state.

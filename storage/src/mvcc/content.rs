@@ -1,6 +1,6 @@
 //! The value of one version of a key. An overwritten version is rarely read and resembles its
-//! successor, so it can be stored as a diff against the successor. In a rollout of pods
-//! that saves most of the history's memory.
+//! successor, so it can be stored as a diff against the successor. That saves most of the history's
+//! memory.
 //!
 //! A version stored as a diff still counts towards size limits with its full size.
 
@@ -8,22 +8,19 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use lz4_flex::block::{compress_with_dict, decompress_with_dict};
-use parking_lot::Mutex;
-use tuning::Tunable;
+use parking_lot::RwLock;
 
-/// Values below this size are not stored as diffs, because the saving is not worth the work.
-const DIFF_VALUE_BYTES_MIN: Tunable = Tunable::new(1 << 10);
-/// Values above this size are not stored as diffs, because computing the diff would hold the
-/// index's lock too long.
-const DIFF_VALUE_BYTES_MAX: usize = 32 << 10;
+use super::diff::ValueDiff;
+
 /// The longest chain of consecutive versions stored as diffs. It bounds the work of rebuilding a
 /// value.
-const DIFF_CHAIN_MAX: u8 = 8;
+const DIFF_CHAIN_MAX: u8 = 24;
+/// The prefix of every encrypted or compressed value.
+const OPAQUE_PREFIX: &[u8] = b"k8s:enc:";
 
 /// The value of one version. Clones share it, even if it is later replaced by a diff.
 #[derive(Debug, Clone)]
-pub(super) struct VersionValue(Arc<AssertUnwindSafe<Mutex<ValueForm>>>);
+pub(super) struct VersionValue(Arc<AssertUnwindSafe<RwLock<ValueForm>>>);
 
 #[derive(Debug)]
 enum ValueForm {
@@ -33,67 +30,68 @@ enum ValueForm {
         /// versions, because a watch cache may still refer to them.
         diffs_before: u8,
     },
-    /// A diff: the value compressed with the key's `next` version as the dictionary.
-    Diff { difference: Box<[u8]>, len: usize, next: VersionValue },
+    /// A diff against the key's `next` version.
+    Diff { diff: ValueDiff, len: usize, next: VersionValue },
 }
 
 impl VersionValue {
     pub(super) fn new(value: Bytes) -> Self {
-        Self(Arc::new(AssertUnwindSafe(Mutex::new(ValueForm::Whole { value, diffs_before: 0 }))))
+        Self(Arc::new(AssertUnwindSafe(RwLock::new(ValueForm::Whole { value, diffs_before: 0 }))))
     }
 
     /// The length of the full value, even if it is stored as a diff. Size limits use this length,
     /// so clients cannot tell whether diffs are used.
     pub(super) fn len(&self) -> usize {
-        match &*self.0.lock() {
+        match &*self.0.read() {
             ValueForm::Whole { value, .. } => value.len(),
             ValueForm::Diff { len, .. } => *len,
         }
     }
 
-    /// The length of the diff, or `None` if the value is stored in full.
+    /// Whether the value is encrypted or compressed. Such a value does not resemble its successor,
+    /// so it is never stored as a diff.
+    pub(super) fn is_opaque(&self) -> bool {
+        matches!(&*self.0.read(), ValueForm::Whole { value, .. } if value.starts_with(OPAQUE_PREFIX))
+    }
+
+    /// The size of the diff, or `None` if the value is stored in full.
     #[cfg(test)]
     pub(super) fn diff_len(&self) -> Option<usize> {
-        match &*self.0.lock() {
+        match &*self.0.read() {
             ValueForm::Whole { .. } => None,
-            ValueForm::Diff { difference, .. } => Some(difference.len()),
+            ValueForm::Diff { diff, .. } => Some(diff.bytes()),
         }
     }
 
-    /// Replaces the value with a diff against `next`, if that at least halves its size.
+    /// Replaces the value with a diff against `next`, if that at least halves its size. No lock is
+    /// held while the diff is computed.
     pub(super) fn replace_with_diff(&self, next: &Self) {
+        if self.is_opaque() {
+            return;
+        }
         let len = self.len();
-        if len < DIFF_VALUE_BYTES_MIN.get() || len.max(next.len()) > DIFF_VALUE_BYTES_MAX {
+        let diff = ValueDiff::new(&self.value(), &next.value());
+        if diff.bytes() > len / 2 {
             return;
         }
-        let ValueForm::Whole { diffs_before, .. } = *self.0.lock() else { return };
-        if diffs_before == DIFF_CHAIN_MAX {
-            return;
-        }
-        let dictionary = next.value();
-        let difference = compress_with_dict(&self.value(), &dictionary);
-        if difference.len() <= len / 2 {
-            // Copy into an allocation of the exact size, because the allocator may keep a shrunk
-            // buffer at its former size.
-            let difference = difference.as_slice().into();
-            *self.0.lock() = ValueForm::Diff { difference, len, next: next.clone() };
-            *next.0.lock() = ValueForm::Whole { value: dictionary, diffs_before: diffs_before + 1 };
+        let mut form = self.0.write();
+        // If another thread has already turned `next` into a diff, this version stays whole,
+        // because the joined chains could be too long.
+        if let ValueForm::Whole { diffs_before: chain, .. } = *form
+            && chain < DIFF_CHAIN_MAX
+            && let ValueForm::Whole { diffs_before, .. } = &mut *next.0.write()
+        {
+            *diffs_before = chain + 1;
+            *form = ValueForm::Diff { diff, len, next: next.clone() };
         }
     }
 
     /// Returns the full value, rebuilding it from diffs if needed. Versions are always locked from
     /// older to newer, which rules out a deadlock.
     pub(super) fn value(&self) -> Bytes {
-        match &*self.0.lock() {
+        match &*self.0.read() {
             ValueForm::Whole { value, .. } => value.clone(),
-            ValueForm::Diff { difference, len, next } => {
-                let value = decompress_with_dict(difference, *len, &next.value());
-                #[expect(
-                    clippy::expect_used,
-                    reason = "`replace_with_diff` has used the same dictionary"
-                )]
-                value.expect("a packed version can be unpacked").into()
-            }
+            ValueForm::Diff { diff, next, .. } => diff.apply(&next.value()).into(),
         }
     }
 }

@@ -1,29 +1,87 @@
-//! A handle to a past change, which refers to the index's values instead of copying them.
+//! Handles to past versions and changes, which refer to the index's values instead of copying them.
+//! With a handle, diffs can be computed and applied after the index is unlocked.
 
 use super::KeyVersion;
-use crate::backend::{Event, EventKind, Key, KeyValue};
+use super::content::VersionValue;
+use crate::backend::{Event, EventKind, Key, KeyValue, Revision};
+
+/// A version of a key whose value is shared with the index.
+#[derive(Debug)]
+pub(crate) struct SharedVersion {
+    pub(crate) key: Key,
+    pub(crate) modified: Revision,
+    pub(super) created: Revision,
+    pub(super) value: VersionValue,
+}
+
+impl SharedVersion {
+    /// Rebuilds the value, if it is stored as a diff.
+    pub(crate) fn into_key_value(self) -> KeyValue {
+        let Self { key, modified, created, value } = self;
+        KeyValue { key, value: value.value(), created, modified }
+    }
+}
 
 /// A change whose values are shared with the index. It takes little memory once the index has
 /// turned them into diffs, and stays readable after the index is compacted.
 #[derive(Debug)]
 pub struct SharedChange {
-    pub(super) key: Key,
+    pub(crate) key: Key,
     pub(super) current: KeyVersion,
     pub(super) previous: Option<KeyVersion>,
 }
 
 impl SharedChange {
-    pub(crate) fn event(&self) -> Event {
-        let previous = self.previous.as_ref().and_then(|version| version.to_key_value(&self.key));
-        if let Some(current) = self.current.to_key_value(&self.key) {
-            return Event { kind: EventKind::Put, current, previous };
-        }
-        let current = KeyValue {
+    pub(crate) fn kind(&self) -> EventKind {
+        if self.current.value.is_some() { EventKind::Put } else { EventKind::Delete }
+    }
+
+    pub(crate) fn revision(&self) -> Revision {
+        self.current.revision
+    }
+
+    /// The new version. For a deletion, it has the last value and the revision of the deletion.
+    pub(crate) fn current(&self) -> SharedVersion {
+        let value = self.values().next().cloned();
+        SharedVersion {
             key: self.key.clone(),
-            value: previous.as_ref().map(|last| last.value.clone()).unwrap_or_default(),
-            created: self.current.created,
             modified: self.current.revision,
-        };
-        Event { kind: EventKind::Delete, current, previous }
+            created: self.current.created,
+            value: value.unwrap_or_else(|| VersionValue::new(bytes::Bytes::new())),
+        }
+    }
+
+    pub(crate) fn previous(&self) -> Option<SharedVersion> {
+        self.previous.as_ref()?.share(&self.key)
+    }
+
+    pub(crate) fn event(&self) -> Event {
+        let previous = self.previous().map(SharedVersion::into_key_value);
+        Event { kind: self.kind(), current: self.current().into_key_value(), previous }
+    }
+
+    /// The full size of the new or the previous value, whichever is larger.
+    pub(crate) fn bytes(&self) -> usize {
+        self.values().map(VersionValue::len).max().unwrap_or_default()
+    }
+
+    /// Whether the new or the previous value is encrypted or compressed.
+    pub(crate) fn has_opaque_value(&self) -> bool {
+        self.values().any(VersionValue::is_opaque)
+    }
+
+    /// Stores the value that an update has overwritten as a diff against the new value.
+    pub(crate) fn replace_previous_with_diff(&self) {
+        if let Some(current) = &self.current.value
+            && let Some(KeyVersion { value: Some(previous), .. }) = &self.previous
+        {
+            previous.replace_with_diff(current);
+        }
+    }
+
+    /// The new value and then the previous value, where they exist.
+    fn values(&self) -> impl Iterator<Item = &VersionValue> {
+        let previous = self.previous.as_ref().and_then(|version| version.value.as_ref());
+        self.current.value.iter().chain(previous)
     }
 }

@@ -175,48 +175,61 @@ fn similar_value(seed: u8) -> Bytes {
     value.into()
 }
 
-fn put_similar(index: &mut Index, key: u8, seed: u8) {
-    index.apply_at_revision(
-        index.revision().next(),
-        Key::new(&key.to_string()),
-        Some(similar_value(seed)),
-    );
+fn put_similar(index: &mut Index, key: u8, seed: u8) -> SharedChange {
+    let key = Key::new(&key.to_string());
+    index.apply_at_revision(index.revision().next(), key.clone(), Some(similar_value(seed)));
+    index.shared_change(&key, index.revision()).unwrap()
+}
+
+#[test]
+fn diffs_that_are_computed_out_of_order_form_no_long_chain() {
+    let mut index = Index::default();
+    let changes = Vec::from_iter((100..130).map(|seed| put_similar(&mut index, 0, seed)));
+    changes.iter().rev().for_each(SharedChange::replace_previous_with_diff);
+    let values = changes.iter().map(|change| change.current().value);
+    assert_eq!(values.clone().map_while(|value| value.diff_len()).count(), 1);
+    assert!(values.map(|value| value.value()).eq((100..130).map(similar_value)));
 }
 
 #[test]
 fn most_overwritten_versions_are_stored_as_small_diffs() {
-    let mut index = Index { stores_diffs: true, ..Index::default() };
-    (100..111).for_each(|seed| put_similar(&mut index, 0, seed));
+    let mut index = Index::default();
+    (100..127).for_each(|seed| put_similar(&mut index, 0, seed).replace_previous_with_diff());
     let is_small = |version: &KeyVersion| {
         let content = version.value.as_ref().unwrap();
         content.diff_len().is_some_and(|packed| packed < content.len() / 10)
     };
     let small = Vec::from_iter(index.keys["0"].iter().map(is_small));
-    assert_eq!(small[..8], [true; 8]);
-    assert_eq!(small[8..], [false, true, false]);
+    assert_eq!(small[..24], [true; 24]);
+    assert_eq!(small[24..], [false, true, false]);
 }
 
 #[test]
 fn the_limit_on_a_chain_of_diffs_holds_across_compactions() {
-    let mut index = Index { stores_diffs: true, ..Index::default() };
+    let mut index = Index::default();
     let mut held = Vec::new();
-    for seed in 100..111 {
-        put_similar(&mut index, 0, seed);
+    for seed in 100..127 {
+        put_similar(&mut index, 0, seed).replace_previous_with_diff();
         index.compact(index.revision()).unwrap();
         held.extend(index.keys["0"][0].value.clone());
     }
-    assert_eq!(held.iter().map_while(VersionValue::diff_len).count(), 8);
-    assert!(held.iter().map(VersionValue::value).eq((100..111).map(similar_value)));
+    assert_eq!(held.iter().map_while(VersionValue::diff_len).count(), 24);
+    assert!(held.iter().map(VersionValue::value).eq((100..127).map(similar_value)));
 }
 
 proptest! {
     #[test]
     fn storing_history_as_diffs_does_not_affect_reads_events_or_sizes(steps in proptest::collection::vec(step(), 1..40)) {
         let [plain, packed] = [false, true].map(|stores_diffs| {
-            let mut index = Index { stores_diffs, ..Index::default() };
+            let mut index = Index::default();
             for step in &steps {
                 match *step {
-                    ModelStep::Put(key, seed) => put_similar(&mut index, key % 2, seed),
+                    ModelStep::Put(key, seed) => {
+                        let change = put_similar(&mut index, key % 2, seed);
+                        if stores_diffs {
+                            change.replace_previous_with_diff();
+                        }
+                    }
                     ModelStep::Delete(key) => {
                         if let Some(KeyValue { key, modified, .. }) = index.latest(&Key::new(&key.to_string())) {
                             index.apply(&Change::Delete { key, expected: modified }).unwrap();

@@ -16,6 +16,7 @@ mod directory;
 mod disk;
 pub(crate) mod errors;
 mod faulty;
+mod grouping;
 mod healing;
 mod inspection;
 mod journal;
@@ -24,6 +25,7 @@ mod live;
 mod log;
 mod opening;
 pub(crate) mod ownership;
+mod retired;
 mod rewrite;
 mod scan;
 mod source;
@@ -123,8 +125,7 @@ impl Sled {
 
     fn start(journal: impl Journal, recovered: Contents, options: Options) -> Result<Self, Error> {
         let no_thread = |error| Error::Corrupt(format!("no thread for the store: {error}"));
-        let mut index = Index::restore(recovered.revision, recovered.entries);
-        index.stores_diffs = true;
+        let index = Index::restore(recovered.revision, recovered.entries);
         let engine = Arc::new(StoreEngine::new(index, options));
         let progress = Arc::<StallDetector>::default();
         let _observer = Arc::clone(&progress).spawn_tick_thread().map_err(no_thread)?;
@@ -249,6 +250,8 @@ impl Backend for Sled {
 mod copy_tests;
 #[cfg(test)]
 mod fault_tests;
+#[cfg(test)]
+mod grouping_tests;
 #[cfg(test)]
 mod healing_tests;
 #[cfg(test)]
