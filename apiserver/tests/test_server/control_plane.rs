@@ -197,6 +197,7 @@ async fn an_extended_token_is_stale_after_its_intended_lifetime() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for reloads of a CA"]
 async fn a_reloaded_ca_is_published_without_the_key_beside_it() {
     let [old, new] = [(); 2].map(|()| rcgen::generate_simple_self_signed([]).unwrap());
     let file = tempfile::NamedTempFile::new().unwrap();

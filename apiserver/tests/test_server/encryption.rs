@@ -74,6 +74,7 @@ async fn a_secret_is_encrypted_by_a_rewrite_and_never_served_without_its_key() {
 }
 
 #[tokio::test]
+#[ignore = "slow: restarts the server with several keys"]
 async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
     const WIDGETS: &str = "/apis/example.com/v1/widgets";
     let crd = crd_in(

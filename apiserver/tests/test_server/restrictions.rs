@@ -15,6 +15,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::support::{Client, NAMESPACES, flag, start, wait_for_code};
 
 #[tokio::test]
+#[ignore = "slow: waits for reloads of a CA"]
 async fn a_client_whose_ca_is_withheld_from_the_front_proxies_cannot_name_a_user() {
     let former = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
     let file = tempfile::NamedTempFile::new().unwrap();

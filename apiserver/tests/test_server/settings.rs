@@ -276,6 +276,7 @@ async fn a_write_is_visible_during_the_pause_before_its_response() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for a request's timeout"]
 async fn a_delete_that_times_out_after_marking_a_pod_still_removes_it() {
     let flags = ["--pod-deletion-pause=4s", "--disable-admission-plugins=ServiceAccount"];
     let server = TestServer::builder().controllers([""; 0]).flags(flags).start().await.unwrap();

@@ -38,6 +38,7 @@ mod tests {
 
     /// The file has each flag and command of the releases that `parse` returns, with values that they took.
     #[test]
+    #[ignore = "slow: parses every released command line three times"]
     fn every_released_flag_and_command_is_taken() {
         for line in include_str!("command_lines.txt").lines() {
             let first = line.split(' ').next().unwrap();

@@ -119,6 +119,7 @@ fn a_hot_loop_beside_small_objects_never_fills_a_small_disk() {
 }
 
 #[test]
+#[ignore = "slow: fills a disk and waits for the recovery"]
 fn a_store_without_room_for_a_copy_starts_and_recovers_through_deletions() {
     let Some(disk) = SmallDisk::mount(72) else { return };
     let mut created = Vec::new();

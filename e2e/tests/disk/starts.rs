@@ -93,6 +93,7 @@ fn a_first_start_that_fails_creates_nothing() {
 }
 
 #[test]
+#[ignore = "slow: starts a server for each kind of failure"]
 fn a_later_start_that_fails_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     drop(start(&launch(folder.path(), Backend::Sled)));

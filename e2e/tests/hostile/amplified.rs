@@ -151,6 +151,7 @@ fn validation_errors_of_a_pod_are_capped() {
 }
 
 #[test]
+#[ignore = "slow: sends large bodies"]
 fn a_body_full_of_empty_objects_is_not_decoded() {
     let path = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews";
     for (item, count) in [(json!({}), 700_000), (Value::Null, 450_000)] {

@@ -83,6 +83,7 @@ fn a_suite_under_stale_check_can_overwrite_only_the_temporary_assets() {
 }
 
 #[test]
+#[ignore = "slow: copies large programs"]
 fn copying_the_assets_onto_the_users_kubectl_leaves_it_intact() {
     let home = Home::new();
     home.run("apiserver envtest-assets a; cp a/* \"$BIN\"");

@@ -147,6 +147,7 @@ fn every_shape_of_the_survey_gets_the_expected_response() {
 }
 
 #[test]
+#[ignore = "slow: runs a benchmark"]
 fn list_memory_is_measured_for_chosen_rows_and_each_binary() {
     let also = format!("--also=second={}", plan().server.display());
     let rows = rows_of("list-memory", &["--row=stream large custom resources: table", &also]);

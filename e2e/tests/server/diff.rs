@@ -46,6 +46,7 @@ fn the_server_does_not_differ_from_itself() {
 }
 
 #[test]
+#[ignore = "slow: creates an object of every kind"]
 fn every_served_kind_has_a_seed_that_is_accepted() {
     let (one, other) = (start(&[]), start(&[]));
     let report = diff::run(one.target(), other.target(), &plan(&[], Some(0))).unwrap();

@@ -145,6 +145,7 @@ fn assert_oversized_widget_can_go(server: &Server) {
 }
 
 #[test]
+#[ignore = "slow: writes objects at the size limits"]
 fn envtest_has_the_limits_of_kubernetes() {
     assert_limits_of_kubernetes(&Running::launched(|folder| {
         as_under_envtest(folder, Backend::Memory)

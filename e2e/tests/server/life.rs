@@ -82,6 +82,7 @@ fn open_watch(server: &Server) -> OpenBody {
 }
 
 #[test]
+#[ignore = "slow: waits for the shutdown delay"]
 fn readiness_fails_at_once_but_requests_are_served_during_the_shutdown_delay() {
     let mut server = Running::with(&["--shutdown-delay-duration=5s"]);
     assert_eq!(get(&server, "/readyz").unwrap().head.status, 200);

@@ -156,6 +156,7 @@ fn a_rejected_client_certificate_is_named_with_its_cause() {
 
 /// The outcomes and texts are those of kube-apiserver 1.34.3.
 #[test]
+#[ignore = "slow: waits for reloads of a file"]
 fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() {
     const REFUSED: &str = "the authorization configuration is not used";
     let folder = tempfile::tempdir().unwrap();

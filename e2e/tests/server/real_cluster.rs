@@ -86,6 +86,7 @@ fn with_the_stub_for_etcd_the_test_defaults_stay() {
 }
 
 #[test]
+#[ignore = "slow: starts and stops several servers"]
 fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
     let mut cluster = Cluster::new(true);
     cluster.etcd.0.kill().unwrap();

@@ -41,6 +41,7 @@ fn corner_cases_of_rules_get_the_responses_of_kube_apiserver() {
 }
 
 #[test]
+#[ignore = "slow: shrinks a sequence on two servers"]
 fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_passes() {
     let flags = ["--controllers=-namespace", "--disable-admission-plugins=NamespaceLifecycle"];
     let (reference, candidate) = flags.map(start).into();

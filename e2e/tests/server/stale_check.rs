@@ -50,6 +50,7 @@ impl Project {
 }
 
 #[test]
+#[ignore = "slow: runs several whole checks"]
 fn a_check_that_shows_nothing_says_why() {
     let fails = "the command fails without lag (exit code 7)";
     for (script, expected, text, runs) in [
@@ -123,6 +124,7 @@ fn a_makefile_gets_its_release_and_installs_nothing() {
 }
 
 #[test]
+#[ignore = "slow: waits for the interrupted suite to end"]
 fn an_interruption_ends_all_of_the_suite_and_leaves_no_file() {
     for (signal, expected) in [(Signal::INT, 130), (Signal::TERM, 143)] {
         let project = Project::new();

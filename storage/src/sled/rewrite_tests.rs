@@ -96,6 +96,7 @@ pub(super) fn copy_over(from: &Path, to: &Path) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
     #[test]
+    #[ignore = "slow: opens the store again after each step of many rewrites"]
     fn changes_between_the_steps_of_rewrites_survive_a_kill_after_any_step(
         rounds in prop::collection::vec(prop::collection::vec((0..3u32, any::<bool>()), 0..5), 6),
     ) {

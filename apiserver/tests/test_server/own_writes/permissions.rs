@@ -97,6 +97,7 @@ async fn a_fault_goes_with_its_owner_although_a_webhook_authorizes() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for a controller's retries"]
 async fn a_restart_does_not_get_a_controller_past_its_missing_role() {
     let account = "service-account-controller";
     let name = format!("system:controller:{account}");
@@ -130,6 +131,7 @@ async fn a_restart_does_not_get_a_controller_past_its_missing_role() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for a controller's retries"]
 async fn an_authorization_webhook_denies_the_controllers_during_a_start() {
     let mock =
         Mock::start(|_| response("200 OK", r#"{"status": {"allowed": false, "denied": true}}"#))

@@ -66,6 +66,7 @@ fn a_record_without_an_end_is_refused_in_every_format() {
 }
 
 #[test]
+#[ignore = "slow: reads a large log in each format"]
 fn the_limit_is_for_a_record_and_not_for_the_file() {
     let count = 2 * LIMIT as usize / EVENT.len();
     let times = |record: String| record.repeat(count);

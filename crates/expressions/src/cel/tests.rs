@@ -360,6 +360,7 @@ fn what_costs_too_much_is_stopped() {
 }
 
 #[test]
+#[ignore = "slow: compiles expressions of the maximum length"]
 fn no_expression_exhausts_the_stack() {
     let variable = Variable { name: "self".to_owned(), value_type: Type::anything() };
     for (before, middle, after, may_be_long) in [

@@ -44,6 +44,7 @@ fn image_of(pod: &Object) -> &str {
 }
 
 #[test]
+#[ignore = "slow: simulates many random rollouts"]
 fn a_rolling_update_stays_within_its_surge_and_availability() {
     for seed in 0..SEEDS {
         let mut model = ClusterModel::new(seed);

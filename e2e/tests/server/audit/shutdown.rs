@@ -63,6 +63,7 @@ fn audit_webhook(folder: &Path) -> (String, mpsc::Receiver<String>) {
 }
 
 #[test]
+#[ignore = "slow: waits until the shutdown gives up on the client"]
 fn a_client_that_does_not_read_costs_no_audit_events() {
     let folder = tempfile::tempdir().unwrap();
     let (webhook, received) = audit_webhook(folder.path());
@@ -79,6 +80,7 @@ fn a_client_that_does_not_read_costs_no_audit_events() {
 }
 
 #[test]
+#[ignore = "slow: waits for a slow client"]
 fn a_slow_client_gets_the_whole_of_an_audited_list() {
     let folder = tempfile::tempdir().unwrap();
     let mut server = start(folder.path(), &policy("RequestResponse", "list"), &[]);

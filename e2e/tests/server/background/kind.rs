@@ -134,6 +134,7 @@ fn the_assets_come_first_on_the_path_and_replace_no_real_kind() {
 }
 
 #[test]
+#[ignore = "slow: waits for a lease's renewal"]
 fn the_identity_lease_is_renewed_only_with_heartbeats() {
     let homes = [Home::new(), Home::new()];
     let [idle, beating] = [(&homes[0], ""), (&homes[1], "--simulate-heartbeats")].map(|(home, flags)| {

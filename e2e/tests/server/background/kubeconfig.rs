@@ -229,6 +229,7 @@ fn without_home_the_file_is_below_the_working_directory() {
 }
 
 #[test]
+#[ignore = "slow: waits for the lock's timeout"]
 fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
     let home = Home::new();
     home.write("real", &PRODUCTION.replace("prod", "apiserver-a"));

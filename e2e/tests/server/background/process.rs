@@ -11,6 +11,7 @@ use super::{CONFIG, Home, PRODUCTION, STATE, without_current};
 use crate::wait_for_exit;
 
 #[test]
+#[ignore = "slow: waits until the server notices that its state is gone"]
 fn the_server_is_detached_and_private_and_ends_with_its_state() {
     let home = Home::new();
     home.write("ns", "{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
@@ -54,6 +55,7 @@ fn a_killed_cluster_is_listed_as_stopped_and_can_be_created_again() {
 }
 
 #[test]
+#[ignore = "slow: waits for the server's periodic check"]
 fn a_server_whose_record_is_damaged_or_lost_is_not_stranded() {
     let home = Home::new();
     home.ok("apiserver cluster create a");

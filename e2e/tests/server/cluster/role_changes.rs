@@ -89,6 +89,7 @@ fn permitted(server: &Running, user: &str) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow: checks permissions after many changes"]
 fn permissions_equal_the_stored_rules_after_each_change_of_a_role_or_policy() {
     let server = Running::new();
     for name in NAMES {

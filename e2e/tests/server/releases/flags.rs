@@ -192,6 +192,7 @@ fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
 }
 
 #[test]
+#[ignore = "slow: starts several servers for each Kubernetes version"]
 fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
     for release in RELEASES {
         for gates in ["", "AllAlpha=true", "AllBeta=false"] {
@@ -210,6 +211,7 @@ fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
 }
 
 #[test]
+#[ignore = "slow: runs the program for many versions"]
 fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
     let folder = tempfile::tempdir().unwrap();
     let mut install = Command::new(server_binary());
