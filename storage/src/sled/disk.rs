@@ -16,6 +16,7 @@ use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::opening;
+use super::retired::free_gradually;
 use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
 use super::tools::Contents;
@@ -149,7 +150,9 @@ impl DiskJournal {
         // Close the old log in the background. If the thread cannot be spawned, the log is dropped
         // here.
         let closer = std::thread::Builder::new().name("storage-closer".to_owned());
-        self.closing = closer.spawn(move || drop(old)).ok();
+        // After an error, closing the file frees the rest of its space.
+        let close = move || drop(old.map(|old| free_gradually(&old.into_file())));
+        self.closing = closer.spawn(close).ok();
         Ok(())
     }
 
@@ -222,6 +225,10 @@ impl Journal for DiskJournal {
             self.wait_for_old_log_to_close();
         }
         Ok(true)
+    }
+
+    fn is_rewrite_behind(&self) -> bool {
+        self.rewrite.as_ref().is_some_and(LogRewrite::is_behind)
     }
 
     fn room(&self, room: SpaceClass) -> u64 {

@@ -82,7 +82,10 @@ impl DiskControl {
 }
 
 /// Queues a change for the writer without waiting for the result.
-fn enqueue_commit(store: &Sled, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
+pub(super) fn enqueue_commit(
+    store: &Sled,
+    change: Change,
+) -> BoxFuture<'_, Result<Committed, Error>> {
     let mut commit = store.commit(change);
     assert!(matches!(commit.as_mut().poll(&mut Context::from_waker(Waker::noop())), Poll::Pending));
     commit

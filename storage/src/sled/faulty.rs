@@ -42,6 +42,10 @@ impl<J: Journal> Journal for FaultyJournal<J> {
         self.journal.maintain(cause)
     }
 
+    fn is_rewrite_behind(&self) -> bool {
+        self.journal.is_rewrite_behind()
+    }
+
     fn room(&self, room: SpaceClass) -> u64 {
         let is_full = room == SpaceClass::Usual && self.faults.now() == Some(Fault::FullDisk);
         if is_full { 0 } else { self.journal.room(room) }

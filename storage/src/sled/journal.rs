@@ -51,6 +51,12 @@ pub(super) trait Journal: Send + 'static {
         Ok(false)
     }
 
+    /// Whether large changes must wait for more calls of [`Self::maintain`], so that they do not
+    /// outpace a log rewrite.
+    fn is_rewrite_behind(&self) -> bool {
+        false
+    }
+
     /// Returns how many more bytes writes of this class may use before the disk counts as full.
     fn room(&self, room: SpaceClass) -> u64;
 

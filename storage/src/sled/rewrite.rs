@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use tuning::Tunable;
 
 use super::directory::{StoreDirectory, Workspace};
+use super::grouping::is_large;
 use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
@@ -19,9 +20,9 @@ use crate::backend::Revision;
 /// The minimum number of bytes that one step of a rewrite copies. A write may have to wait for one
 /// step.
 const STEP_BYTES: Tunable = Tunable::new(512 << 10);
-/// Lets a rewrite outpace incoming writes: each step also copies this multiple of the bytes written
-/// since the previous step. The extra amount is capped at `PACED_BYTES_MAX` or twice the bytes
-/// written, whichever is larger, so a rewrite finishes at any write rate.
+/// Lets a rewrite outpace incoming writes: it copies this multiple of the bytes that are written.
+/// Small changes make the next step longer. Large changes add steps instead, for which only later
+/// large changes wait.
 const PACE: u64 = 8;
 const PACED_BYTES_MAX: u64 = 8 << 20;
 
@@ -34,8 +35,10 @@ pub(super) struct LogRewrite {
     /// Deletions that must be written to the new log, because their keys may already have been
     /// copied.
     deletions: Vec<LogRecord>,
-    /// The bytes appended to the old log since the last step.
-    written_bytes: u64,
+    /// The bytes of small changes appended to the old log since the last step.
+    small_bytes: u64,
+    /// The bytes that must be copied before the next large change is committed.
+    owed_bytes: u64,
 }
 
 impl LogRewrite {
@@ -43,25 +46,41 @@ impl LogRewrite {
         let workspace = directory.create_workspace(Workspace::Rewrite)?;
         directory.check_replaceable(&workspace)?;
         let log = SledLog::create(&workspace, directory.durability)?;
-        Ok(Self { log, workspace, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
+        Ok(Self {
+            log,
+            workspace,
+            copied: Revision(0),
+            deletions: Vec::new(),
+            small_bytes: 0,
+            owed_bytes: 0,
+        })
     }
 
     /// Tells the rewrite that `record` was appended to the old log, so that it can adjust its pace
     /// and carry over a deletion.
     pub(super) fn track_appended_record(&mut self, record: &LogRecord) {
-        self.written_bytes += record.bytes();
+        if is_large(record.value.as_ref()) {
+            self.owed_bytes += bytes_to_outpace(record.bytes());
+        } else {
+            self.small_bytes += record.bytes();
+        }
         if record.value.is_none() && record.created <= self.copied {
             self.deletions.push(record.clone());
         }
+    }
+
+    /// See [`super::journal::Journal::is_rewrite_behind`].
+    pub(super) fn is_behind(&self) -> bool {
+        self.owed_bytes > 0
     }
 
     /// Copies the next batch of records into the new log, and returns whether that log is now
     /// complete and synced. Fails with `StorageFull` if the batch might need more than
     /// `free_bytes`.
     pub(super) fn step(&mut self, live: &LiveRecords, free_bytes: u64) -> io::Result<bool> {
-        let written = std::mem::take(&mut self.written_bytes);
-        let paced = (PACE * written).min(PACED_BYTES_MAX).max(2 * written);
-        let wanted = STEP_BYTES.get() as u64 + paced.min(free_bytes / (2 * GROWTH_FACTOR));
+        let paced = bytes_to_outpace(std::mem::take(&mut self.small_bytes));
+        let paced = paced.min(free_bytes / (2 * GROWTH_FACTOR));
+        let wanted = STEP_BYTES.get() as u64 + paced;
         let mut records = std::mem::take(&mut self.deletions);
         let mut bytes = 0;
         for record in live.after(self.copied) {
@@ -76,10 +95,17 @@ impl LogRewrite {
             return Err(io::ErrorKind::StorageFull.into());
         }
         self.log.bulk_load(&records)?;
+        self.owed_bytes = self.owed_bytes.saturating_sub(bytes.saturating_sub(paced));
         let is_complete = live.after(self.copied).next().is_none();
         if is_complete {
             self.log.store_revision_and_sync(live.revision)?;
         }
         Ok(is_complete)
     }
+}
+
+/// Returns how much a rewrite must copy after a write of this size. It is always at least twice as
+/// much, so a rewrite finishes at any write rate.
+fn bytes_to_outpace(written_bytes: u64) -> u64 {
+    (PACE * written_bytes).min(PACED_BYTES_MAX).max(2 * written_bytes)
 }

@@ -1,20 +1,22 @@
 //! The writer thread, which owns the log. It commits queued writes in groups, runs log rewrites
 //! step by step, and handles disk failures.
 //!
-//! Contention: a write may wait for one group commit (up to 256 changes and a sync), and then for
-//! one step of a log rewrite. A step copies 0.5 MiB plus two to eight times the group's size. On a
-//! nearly full disk, a write waits for the whole rewrite. The in-memory store is locked for one
-//! change at a time.
+//! Contention: small changes (see `grouping`) are committed by themselves, up to 256 with one sync.
+//! Between two such groups, the writer either commits 0.5 MiB of large changes or does one step of
+//! a log rewrite. A step copies 0.5 MiB plus two to eight times the size of the latest small
+//! changes. Neither splits a value. A large change also waits until the rewrite has made up for the
+//! large changes before it. On a nearly full disk, any write waits for the whole rewrite. The
+//! in-memory store is locked for one change at a time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 use tuning::Tunable;
 
 use super::errors::catch_panic;
+use super::grouping::{fills_a_group, take_oldest, take_small};
 use super::healing::{DiskFailure, REQUEST_POLL};
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
@@ -24,8 +26,8 @@ use crate::backend::{Change, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::{SpaceClass, StoreEngine};
 use crate::mvcc::stored_bytes;
 
-/// The maximum number of changes in one group commit.
-const GROUP_MAX: Tunable = Tunable::new(256);
+/// The maximum number of requests among which the writer looks for small changes.
+const WAITING_MAX: Tunable = Tunable::new(1024);
 /// If two consecutive group commits total this many changes, the writer assumes concurrent clients,
 /// and waits briefly for more changes before it syncs.
 const CONCURRENT_MIN: Tunable = Tunable::new(5);
@@ -77,48 +79,67 @@ impl<J: Journal> JournalWriter<J> {
     }
 
     fn serve(&mut self, requests: &mut mpsc::Receiver<WriterRequest>) {
-        let mut waiting = Vec::with_capacity(GROUP_MAX.get());
+        let mut waiting = Vec::new();
         let mut last = 0;
         let syncs = self.journal.durability() == Durability::Synced;
-        let mut is_rewriting = self.maintain(MaintenanceCause::Routine);
-        while self.receive(requests, &mut waiting, is_rewriting) {
-            if syncs && last + waiting.len() >= CONCURRENT_MIN.get() {
-                wait_for_more_requests(requests, &mut waiting);
+        let mut has_work = self.maintain(MaintenanceCause::Routine);
+        while self.receive(requests, &mut waiting, has_work) {
+            if !waiting.is_empty() {
+                if syncs && last + waiting.len() >= CONCURRENT_MIN.get() {
+                    wait_for_more_requests(requests, &mut waiting);
+                }
+                last = waiting.len();
             }
-            last = waiting.len();
-            self.handle(waiting.drain(..));
-            is_rewriting = self.maintain(MaintenanceCause::Routine);
+            has_work = self.run_round(requests, &mut waiting);
             self.check_disk();
         }
     }
 
-    /// Moves queued requests into `waiting`. Blocks only if there is no background work (a log
-    /// rewrite or disk recovery). Returns false once the queue is closed and empty.
+    /// Gives one turn each to small changes, a log rewrite and large changes. Returns whether
+    /// another round is needed even if no request arrives.
+    fn run_round(
+        &mut self,
+        requests: &mut mpsc::Receiver<WriterRequest>,
+        waiting: &mut Vec<WriterRequest>,
+    ) -> bool {
+        self.handle(take_small(waiting));
+        let is_rewriting = self.maintain(MaintenanceCause::Routine);
+        if waiting.is_empty() {
+            return is_rewriting;
+        }
+        if is_rewriting {
+            if self.journal.is_rewrite_behind() {
+                return true;
+            }
+            // Small changes that have waited for the rewrite must not wait for large changes too.
+            receive_queued(requests, waiting);
+            self.handle(take_small(waiting));
+        }
+        self.handle(take_oldest(waiting));
+        true
+    }
+
+    /// Moves queued requests into `waiting`. Blocks only if the writer has no work and the disk
+    /// needs no recovery. Returns false once the queue is closed and all requests are answered.
     fn receive(
         &self,
         requests: &mut mpsc::Receiver<WriterRequest>,
         waiting: &mut Vec<WriterRequest>,
-        is_rewriting: bool,
+        has_work: bool,
     ) -> bool {
-        if !is_rewriting && !self.is_degraded() {
-            return requests.blocking_recv_many(waiting, GROUP_MAX.get()) > 0;
+        if !has_work && !self.is_degraded() {
+            return requests.blocking_recv_many(waiting, WAITING_MAX.get()) > 0;
         }
-        while waiting.len() < GROUP_MAX.get() {
-            match requests.try_recv() {
-                Ok(request) => waiting.push(request),
-                Err(TryRecvError::Empty) => {
-                    if waiting.is_empty() && !is_rewriting {
-                        std::thread::sleep(REQUEST_POLL);
-                    }
-                    return true;
-                }
-                Err(TryRecvError::Disconnected) => return !waiting.is_empty(),
-            }
+        // This is checked first, because a request can arrive just before the queue is closed.
+        let is_open = !requests.is_closed();
+        receive_queued(requests, waiting);
+        if waiting.is_empty() && !has_work {
+            std::thread::sleep(REQUEST_POLL);
         }
-        true
+        is_open || !waiting.is_empty()
     }
 
-    fn handle(&mut self, requests: impl Iterator<Item = WriterRequest>) {
+    fn handle(&mut self, requests: Vec<WriterRequest>) {
         let mut group = CommitGroup::default();
         for request in requests {
             match request {
@@ -285,12 +306,20 @@ fn wait_for_more_requests(
     waiting: &mut Vec<WriterRequest>,
 ) {
     for _ in 0..GATHER_ROUNDS_MAX {
+        if fills_a_group(waiting) {
+            return;
+        }
         let before = waiting.len();
         std::thread::sleep(GATHER_PAUSE);
-        waiting
-            .extend(std::iter::from_fn(|| requests.try_recv().ok()).take(GROUP_MAX.get() - before));
+        receive_queued(requests, waiting);
         if waiting.len() == before {
             return;
         }
     }
+}
+
+/// Moves queued requests into `waiting` without blocking.
+fn receive_queued(requests: &mut mpsc::Receiver<WriterRequest>, waiting: &mut Vec<WriterRequest>) {
+    let room = WAITING_MAX.get() - waiting.len();
+    waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()).take(room));
 }
