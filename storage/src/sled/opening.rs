@@ -1,6 +1,8 @@
 //! Opens a store without making existing corruption worse. When sled opens a log, it erases any
 //! data that it cannot parse, so a store is opened only after a temporary copy of it was read.
 
+#[cfg(target_os = "linux")]
+mod memory_copy;
 mod temp_copy;
 
 use std::path::Path;
@@ -81,7 +83,7 @@ fn no_room(directory: &StoreDirectory) -> Error {
     let megabytes = (directory.bytes().unwrap_or(0) + OPENING_BYTES).div_ceil(1_000_000) + 1;
     Error::Corrupt(format!(
         "the store in {} is left unchanged, because no copy of it can be tried first; that needs \
-         write access and {megabytes} MB of free space on its disk or in TMPDIR",
+         write access and {megabytes} MB of free space on its disk or on the disk of TMPDIR",
         directory.name.display(),
     ))
 }

@@ -5,7 +5,9 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use crate::os::{copy_without_disk_space, disk_space};
+#[cfg(target_os = "linux")]
+use super::memory_copy::{copy_without_disk_space, would_exhaust_memory};
+use crate::os::disk_space;
 use crate::sled::directory::{BLOBS, LOG, StoreDirectory, Workspace};
 use crate::sled::errors::with_path_context;
 use crate::sled::source::RecoverySource;
@@ -28,7 +30,7 @@ enum CopyMethod {
 pub(super) struct TempStoreCopy {
     pub(super) path: PathBuf,
     /// A log that was copied into memory exists only while this file is open.
-    _log: Option<File>,
+    log: Option<File>,
 }
 
 impl TempStoreCopy {
@@ -51,7 +53,7 @@ impl TempStoreCopy {
             let beside = std::iter::once(directory.create_workspace(Workspace::Trial));
             let folders = beside.chain(places.iter().map(|place| create_private_temp_dir(place)));
             for path in folders.flatten() {
-                let mut copy = Self { path, _log: None };
+                let mut copy = Self { path, log: None };
                 let Err(error) = copy.fill(&files, store_bytes, method) else {
                     return Ok(Some(copy));
                 };
@@ -78,12 +80,16 @@ impl TempStoreCopy {
         if disk_space(&File::open(&self.path)?).is_ok_and(|disk| disk.free_bytes < needed_bytes) {
             return Err(io::ErrorKind::StorageFull.into());
         }
+        #[cfg(target_os = "linux")]
+        if method != CopyMethod::SpaceSaving && would_exhaust_memory(&self.path, store_bytes) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         fs::create_dir_all(self.path.join(BLOBS)).map_err(with_path_context(&self.path))?;
         for (original, name) in files {
             let target = self.path.join(name);
             match method {
                 CopyMethod::SpaceSaving if name == Path::new(LOG) => {
-                    self._log = Some(copy_without_disk_space(original, &target)?);
+                    self.log = Some(copy_without_disk_space(original, &target)?);
                 }
                 // A link is safe, because sled never writes to an existing blob file.
                 CopyMethod::SpaceSaving if name.starts_with(BLOBS) => symlink(original, target)?,
@@ -100,7 +106,19 @@ impl TempStoreCopy {
 impl Drop for TempStoreCopy {
     fn drop(&mut self) {
         drop(fs::remove_dir_all(&self.path));
+        // Free the memory now, even if one of sled's threads still has the log open.
+        if let Some(log) = &self.log {
+            drop(log.set_len(0));
+        }
     }
+}
+
+/// Copies a file. On APFS, `fs::copy` makes a clone that shares the blocks of the original.
+#[cfg(not(target_os = "linux"))]
+fn copy_without_disk_space(from: &Path, to: &Path) -> io::Result<File> {
+    fs::copy(from, to)?;
+    fs::set_permissions(to, Permissions::from_mode(0o600))?;
+    File::open(to)
 }
 
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {

@@ -1,0 +1,94 @@
+//! Copies a log into memory on Linux, if the machine and the container have enough of it.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+
+use rustix::fs::{FsWord, MemfdFlags, memfd_create, statfs};
+
+const TMPFS_MAGIC: FsWord = 0x0102_1994;
+
+/// Copies a file into memory, and makes `to` a link to that copy. The link works only in this
+/// process, and only while the returned file is open.
+pub(super) fn copy_without_disk_space(from: &Path, to: &Path) -> io::Result<File> {
+    let mut original = File::open(from)?;
+    if !fits_in_memory(original.metadata()?.len()) {
+        return Err(io::ErrorKind::OutOfMemory.into());
+    }
+    let mut copy = File::from(memfd_create("apiserver-store", MemfdFlags::CLOEXEC)?);
+    symlink(format!("/proc/self/fd/{}", copy.as_raw_fd()), to)?;
+    // The link leads nowhere if `/proc` is not mounted.
+    File::open(to)?;
+    io::copy(&mut original, &mut copy)?;
+    Ok(copy)
+}
+
+/// Whether `directory` keeps its files in memory, and a copy of this size would take too much of it.
+pub(super) fn would_exhaust_memory(directory: &Path, bytes: u64) -> bool {
+    statfs(directory).is_ok_and(|system| system.f_type == TMPFS_MAGIC) && !fits_in_memory(bytes)
+}
+
+/// The kernel kills a process that runs out of memory, so this leaves half for reading the copy.
+fn fits_in_memory(bytes: u64) -> bool {
+    free_memory_bytes(Path::new("/")).is_none_or(|free| bytes <= free / 2)
+}
+
+/// Returns how much more memory the machine and all cgroups of this process allow it to use.
+fn free_memory_bytes(root: &Path) -> Option<u64> {
+    let kilobytes = read_field(&root.join("proc/meminfo"), "MemAvailable:");
+    let mut amounts = Vec::from_iter(kilobytes.map(|kilobytes| kilobytes << 10));
+    for line in fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default().lines() {
+        let Some((hierarchy, own_group)) = line.split_once(":/") else { continue };
+        // The usage leaves out the page cache, which the kernel can reclaim.
+        let (mount, limit_file, usage_fields) = match hierarchy.split_once(':') {
+            Some((_, "")) => ("sys/fs/cgroup", "memory.max", ["anon", "shmem"]),
+            Some((_, "memory")) => {
+                ("sys/fs/cgroup/memory", "memory.limit_in_bytes", ["total_rss", "total_shmem"])
+            }
+            _ => continue,
+        };
+        for group in Path::new(own_group).ancestors() {
+            let folder = root.join(mount).join(group);
+            let limit = fs::read_to_string(folder.join(limit_file)).unwrap_or_default();
+            let Ok(limit) = limit.trim().parse::<u64>() else { continue };
+            let statistics = folder.join("memory.stat");
+            let used = usage_fields.iter().filter_map(|name| read_field(&statistics, name)).sum();
+            amounts.push(limit.saturating_sub(used));
+        }
+    }
+    amounts.into_iter().min()
+}
+
+/// Reads the number that follows the word `name` in a file.
+fn read_field(file: &Path, name: &str) -> Option<u64> {
+    let text = fs::read_to_string(file).ok()?;
+    text.split_whitespace().skip_while(|word| *word != name).nth(1)?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tightest_limit_decides_how_much_memory_is_free() {
+        let root = tempfile::tempdir().unwrap();
+        // Each row adds a file to those of the rows above it.
+        let rows = [
+            ("proc/self/cgroup", "4:memory:/docker/a\n0::/system.slice/a.service\n", None),
+            ("proc/meminfo", "MemFree: 1 kB\nMemAvailable:   2 kB\n", Some(2048)),
+            ("sys/fs/cgroup/system.slice/a.service/memory.max", "max\n", Some(2048)),
+            ("sys/fs/cgroup/system.slice/memory.max", "900\n", Some(900)),
+            ("sys/fs/cgroup/system.slice/memory.stat", "anon 90\nfile 700\nshmem 10\n", Some(800)),
+            ("sys/fs/cgroup/memory/memory.limit_in_bytes", "500\n", Some(500)),
+            ("sys/fs/cgroup/memory/memory.stat", "total_rss_huge 1\ntotal_rss 600\n", Some(0)),
+        ];
+        for (file, text, expected) in rows {
+            let path = root.path().join(file);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+            assert_eq!(free_memory_bytes(root.path()), expected, "{file}");
+        }
+    }
+}
