@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use admission::internal::Exemption;
 use api::json::Fields as _;
+use api::selector::Selector;
 use api::status::Status;
 use arc_swap::ArcSwap;
 use auth::User;
@@ -15,7 +16,9 @@ use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase
 use registry::catalog::REVIEW_GROUPS;
 use registry::internal::own_writes::ControllerUser;
 use registry::internal::try_again_later;
-use serde_json::Value;
+use serde_json::{Value, json};
+
+pub(crate) const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
 /// A set of requests that are rejected until a particular `--load` manifest has been applied.
 #[derive(Debug)]
@@ -26,6 +29,8 @@ pub(crate) enum HeldRequests {
     Writes {
         namespace: String,
         rule: Value,
+        /// Narrows the namespaces by their [`NAMESPACE_NAME_LABEL`].
+        name_selector: Selector,
     },
 }
 
@@ -42,7 +47,7 @@ impl HeldRequests {
         plural: &str,
         subresource: &str,
     ) -> bool {
-        let Self::Writes { namespace: held, rule } = self else { return false };
+        let Self::Writes { namespace: held, rule, name_selector } = self else { return false };
         let mut patterns = rule.items("resources").iter().filter_map(Value::as_str);
         let is_listed = patterns.any(|pattern| {
             let (resource, part) = pattern.split_once('/').unwrap_or((pattern, ""));
@@ -51,6 +56,8 @@ impl HeldRequests {
         is_listed
             && rule_field_matches(rule, "apiGroups", group)
             && (held.is_empty() || held == namespace)
+            && (namespace.is_empty()
+                || name_selector.matches(&json!({ NAMESPACE_NAME_LABEL: namespace })))
     }
 
     fn matches_request(&self, user: &User, request: &RequestInfo) -> bool {

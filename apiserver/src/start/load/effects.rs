@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::Manifest;
 use super::apply::ObjectChange;
 use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
-use crate::serving::holds::HeldRequests;
+use crate::serving::holds::{HeldRequests, NAMESPACE_NAME_LABEL};
 
 /// A snapshot of the resources, and of the webhook configurations, policies and bindings.
 pub(super) struct AdmissionSnapshot {
@@ -126,7 +126,7 @@ impl AdmissionSnapshot {
                     if counted.is_measured() { &["CREATE", "UPDATE"] } else { &["CREATE"] };
                 let resources = [plural, &format!("{plural}/resize")];
                 let rule = json!({ "operations": operations, "apiGroups": [group], "resources": resources });
-                affected.push(HeldRequests::Writes { namespace: namespace.to_owned(), rule });
+                affected.push(held_by_rule(namespace, rule));
             }
         }
         affected
@@ -154,15 +154,18 @@ impl AdmissionSnapshot {
                 reference["name"] == manifest.name()
             };
             let rules = policy["matchConstraints"].items("resourceRules");
-            match reference.text("namespace") {
+            let namespace = match reference.text("namespace") {
                 // If `paramRef` has no namespace, parameters are looked up in the request's
                 // namespace.
-                "" if is_selected => affected.extend(held_writes_matching(rules, own_namespace)),
-                named if is_selected && named == own_namespace => {
-                    affected.extend(held_writes_matching(rules, ""));
-                }
-                _ => {}
-            }
+                "" if is_selected => own_namespace,
+                named if is_selected && named == own_namespace => "",
+                _ => continue,
+            };
+            affected.extend(rules.iter().map(|rule| HeldRequests::Writes {
+                namespace: namespace.to_owned(),
+                rule: rule.clone(),
+                name_selector: namespace_name_selector(policy, binding),
+            }));
         }
         affected
     }
@@ -187,14 +190,37 @@ fn labels(object: &Value) -> BTreeMap<String, String> {
         .collect()
 }
 
+/// Returns what a policy and its binding require of a namespace's name, which is the usual way to
+/// exempt an operator. Other labels are left out, because they can change while a manifest waits.
+fn namespace_name_selector(policy: &Value, binding: &Value) -> Selector {
+    let mut expressions = Vec::new();
+    for part in [&policy["matchConstraints"], &binding["matchResources"]] {
+        let selector = &part["namespaceSelector"];
+        expressions.extend_from_slice(selector.items("matchExpressions"));
+        for (key, value) in selector.entries("matchLabels") {
+            expressions.push(json!({ "key": key, "operator": "In", "values": [value] }));
+        }
+    }
+    expressions.retain(|expression| expression.text("key") == NAMESPACE_NAME_LABEL);
+    Selector::from_json(&json!({ "matchExpressions": expressions }))
+}
+
+fn held_by_rule(namespace: &str, rule: Value) -> HeldRequests {
+    HeldRequests::Writes {
+        namespace: namespace.to_owned(),
+        rule,
+        name_selector: Selector::default(),
+    }
+}
+
 fn held_writes(namespace: &str, group: &str, resources: &[&str]) -> HeldRequests {
     let rule =
         json!({ "operations": ["CREATE", "UPDATE"], "apiGroups": [group], "resources": resources });
-    HeldRequests::Writes { namespace: namespace.to_owned(), rule }
+    held_by_rule(namespace, rule)
 }
 
 fn held_writes_matching(rules: &[Value], namespace: &str) -> impl Iterator<Item = HeldRequests> {
-    rules.iter().cloned().map(|rule| HeldRequests::Writes { namespace: namespace.to_owned(), rule })
+    rules.iter().cloned().map(|rule| held_by_rule(namespace, rule))
 }
 
 /// If the change could revoke the token in a Secret, returns the user that the token authenticates.

@@ -79,3 +79,49 @@ fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_
     });
     assert_eq!(found, rows.map(|(name, _, codes)| (name, codes)));
 }
+
+#[test]
+fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by_name() {
+    let parameter = |value: &str| object("ConfigMap", "a", json!({ "data": { "a": value } }));
+    let except = |name: &str| {
+        json!({ "matchExpressions": [
+        { "key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": [name] },
+        { "key": "guarded", "operator": "Exists" },
+    ] })
+    };
+    let policy = json!({ "spec": {
+        "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
+        "matchConstraints": { "resourceRules": rules("*"), "namespaceSelector": except("first") },
+        "validations": [{ "expression": "params.data.a == 'old'" }],
+    } });
+    let binding = json!({ "spec": {
+        "policyName": "a",
+        "paramRef": { "namespace": "default", "name": "a", "parameterNotFoundAction": "Deny" },
+        "matchResources": { "namespaceSelector": except("second") },
+        "validationActions": ["Deny"],
+    } });
+    let webhook =
+        webhook_entry(json!({ "clientConfig": missing_service(), "rules": rules("configmaps") }));
+    let namespaces = ["first", "second", "covered"];
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch_with_users(folder.path(), &[]);
+    let stored = namespaces.map(|name| labelled(name, "guarded"));
+    let server = Program::start(&with_items(&launch, &stored));
+    server.wait_until_ready();
+    for manifest in [
+        parameter("old"),
+        object("ValidatingAdmissionPolicy", "a", policy),
+        object("ValidatingAdmissionPolicyBinding", "a", binding),
+        object("ValidatingWebhookConfiguration", "a", json!({ "webhooks": [webhook] })),
+    ] {
+        apply(&server.target, &manifest);
+    }
+    drop(server);
+
+    let server = Program::start(&with_items(&launch, &[parameter("new")]));
+    let codes = namespaces.map(|name| {
+        let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{name}/leases");
+        send(&server.target, "POST", &leases, &json!({ "metadata": { "name": "leader" } })).0
+    });
+    assert_eq!(codes, [201, 201, 429]);
+}
