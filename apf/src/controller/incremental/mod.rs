@@ -2,8 +2,8 @@
 //! [`FlowController::digest`], but a change to a FlowSchema does not visit the other FlowSchemas.
 //!
 //! Requests read the published snapshot without a lock, so it cannot be edited, and copying it would
-//! visit every FlowSchema. Two snapshots therefore take turns: the unpublished one receives the edit
-//! that it missed and the new edit, and is then swapped with the published one.
+//! visit every FlowSchema. Two snapshots therefore take turns: the unpublished one is edited and
+//! published, and the other one receives the same edit once no request reads it.
 
 #[cfg(test)]
 mod tests;
@@ -26,8 +26,24 @@ pub struct IncrementalConfig {
     /// The stored priority levels that are valid.
     levels: BTreeMap<String, LevelInUse>,
     pending: PendingChanges,
-    /// The previously published snapshot, and the edit that it has missed.
-    spare: Option<(Arc<ActiveConfig>, SnapshotEdit)>,
+    spare: Option<SpareSnapshot>,
+}
+
+/// The previously published snapshot.
+struct SpareSnapshot {
+    snapshot: Arc<ActiveConfig>,
+    missed_edit: Option<SnapshotEdit>,
+}
+
+impl SpareSnapshot {
+    /// Applies the missed edit, unless a request still reads the snapshot.
+    fn try_catch_up(&mut self) {
+        if let Some(snapshot) = Arc::get_mut(&mut self.snapshot)
+            && let Some(edit) = self.missed_edit.take()
+        {
+            snapshot.apply(&edit);
+        }
+    }
 }
 
 /// The status is kept apart from the object, so that a status write needs no new snapshot.
@@ -171,19 +187,22 @@ impl IncrementalConfig {
     fn publish(&mut self, edit: SnapshotEdit) {
         let mut next = self.unpublished_snapshot();
         next.apply(&edit);
-        self.spare = Some((self.controller.in_use.swap(Arc::new(next)), edit));
+        let snapshot = self.controller.in_use.swap(Arc::new(next));
+        let mut spare = SpareSnapshot { snapshot, missed_edit: Some(edit) };
+        // Otherwise the next small change would pay for a large edit, such as the initial list.
+        spare.try_catch_up();
+        self.spare = Some(spare);
     }
 
     /// Returns a snapshot that equals the published one. In the rare case that a request still reads
     /// the spare snapshot, this makes a copy instead of waiting.
     fn unpublished_snapshot(&mut self) -> ActiveConfig {
         let published = self.controller.in_use.load();
-        if let Some((spare, missed)) = self.spare.take()
-            && let Some(mut spare) = Arc::into_inner(spare)
-            && spare.generation + 1 == published.generation
-        {
-            spare.apply(&missed);
-            return spare;
+        if let Some(mut spare) = self.spare.take() {
+            spare.try_catch_up();
+            if spare.snapshot.generation == published.generation {
+                return Arc::unwrap_or_clone(spare.snapshot);
+            }
         }
         ActiveConfig::clone(&published)
     }

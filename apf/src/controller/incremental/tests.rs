@@ -28,6 +28,7 @@ enum Step {
     ClearLevels,
     /// Keeps reading the published snapshot, as a slow request does.
     HoldSnapshot,
+    ReleaseSnapshots,
 }
 
 fn arbitrary_schema_write() -> impl Strategy<Value = Step> {
@@ -73,7 +74,8 @@ fn arbitrary_step() -> impl Strategy<Value = Step> {
         2 => select(SCHEMA_NAMES).prop_map(Step::RecreateSchema),
         2 => select(SCHEMA_NAMES).prop_map(Step::ClearStatus),
         4 => Just(Step::WriteConditions),
-        2 => select(vec![Step::ClearSchemas, Step::ClearLevels, Step::HoldSnapshot]),
+        2 => select(vec![Step::ClearSchemas, Step::ClearLevels]),
+        10 => select(vec![Step::HoldSnapshot, Step::ReleaseSnapshots]),
     ]
 }
 
@@ -134,6 +136,7 @@ impl Comparison {
                 self.levels.clear();
             }
             Step::HoldSnapshot => self.held.push(self.incremental.controller.in_use.load_full()),
+            Step::ReleaseSnapshots => self.held.clear(),
         }
     }
 
@@ -251,6 +254,16 @@ fn a_create_neither_rebuilds_nor_rechecks_other_flow_schemas() {
         assert_eq!(create_schema(&mut config, user), BTreeSet::from([format!("of-{user}")]));
     }
     assert!(Arc::ptr_eq(&before, &flow_of_alice()));
+}
+
+#[test]
+fn a_deleted_flow_schema_leaves_both_snapshots_at_once() {
+    let mut config = config_with_level(&ControllerHarness::new(10));
+    create_schema(&mut config, "alice");
+    let object = Arc::downgrade(&config.schemas["of-alice"].object);
+    config.set_schema("of-alice".to_owned(), None);
+    config.apply();
+    assert_eq!(object.strong_count(), 0);
 }
 
 #[tokio::test(start_paused = true)]
