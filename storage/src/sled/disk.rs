@@ -16,7 +16,6 @@ use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::opening;
-use super::retired::free_gradually;
 use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
 use super::tools::Contents;
@@ -148,11 +147,10 @@ impl DiskJournal {
         self.insufficient_bytes = 0;
         self.wait_for_old_log_to_close();
         // Close the old log in the background. If the thread cannot be spawned, the log is dropped
-        // here.
+        // here. Truncating it piece by piece would delay syncs less, but a backup program may still
+        // be reading it.
         let closer = std::thread::Builder::new().name("storage-closer".to_owned());
-        // After an error, closing the file frees the rest of its space.
-        let close = move || drop(old.map(|old| free_gradually(&old.into_file())));
-        self.closing = closer.spawn(close).ok();
+        self.closing = closer.spawn(move || drop(old)).ok();
         Ok(())
     }
 

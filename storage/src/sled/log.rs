@@ -155,7 +155,7 @@ impl SledLog {
         Ok(Self {
             records: db.open_tree(RECORDS_TREE)?,
             meta: db.open_tree(META_TREE)?,
-            file: File::options().write(true).open(directory.join(LOG))?,
+            file: File::open(directory.join(LOG))?,
             durability,
             tip: TipFile::open(directory, name)?,
             floor: Revision::FIRST,
@@ -252,11 +252,6 @@ impl SledLog {
             return Err(Error::Corrupt("the log is damaged, and records are missing".into()));
         }
         Ok(())
-    }
-
-    /// Closes the database, and returns a handle that keeps its file's blocks allocated.
-    pub(super) fn into_file(self) -> File {
-        self.file
     }
 
     pub(super) fn file_bytes(&self) -> u64 {

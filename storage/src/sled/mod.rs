@@ -25,7 +25,6 @@ mod live;
 mod log;
 mod opening;
 pub(crate) mod ownership;
-mod retired;
 mod rewrite;
 mod scan;
 mod source;

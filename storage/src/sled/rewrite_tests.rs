@@ -313,3 +313,18 @@ fn a_store_locked_by_an_older_server_is_not_modified() {
     assert!(tools::read(folder.path()).unwrap_err().to_string().contains("in use"));
     assert!(folder.path().join(UNFINISHED_SNAPSHOT).exists());
 }
+
+#[test]
+fn a_program_that_has_opened_the_log_can_read_all_of_it_after_a_rewrite() {
+    let folder = tempdir().unwrap();
+    let mut subject = TestStore::filled(folder.path());
+    (0..20).for_each(|_| subject.write(0, Some(LARGE_BYTES)));
+    let mut old_log = fs::File::open(folder.path().join("db")).unwrap();
+    let backup = copy_of(folder.path());
+    subject.rewrite();
+    // This waits until the old log is closed.
+    subject.disk.maintain(MaintenanceCause::MakeRoom).unwrap();
+    let mut copied_log = fs::File::create(backup.path().join("db")).unwrap();
+    std::io::copy(&mut old_log, &mut copied_log).unwrap();
+    subject.assert_stored_in(backup.path());
+}
