@@ -1,4 +1,4 @@
-//! Replays each file of recorded cases against a new server.
+//! Replays the recorded cases.
 //!
 //! A step that fails must be listed in `not-yet-passing.txt`, and a step that is listed must fail:
 //! see `e2e ratchet`.
@@ -10,6 +10,7 @@ use std::{fs, thread};
 use e2e::binary;
 use e2e::ratchet::{FILE, Ratchet};
 use e2e::replay::{self, Options, Tool};
+use e2e::server::Server;
 use e2e::suite::{self, FileOutcome, SUITES, Suite};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -21,7 +22,7 @@ const CONCURRENT_FILES: usize = 4;
 
 const MANDATORY_OBJECTS: &str = "cases-slow/mandatory.json";
 
-/// Replays all files, and panics if any of them disagrees.
+/// Replays each file against a new server, and panics if any of them disagrees.
 pub(super) fn replay_all() {
     let folder = tempfile::tempdir().unwrap();
     let mut idle = Vec::new();
@@ -41,7 +42,7 @@ pub(super) fn replay_all() {
     let next_file = || queue.lock().next();
     let failures = Mutex::new(Vec::new());
     let check = |suite: &Suite, path: &Path| {
-        let failure = replay_file(suite, path).err();
+        let failure = replay_on_one_server(suite, &[path.to_owned()]).err();
         failures.lock().extend(failure);
     };
     thread::scope(|scope| {
@@ -76,11 +77,38 @@ fn split_by_object(path: &Path, folder: &Path) -> Vec<PathBuf> {
     parts
 }
 
-fn replay_file(suite: &Suite, path: &Path) -> Result<(), String> {
-    let file = suite::name(path);
+/// `e2e ratchet` replays a whole suite on one server, so no file may leave anything behind that
+/// changes the responses of a later one.
+#[test]
+#[ignore = "slow: waits for the recorded pauses one after another"]
+fn the_files_of_a_suite_agree_on_a_shared_server() {
+    thread::scope(|scope| {
+        for suite in &SUITES {
+            let files = suite.files().unwrap();
+            if files.len() > 1 {
+                scope.spawn(move || {
+                    replay_on_one_server(suite, &files).unwrap_or_else(|why| panic!("{why}"));
+                });
+            }
+        }
+    });
+}
+
+fn replay_on_one_server(suite: &Suite, files: &[PathBuf]) -> Result<(), String> {
     let list: Ratchet = fs::read_to_string(binary::home().join(FILE)).unwrap().parse().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let server = suite.start(&server_binary(), folder.path()).unwrap_or_else(|why| panic!("{why}"));
+    let outcomes: Vec<_> = files.iter().map(|path| replay_file(&server, path)).collect();
+    let mismatches = list.check(&outcomes);
+    if mismatches.is_empty() {
+        return Ok(());
+    }
+    let text: Vec<_> = mismatches.iter().map(ToString::to_string).collect();
+    Err(format!("{}\nthe server's log ends with\n{}", text.join("\n"), server.log_tail()))
+}
+
+fn replay_file(server: &Server, path: &Path) -> FileOutcome {
+    let file = suite::name(path);
     let options = Options { only: String::new(), kubectl: Tool::recorded() };
     let cases = replay::file(server.target(), path, &options, |_| ()).unwrap();
     let compared: usize = cases.iter().map(|case| case.steps.len()).sum();
@@ -93,10 +121,5 @@ fn replay_file(suite: &Suite, path: &Path) -> Result<(), String> {
             format!("{file}: {skipped} cases were skipped, because they need kubectl 1.32\n");
         std::io::stderr().write_all(notice.as_bytes()).unwrap();
     }
-    let mismatches = list.check(&[FileOutcome { file, cases }]);
-    if mismatches.is_empty() {
-        return Ok(());
-    }
-    let text: Vec<_> = mismatches.iter().map(ToString::to_string).collect();
-    Err(format!("{}\nthe server's log ends with\n{}", text.join("\n"), server.log_tail()))
+    FileOutcome { file, cases }
 }
