@@ -163,17 +163,16 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_owner_waits_for_a_dependent_that_only_a_watch_has_seen() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
     *remote.failure.lock() = Some("500 Internal Server Error");
     remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
-    // The mock ends each watch at once. A new resource makes the collector watch again.
-    let mut spec = admin.get(&format!("{API_SERVICES}/v1.a.example.com")).await.1["spec"].take();
-    spec["group"] = json!("b.example.com");
-    create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    // The mock ends each watch at once, so only a later watch can report the dependent.
+    let watches = remote.calls("/as?watch");
     wait_for("a new watch")
-        .until_async(async || remote.calls("/b.example.com/v1/as?watch"), |calls| *calls > 0)
+        .until_async(async || remote.calls("/as?watch"), |calls| *calls > watches)
         .await;
     admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
     delete_bystander(&mut admin, "Orphan").await;

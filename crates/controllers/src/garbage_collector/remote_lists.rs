@@ -87,7 +87,7 @@ struct ListHistory {
     has_succeeded: bool,
     /// How long a deletion has waited in vain in the current outage.
     waited: Duration,
-    /// The objects with owners that a watch has seen since the last list, and when, by uid.
+    /// The objects with owners that a watch has seen since the last refresh, and when, by uid.
     watched: BTreeMap<String, (Instant, RemoteObject)>,
 }
 
@@ -160,13 +160,33 @@ impl RemoteLists {
                 for source in &found.sources {
                     lists.push(self.list_once(source, "", REFRESH_TIMEOUT));
                 }
-                // Each round starts new watches, which replaces any that have ended or hang.
+                let began = Instant::now();
+                // Each round starts new watches, which replaces any that hang.
                 watches = Box::pin(self.watch_all(found.sources.clone()));
-                tokio::select! {
-                    lists = join_all(lists) => self.remember(&found, "", lists),
+                let lists = tokio::select! {
+                    lists = join_all(lists) => lists,
                     never = &mut watches => match never {},
-                }
+                };
+                self.forget_watched_before(began, &found, &lists);
+                self.remember(&found, "", lists);
                 (tried, due) = (ids, Instant::now() + RECHECK);
+            }
+        }
+    }
+
+    /// Drops the watch events that a successful list has superseded.
+    fn forget_watched_before(
+        &self,
+        began: Instant,
+        found: &Discovered,
+        lists: &[Result<Vec<Value>, ListError>],
+    ) {
+        let mut histories = self.histories.lock();
+        for (source, list) in found.sources.iter().zip(lists) {
+            if list.is_ok()
+                && let Some(history) = histories.get_mut(&source.key())
+            {
+                history.watched.retain(|_, (seen, _)| *seen >= began);
             }
         }
     }
@@ -181,7 +201,7 @@ impl RemoteLists {
     }
 
     /// Records the dependents that appear between two lists, in case the second list fails.
-    async fn watch(&self, source: &Arc<Source>) {
+    async fn watch(&self, source: &Arc<Source>) -> Infallible {
         let record = |value: Value| {
             let uid = metadata::text(&value, "uid").to_owned();
             let mut histories = self.histories.lock();
@@ -194,8 +214,14 @@ impl RemoteLists {
                 watched.insert(uid, (Instant::now(), object));
             }
         };
-        if let Err(error) = source.at(&self.client, "").watch_owners(&source.plural, record).await {
-            tracing::debug!(%error, resource = source.plural, "cannot watch an aggregated resource");
+        let remote = source.at(&self.client, "");
+        let mut pause = RETRY;
+        loop {
+            if let Err(error) = remote.watch_owners(&source.plural, &record).await {
+                tracing::debug!(%error, resource = source.plural, "an aggregated watch has failed");
+            }
+            sleep(pause).await;
+            pause = RECHECK.min(2 * pause);
         }
     }
 
@@ -372,13 +398,9 @@ impl RemoteLists {
         limit: Duration,
     ) -> Result<Vec<Value>, ListError> {
         let remote = source.at(&self.client, namespace);
-        let began = Instant::now();
         let listed = timeout(limit, remote.list_owned(&source.plural)).await;
         let objects = listed.map_err(|_| ListError::TimedOut)??;
         self.end_outage(source);
-        if let Some(history) = self.histories.lock().get_mut(&source.key()) {
-            history.watched.retain(|_, (seen, object)| *seen >= began || !is_in(object, namespace));
-        }
         Ok(objects)
     }
 
