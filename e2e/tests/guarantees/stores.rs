@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::Output;
 
 use self::Action::{Check, Compact, Export, Mistake, Start};
-use self::machine::Room::{Ample, ForNoCopy, ForOneCopy, NotOneByte};
+use self::machine::Room::{Ample, ForNoCopy, ForNoCopyInMemory, ForOneCopy, NotOneByte};
 use self::machine::{Machine, Room, can_mount, killing_library};
 use self::samples::Health::{Broken, Intact};
 use self::samples::{Sample, offsets, read_files};
@@ -122,6 +122,7 @@ fn no_command_makes_a_store_worse() {
     add(&with_blobs, &[ForOneCopy], &[Compact], false);
     add(&with_blobs, &[ForNoCopy], &[Start, Export], false);
     add(&zeroed, &[ForNoCopy], &[Start, Export, Check, Compact], false);
+    add(&zeroed, &[ForNoCopyInMemory], &[Start, Export], false);
     // A start opens a store as a compaction does, but takes longer.
     for sample in &variants {
         add(sample, &[Ample, ForNoCopy], &[Compact], false);

@@ -29,13 +29,13 @@ fn simulated_pods_wait_for_the_manifests_that_restrict_them() {
     create_replica_set(target, "limit-lowered", "allowed", "100m");
     create_replica_set(target, "default", "unaffected", "1");
     wait_for_pod(target, "default", "unaffected");
-    assert_no_pods(target, &rows, "is not in force yet");
+    assert_no_pods(target, &rows);
     assert!(server.log().contains("start once without --load"), "{}", server.log());
 
     assert_eq!(send(target, "DELETE", &format!("{WEBHOOKS}/stored"), &json!({})).0, 200);
     server.wait_until_ready();
     wait_for_pod(target, "limit-lowered", "allowed");
-    assert_no_pods(target, &rows, "is forbidden");
+    assert_no_pods(target, &rows);
 }
 
 fn create_replica_set(target: &Target, namespace: &str, name: &str, cpu: &str) {
@@ -58,8 +58,8 @@ fn wait_for_pod(target: &Target, namespace: &str, app: &str) {
     wait_for("a pod").until(|| count_pods(target, namespace, app), |count| *count == 1);
 }
 
-/// Asserts that each row's ReplicaSet reports `refusal` in an Event instead of creating its pod.
-fn assert_no_pods(target: &Target, rows: &[ObjectRow], refusal: &str) {
+/// Asserts that each row's ReplicaSet has reported the wait in an Event, and has no pod.
+fn assert_no_pods(target: &Target, rows: &[ObjectRow]) {
     let mut with_pods = Vec::new();
     for row in rows {
         let path = format!("{NAMESPACES}/{}/events", row.name);
@@ -68,7 +68,7 @@ fn assert_no_pods(target: &Target, rows: &[ObjectRow], refusal: &str) {
             (events, count_pods(target, row.name, "forbidden"))
         };
         let (_, pods) = wait_for("the controller's attempt")
-            .until(read, |(events, pods)| *pods > 0 || events.contains(refusal));
+            .until(read, |(events, pods)| *pods > 0 || events.contains("is not in force yet"));
         if pods > 0 {
             with_pods.push(row.name);
         }

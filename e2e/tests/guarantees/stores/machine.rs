@@ -9,6 +9,9 @@ use tempfile::TempDir;
 use super::samples::Sample;
 use crate::support::server_binary;
 
+const REPORT_NO_FREE_MEMORY: &str =
+    "echo 'MemAvailable: 1 kB' >meminfo; mount --bind meminfo /proc/meminfo";
+
 /// The free space on the store's disk. Unless that is ample, no other disk has room either.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Room {
@@ -16,6 +19,8 @@ pub(super) enum Room {
     /// Less than the reserve that the server keeps.
     ForOneCopy,
     ForNoCopy,
+    /// Like `ForNoCopy`, and there is no memory for a copy either.
+    ForNoCopyInMemory,
     NotOneByte,
 }
 
@@ -41,9 +46,10 @@ impl Machine {
         let free_kilobytes = match room {
             Room::Ample => return self.output(Command::new("sh").args(["-c", command])),
             Room::ForOneCopy => 40 << 10,
-            Room::ForNoCopy => 5 << 10,
+            Room::ForNoCopy | Room::ForNoCopyInMemory => 5 << 10,
             Room::NotOneByte => 0,
         };
+        let limit_memory = if room == Room::ForNoCopyInMemory { REPORT_NO_FREE_MEMORY } else { "" };
         // The mounts exist only in the script's own namespace.
         let script = format!(
             r#"mv data/objects saved; mkdir data/objects
@@ -55,6 +61,7 @@ impl Machine {
                 case "$PWD/ $SERVER" in "$other"/*|*" $other"/*) continue; esac
                 [ ! -d $other ] || mount -t tmpfs -o size=1m none $other
             done
+            {limit_memory}
             code=0; {command} || code=$?
             cp -a data/objects saved; exit $code"#
         );
