@@ -156,8 +156,9 @@ impl<'a> ControllerManager<'a> {
         }
         let mut enabled = config.controllers.clone();
         if !server.settings.collects_garbage {
-            // Garbage collection is turned off, so disable its controller too. Otherwise it would
-            // delete dependents that a client has asked to orphan.
+            // With `--enable-garbage-collector=false` a delete sets no `orphan` finalizer, so
+            // disable the controller too. Otherwise it would delete dependents that a client has
+            // asked to orphan.
             internal::disable_garbage_collector(&mut enabled);
         }
         let needs = leadership::Needs {

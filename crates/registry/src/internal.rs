@@ -76,7 +76,7 @@ pub mod own_writes {
 }
 
 /// Whether the resource has a conversion webhook whose Service is backed only by simulated pods, so
-/// that there is no real server to call.
+/// that there is no real server to call. Always false without `--simulate-nodes`.
 #[must_use]
 pub fn has_simulated_converter(catalog: &Catalog, resource: &Resource) -> bool {
     resource.reviewed.as_ref().is_some_and(|webhook| webhook.is_simulated(catalog))

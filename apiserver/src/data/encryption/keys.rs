@@ -21,7 +21,7 @@ pub(super) enum EncryptionProvider {
 }
 
 impl EncryptionProvider {
-    /// Decrypts a stored value. Returns `None` if this provider did not write it.
+    /// Decrypts a stored value. Returns `None` if this provider cannot read it.
     fn read(&self, key: &str, stored: &Bytes) -> Option<Bytes> {
         match self {
             Self::Identity => (!is_encrypted(stored)).then(|| stored.clone()),

@@ -127,7 +127,8 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
         *response.body_mut() = Body::empty();
     }
     if record.is_body_cut_off.load(Ordering::Relaxed) {
-        // The connection failed while the request body was being read, so no response is sent.
+        // The connection or HTTP/2 stream broke while the request body was being read, so no
+        // response is sent.
         response.extensions_mut().insert(AbortResponse);
     }
     response

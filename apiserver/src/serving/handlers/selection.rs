@@ -69,7 +69,8 @@ impl ResourceRequest<'_> {
     }
 
     /// Builds the filter that the watch cache uses to narrow down the objects. It is only a
-    /// pre-filter: it can let through objects that the path and selectors do not match.
+    /// pre-filter: it can let through objects that the path and selectors do not match, but must
+    /// never exclude an object that they match.
     pub(super) fn filter(&self, options: &ListOptions) -> Filter {
         let name = Some(self.name.as_str()).filter(|name| !name.is_empty());
         let name = name.or_else(|| options.fields.required(NAME));

@@ -54,8 +54,9 @@ impl<'a> WaitingManifests<'a> {
         }
     }
 
-    /// Whether the manifest refers to an object or owner that is unavailable until a deferred
-    /// manifest is applied, or an earlier manifest for the same object is still deferred.
+    /// Whether the manifest's content is not final yet: it needs the uid of an object or owner that
+    /// is unavailable until a deferred manifest is applied, or an earlier manifest for the same
+    /// object is still deferred.
     pub(super) fn needs_deferred_object(&self, manifest: &Manifest) -> bool {
         let is_missing = |key: ObjectKey| self.objects.get(&key) == Some(&true);
         let lacks_target = manifest.references.iter().any(|target| {

@@ -27,9 +27,9 @@ const BUFFERED: &str = "buffered";
 pub(super) struct AuditSinks(pub(super) Vec<AuditSink>);
 
 impl AuditSinks {
-    /// Encodes the event and enqueues it for all backends, once it has reserved a slot in each
-    /// queue. The returned future completes when the blocking backends have written the event. It
-    /// resolves to false if the request must be rejected.
+    /// Encodes the event and enqueues it for all backends at once, after it has reserved a slot in
+    /// each queue. The returned future completes when the blocking backends have written the event.
+    /// It resolves to false if the request must be rejected.
     pub(super) async fn put(&self, event: Event) -> impl Future<Output = bool> + Send + use<> {
         let is_long = is_large(event.size_bytes());
         if is_long {

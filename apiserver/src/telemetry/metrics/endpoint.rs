@@ -63,8 +63,8 @@ pub(crate) struct LabelInputs<'a> {
 /// Whether and how kube-apiserver counts a route's responses in its request metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum CountedAs {
-    /// Responses are not counted. A request is counted only if the server terminates it, as on a
-    /// timeout.
+    /// Responses are not counted. A request is counted only if it is terminated, as on a timeout or
+    /// a client disconnect.
     #[default]
     No,
     BuiltIn,

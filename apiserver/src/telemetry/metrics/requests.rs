@@ -1,8 +1,9 @@
 //! Request and response metrics.
 //!
-//! Two special cases match kube-apiserver. A list that times out while its body is being sent is
-//! counted three times: as a request with code 200, as a termination with code 504, and as an
-//! abort. A request that times out before it is authorized is counted only as a termination.
+//! Two special cases match kube-apiserver. A list that times out or loses its client while its body
+//! is being sent is counted three times: as a request with code 200, as a termination with code
+//! 504, and as an abort. A request that times out before it is authorized is counted only as a
+//! termination.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -346,7 +346,8 @@ fn set_or_remove_status(object: &mut Value, status: Option<Value>) {
 
 /// Why a changed object was not stored.
 enum StoreError {
-    /// A concurrent write changed or deleted the object first.
+    /// A concurrent write came first: it changed or deleted the object, or invalidated a fence or
+    /// guard of the commit.
     Conflict,
     /// The write failed with this Status.
     Rejected(Box<Status>),
