@@ -5,8 +5,9 @@
 //! on a oneshot channel that fires on dispatch. Drop guards ensure that a request leaves its queue
 //! and frees its [`Seats`] exactly once, even if its task is cancelled or panics.
 //!
-//! The time for which a request holds the lock grows linearly with `handSize` and with the number
-//! of non-empty queues. Adding or dumping queues takes time linear in the number of queues.
+//! Contention: the time for which a request holds the lock grows linearly with `handSize` and with
+//! the number of non-empty queues. Adding or dumping queues takes time linear in the number of
+//! queues.
 
 mod flow;
 mod guards;

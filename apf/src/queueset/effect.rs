@@ -58,7 +58,7 @@ pub struct DispatchOrder {
     /// The range of virtual start times over all non-empty queues.
     pub starts: Bounds,
     /// The range for the metric `next_discounted_s_bounds`. It is like `starts`, but the estimated
-    /// work of each queue's running requests is first subtracted from that queue's start time. The
+    /// work of each queue's seats in use is first subtracted from that queue's start time. The
     /// subtraction wraps on underflow.
     pub discounted_starts: Bounds,
 }

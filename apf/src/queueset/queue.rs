@@ -38,8 +38,7 @@ impl FairQueue {
     }
 
     /// Returns this queue's value for the metric `next_discounted_s_bounds`: its virtual start
-    /// time, minus the estimated work of the requests that currently hold seats. Wraps on
-    /// underflow.
+    /// time, minus the estimated work of its seats in use. Wraps on underflow.
     pub(super) fn discounted_start(&self) -> SeatSeconds {
         self.next_dispatch.minus(SeatSeconds::estimated(self.seats_in_use))
     }

@@ -46,10 +46,10 @@ pub(crate) enum Index {
     Ended(String),
     /// Pods that are bound to a node or have one reserved, and have not ended, by namespace.
     Placed(Arc<str>),
-    /// Scheduled pods that have required anti-affinity. A pod has one entry per term, keyed by the
-    /// term's topology key and hash.
+    /// Pods in `Placed` that have required anti-affinity. A pod has one entry per term, keyed by
+    /// the term's topology key and hash.
     AntiAffinity(String, u64),
-    /// Scheduled pods that share a controller and a node, except terminating pods. The key is a
+    /// Pods in `Placed` that share a controller and a node, except terminating pods. The key is a
     /// hash of the controller's UID and the node's name.
     Siblings(u64),
     /// Unschedulable pods by the hash of their [`AffinityAndSpreadRules`].

@@ -232,8 +232,8 @@ impl<'a> MirrorUpdater<'a> {
         let mut data = events
             .iter_mut()
             .filter_map(|event| Some((layout.parse_data_key(&event.kv.key)?, event)));
-        // Every write also updates the etcd key `head`. If that key's version has grown by more
-        // than one, a write was missed.
+        // Every write also updates the etcd key `head`, except a deletion in a full etcd. If that
+        // key's version has grown by more than one, a write was missed.
         let is_next = |event: &Event| {
             head.map_or(event.is_delete, |head| head.version == position.head.version + 1)
         };

@@ -53,7 +53,7 @@ pub(super) struct CatchUpTarget {
     revision: u64,
     /// When etcd is out of space, deletions cannot update the key `head`, so `revision` may not
     /// cover them. In that case this holds etcd's current revision and the number of keys at that
-    /// revision. The copy has caught up once it reaches either.
+    /// revision. The copy has caught up once it has reached `revision` and either of these.
     deletions: Option<(u64, u64)>,
 }
 
@@ -285,7 +285,7 @@ impl EtcdMirror {
     }
 
     /// Returns the error to report when catching up with etcd times out. Prefers the connection's
-    /// error, if any, because the caller may only have been queued behind another read that failed.
+    /// error, if any, because the caller may only have been queued behind another read.
     fn catch_up_timeout_error(&self) -> Error {
         self.link.borrow().as_ref().err().cloned().map_or_else(lag_timeout_error, Error::ReadOnly)
     }

@@ -32,8 +32,8 @@ pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 /// of this limit, sled keeps a few pages in each of its 256 cache shards.
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// The maximum number of records that one commit writes as plain inserts instead of a
-/// `sled::Batch`.
+/// The maximum number and total size of the records that one commit writes as plain inserts instead
+/// of a `sled::Batch`.
 ///
 /// For plain inserts, sled assumes that a log segment is durable as soon as it is written, even
 /// before [`SledLog::sync`], and does not check it for gaps during recovery. The inserts, plus any

@@ -335,9 +335,8 @@ impl<'a> RuleEngine<'a> {
         }
     }
 
-    /// Returns the key that identifies a list item. For `listType=set` this is the whole item, and
-    /// for `listType=map` it is the item's `listMapKey` fields. Returns `None` if items have no
-    /// identity.
+    /// Returns the key that identifies a list item. This is the item's `listMapKey` fields, or the
+    /// whole item for `listType=set` and `unique=set`. Returns `None` if items have no identity.
     pub(super) fn list_item_key(
         &self,
         identity: &ItemIdentity,
@@ -396,7 +395,7 @@ impl<'a> RuleEngine<'a> {
     }
 }
 
-/// Looks up list items by key: the `listMapKey` fields, or the whole item for `listType=set`.
+/// Looks up list items by key: the `listMapKey` fields, or the whole item in a set.
 pub(super) struct ItemIndex<'a>(BTreeMap<String, NonNil<'a>>);
 
 impl<'a> ItemIndex<'a> {

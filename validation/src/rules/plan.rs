@@ -176,8 +176,9 @@ fn contains_validated_type(known: &impl Fn(TypeId) -> bool, value_type: &Type) -
 }
 
 /// Returns the field's rules, adjusted if the field has a default. Such a field is always set after
-/// defaulting, so `optional` becomes `required`. The exception is a non-pointer default like `0` or
-/// `""`, which looks the same as an unset field. In that case `optional` is removed.
+/// defaulting, so `optional` becomes `required`. The exception is a zero default of a field that
+/// cannot be nil, like `0` or `""`, which looks the same as an unset field. In that case `optional`
+/// is removed.
 fn rules_adjusted_for_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
     let Some(default) = field.default else { return field.rules.clone() };
     let nilable =
@@ -305,8 +306,8 @@ fn has_rule(rules: &[Rule], wanted: &Rule) -> bool {
 fn item_identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> ItemIdentity {
     let own = item_identity_from_rules(rules);
     match (own, value_type) {
-        // The field has no `listType=set` or `listMapKey` tag of its own, so fall back to the tags
-        // declared on its type.
+        // The field has no `listType=set`, `unique=set` or `listMapKey` tag of its own, so fall
+        // back to the tags declared on its type.
         (ItemIdentity::None, Type::Named(id)) => model
             .get(*id)
             .map_or(ItemIdentity::None, |named| item_identity_from_rules(&named.rules)),

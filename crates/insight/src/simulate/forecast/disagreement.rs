@@ -22,7 +22,7 @@ fn format_approximate_rejections(run: &RunResults) -> String {
 }
 
 /// Returns a sentence about how the number of 429s depends on service times, or `None` if the
-/// effect is small. `runs` must be [run with the longest times, run with the shortest times].
+/// effect is small. `runs` must be the run with the longest times, then the run with the shortest.
 pub(super) fn explain_service_time_uncertainty(runs: &[RunResults]) -> Option<String> {
     let [long, short] = runs else { return None };
     differ_significantly(short.rejected(), long.rejected()).then(|| {

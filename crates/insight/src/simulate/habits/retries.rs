@@ -20,8 +20,8 @@ const RETRY_LATENESS_MAX: u64 = 300_000;
 const REJECTIONS_MIN: usize = 5;
 const REJECTIONS_MAX: usize = 1000;
 /// The default [`RetryAfterHistory`] assumes that the server was not overloaded before the log
-/// starts. Another history is considered only if it explains more than `EVIDENCE_RATIO` times this
-/// many retries.
+/// starts. Another history is considered only if it explains more than `EVIDENCE_RATIO` of the
+/// expected retries, which are taken to be at least this many.
 const HISTORY_RETRIES_MIN: usize = 40;
 /// The [`retry_lateness`] score is computed for two hypotheses: the client obeys `Retry-After`, or
 /// it always sleeps for one second. If the first score is better by this much, the evidence is
@@ -30,9 +30,9 @@ const CONCLUSIVE_SCORE_GAP: f64 = 0.5;
 /// Deliberately wrong offsets, in microseconds, that are added to the expected retry times to
 /// measure how many requests match by chance.
 const CONTROL_OFFSETS: [i64; 3] = [1_000_000, -130_000, -370_000];
-/// A threshold with two uses. A client counts as retrying only if its [`retry_lateness`] score is
-/// below this fraction of the scores at the `CONTROL_OFFSETS`. And it counts as retrying
-/// consistently only if this fraction of the expected retries arrives.
+/// A client counts as retrying only if its [`retry_lateness`] score is below this fraction of the
+/// scores at the `CONTROL_OFFSETS`. And it counts as retrying consistently only if this fraction of
+/// the expected retries arrives.
 const EVIDENCE_RATIO: f64 = 0.7;
 /// `Retry-After` depends on the number of 429s in each one-second bucket. kube-apiserver aligns the
 /// buckets with the wall clock, but other servers may not, so this many alignments are tried.

@@ -96,7 +96,7 @@ impl CallTimes {
         IntervalStats::between(&self.starts, &self.starts[calls..])
     }
 
-    /// Whether slow responses leave the start of the next `round` calls unchanged, which indicates
+    /// Whether slow responses leave the start of the next round of calls unchanged, which indicates
     /// a timer and not a worker pool. If most calls are rejected immediately, the few slow
     /// responses are the only evidence. They need this separate check because
     /// [`IntervalStats::spread`] discards outliers.

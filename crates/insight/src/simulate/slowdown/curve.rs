@@ -17,7 +17,7 @@ const PERIODS: usize = 4;
 /// The server's speed is assumed to vary by at least this fraction.
 const SPEED_VARIATION_MIN: f64 = 0.1;
 /// How far a curve may be extrapolated and still be trusted: up to the highest observed concurrency
-/// times a factor between these two values.
+/// times a factor between these two values, and down to the lowest divided by the first value.
 const EXTRAPOLATION_FACTOR_MIN: f64 = 1.1;
 const EXTRAPOLATION_FACTOR_MAX: f64 = 1.4;
 /// If the log shows no slowdown, none is assumed at higher concurrency either, but only if the
