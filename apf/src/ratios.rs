@@ -274,7 +274,7 @@ impl InFlightCounts {
             }
         }
         durations.set_value(now, counts, |counts, nanos| {
-            record_durations_by_phase(ratios, counts, nanos)
+            record_durations_by_phase(ratios, counts, nanos);
         });
     }
 

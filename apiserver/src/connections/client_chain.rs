@@ -43,7 +43,7 @@ struct ChainValidity {
     /// The last Unix second at which the whole chain is valid. Index 0 is the result for the client
     /// CA, and index 1 for the front proxy CA.
     ends: [AtomicI64; 2],
-    is_withheld_proxy: AtomicBool,
+    is_refused_proxy: AtomicBool,
 }
 
 impl ChainValidity {
@@ -64,7 +64,7 @@ impl ClientCertificate {
     pub(super) fn new(holder: Holder, ends: [Option<i64>; 2]) -> Self {
         let [verified, front_proxy] = ends.map(|end| end.is_some());
         let ends = ends.map(|end| AtomicI64::new(end.unwrap_or(NEVER)));
-        let validity = Arc::new(ChainValidity { ends, is_withheld_proxy: AtomicBool::new(false) });
+        let validity = Arc::new(ChainValidity { ends, is_refused_proxy: AtomicBool::new(false) });
         Self { holder, verified, front_proxy, validity, not_after: None }
     }
 
@@ -80,13 +80,13 @@ impl ClientCertificate {
     /// Whether the certificate was issued by a front proxy CA that is configured, but that a reload
     /// refused to trust, for example because it overlaps with a client CA. kube-apiserver would
     /// trust that CA.
-    pub(crate) fn is_withheld_proxy(&self, now_unix_seconds: i64) -> bool {
-        self.validity.is_withheld_proxy.load(Ordering::Relaxed)
+    pub(crate) fn is_refused_proxy(&self, now_unix_seconds: i64) -> bool {
+        self.validity.is_refused_proxy.load(Ordering::Relaxed)
             && !self.at(now_unix_seconds).is_front_proxy
     }
 
-    fn set_withheld_proxy(&self, is_withheld: bool) {
-        self.validity.is_withheld_proxy.store(is_withheld, Ordering::Relaxed);
+    fn set_refused_proxy(&self, is_refused: bool) {
+        self.validity.is_refused_proxy.store(is_refused, Ordering::Relaxed);
     }
 
     /// The Unix second after which the chain must be verified again; `None` if no CA accepts it.
@@ -125,7 +125,7 @@ impl ClientChain {
             let (not_before, not_after) = parsed.unzip();
             let certificate = ClientCertificate::new(Holder::of(leaf), tls.verify(&chain));
             let certificate = ClientCertificate { not_after, ..certificate };
-            certificate.set_withheld_proxy(tls.is_withheld_proxy(&chain));
+            certificate.set_refused_proxy(tls.is_refused_proxy(&chain));
             let start =
                 not_before.filter(|start| certificate.earliest_expiry().is_none() && *start > now);
             let is_kept = is_usual || certificate.earliest_expiry().is_some();
@@ -158,7 +158,7 @@ impl ClientChain {
             }
             self.start = self.start.filter(|start| *start > unix_now());
             let current = tls.borrow_and_update().clone();
-            self.certificate.set_withheld_proxy(current.is_withheld_proxy(&self.chain));
+            self.certificate.set_refused_proxy(current.is_refused_proxy(&self.chain));
             let mut is_lost = false;
             for (end, new) in self.certificate.validity.ends.iter().zip(current.verify(&self.chain))
             {

@@ -125,7 +125,7 @@ impl ServerTls {
     }
 
     /// Whether the chain was issued by a front proxy CA that a reload refused to trust.
-    pub(super) fn is_withheld_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
+    pub(super) fn is_refused_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
         let Some((leaf, rest)) = chain.split_first() else { return false };
         !self.refused_proxy_cas.is_empty()
             && self.refused_proxy_cas.verify(leaf, rest, Usage::ClientAuth, UnixTime::now()).is_ok()

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use admission::dynamic::{DynamicAdmission, GROUP, PLURALS};
 use api::status::Status;
-use registry::internal::own_writes::set_may_review;
+use registry::internal::own_writes::set_may_have_webhooks_or_policies;
 use registry::objects::ObjectStore;
 use registry::{Registry, blocking};
 use tokio::time::Instant;
@@ -74,11 +74,11 @@ pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
 
 pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission, in_force: &InForce) {
     // Without stored objects there is no first reload.
-    set_may_review(client, false);
+    set_may_have_webhooks_or_policies(client, false);
     let kept = client.clone();
     follow(client, (in_force, "admission webhooks and policies"), stores(client), move |_| {
         blocking::run(true, || {
-            set_may_review(&kept, true);
+            set_may_have_webhooks_or_policies(&kept, true);
             dynamic.reload(&kept.served());
             if let Some(listener) = kept.rules.listener.get() {
                 listener(&kept);

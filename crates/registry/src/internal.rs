@@ -70,8 +70,8 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
 /// Runs admission webhooks and policies on the server's own writes.
 pub mod own_writes {
     pub use crate::own_writes::{
-        ControllerUser, SERVER, deletion_needs_admission, set_may_review, without_admission,
-        write_needs_admission,
+        ControllerUser, SERVER, deletion_needs_admission, set_may_have_webhooks_or_policies,
+        without_admission, write_needs_admission,
     };
 }
 

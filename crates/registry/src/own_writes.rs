@@ -86,7 +86,7 @@ pub fn without_admission<F: Future>(future: F) -> impl Future<Output = F::Output
 
 /// Sets whether any admission webhook or policy may exist. With `false`, the checks in this module
 /// return early without asking the plugins.
-pub fn set_may_review(registry: &Registry, may_review: bool) {
+pub fn set_may_have_webhooks_or_policies(registry: &Registry, may_review: bool) {
     registry.catalog.may_have_webhooks_or_policies.store(may_review, Ordering::Release);
 }
 

@@ -265,8 +265,8 @@ impl EtcdConnection {
     }
 }
 
-fn timeout_status(patience: Duration) -> Status {
-    Status::deadline_exceeded(format!("no response in {patience:.0?}"))
+fn timeout_status(idle_timeout: Duration) -> Status {
+    Status::deadline_exceeded(format!("no response in {idle_timeout:.0?}"))
 }
 
 /// Requires a leader, so that a member without one fails calls and watches instead of hanging.

@@ -17,10 +17,10 @@ use crate::data::store::CONCURRENCY;
 
 /// The storage key prefix of quarantined objects. It is followed by the object's revision and its
 /// original storage key.
-const ASIDE_KEY_PREFIX: &str = "leftovers:";
+const QUARANTINE_KEY_PREFIX: &str = "leftovers:";
 /// This prefix is added to a quarantined object's value, so that no version of this server tries to
 /// decrypt the value.
-const ASIDE_VALUE_PREFIX: &[u8] = b"leftover:";
+const QUARANTINE_VALUE_PREFIX: &[u8] = b"leftover:";
 
 /// Returns the storage key of the CRD that defines the object at `key`, or `None` if the object is
 /// not a custom resource.
@@ -108,8 +108,8 @@ impl UndecryptableObjects {
 
 async fn quarantine(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Result<(), Error> {
     let KeyValue { key, value, modified, .. } = stored;
-    let aside = Key::new(&format!("{ASIDE_KEY_PREFIX}{modified}{}", key.as_str()));
-    let value = bytes::Bytes::from([ASIDE_VALUE_PREFIX, &value].concat());
+    let aside = Key::new(&format!("{QUARANTINE_KEY_PREFIX}{modified}{}", key.as_str()));
+    let value = bytes::Bytes::from([QUARANTINE_VALUE_PREFIX, &value].concat());
     match raw.commit(Change::Create { key: aside, value: value.clone() }).await {
         // The copy already exists: another replica made it, or a previous run was killed before it
         // deleted the original.
@@ -125,7 +125,7 @@ async fn quarantine(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resu
 /// Restores the quarantined objects that `keys` can now decrypt, unless their CRD has been
 /// recreated in the meantime.
 pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
-    let aside = raw.range(ASIDE_KEY_PREFIX, At::Latest, Page::default()).await?.value;
+    let aside = raw.range(QUARANTINE_KEY_PREFIX, At::Latest, Page::default()).await?.value;
     if aside.is_empty() {
         return Ok(());
     }
@@ -137,7 +137,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
         let value = keys.reencrypt(
             raw,
             former,
-            &aside.value.slice_ref(aside.value.strip_prefix(ASIDE_VALUE_PREFIX)?),
+            &aside.value.slice_ref(aside.value.strip_prefix(QUARANTINE_VALUE_PREFIX)?),
         );
         let key = Some(Key::new(former)).filter(&is_crd_deleted)?;
         Some((Change::Create { key, value: value.ok()? }, aside))

@@ -156,7 +156,7 @@ fn is_from_untrusted_front_proxy(server: &Server, received: &ReceivedRequest, no
     let names_user =
         |name: &String| received.parts.headers.get(name).is_some_and(|user| !user.is_empty());
     let front_proxy = server.access.authenticator.front_proxy.as_ref();
-    received.connection.certificate.as_ref().is_some_and(|shown| shown.is_withheld_proxy(now))
+    received.connection.certificate.as_ref().is_some_and(|shown| shown.is_refused_proxy(now))
         && front_proxy.is_some_and(|proxy| proxy.username_headers.iter().any(names_user))
 }
 

@@ -1,7 +1,7 @@
 //! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
 //! IPAddress; the allocated ports are read from the Services.
 //!
-//! Locking: the allocation lock is held for one commit. Webhooks on `ipaddresses` are called
+//! Contention: the allocation lock is held for one commit. Webhooks on `ipaddresses` are called
 //! without the lock. Allocating a node port also scans the cached ports of all Services, and the
 //! first such allocation after startup has to decode every Service. The periodic repair takes the
 //! lock only for addresses that look inconsistent.
