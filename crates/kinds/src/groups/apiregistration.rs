@@ -7,11 +7,11 @@ use validation::field::{Error, Path};
 use validation::format::path_segment;
 
 use super::admissionregistration::defaults::default_service_reference;
-use super::admissionregistration::validation::dns_1035_label;
 use super::core::config_map;
 use crate::common::Errors;
 use crate::common::cells::age_of;
 use crate::common::checks;
+use crate::common::checks::dns_1035_label;
 use crate::common::fields::{condition, name, present, string};
 use crate::common::objects::keep_status;
 use crate::kind::{Column, Kind, Names, Table};

@@ -6,7 +6,7 @@ use validation::field::{Error, Path, Shown};
 use validation::format;
 use validation::format::Unit;
 
-use super::admissionregistration::validation::dns_1035_label;
+use crate::common::checks::dns_1035_label;
 use crate::common::fields::{holds, name, string};
 use crate::common::{Errors, checks, conditions};
 use crate::kind::{Column, Kind, Table};

@@ -75,33 +75,12 @@ fn validate_versions(errors: &mut Errors, webhook: &Value, path: &Path) {
             errors.push(Error::invalid(&path, version, "duplicate version"));
             continue;
         }
-        errors.push_invalid(&path, version, dns_1035_label(version));
+        errors.push_invalid(&path, version, checks::dns_1035_label(version));
     }
     if !seen.contains("v1") && !seen.contains("v1beta1") {
         let detail = "must include at least one of v1, v1beta1";
         errors.push(Error::invalid(path, Shown::json(&versions), detail));
     }
-}
-
-/// Returns the reasons why `text` is not an RFC 1035 label. Upstream: `IsDNS1035Label`.
-pub(crate) fn dns_1035_label(text: &str) -> Vec<String> {
-    let mut violations = Vec::new();
-    if text.len() > 63 {
-        violations.push("must be no more than 63 characters".to_owned());
-    }
-    let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    let is_valid = text.starts_with(|first: char| first.is_ascii_lowercase())
-        && !text.ends_with('-')
-        && text.bytes().all(known);
-    if !is_valid {
-        violations.push(
-            "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start \
-             with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  \
-             or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')"
-                .to_owned(),
-        );
-    }
-    violations
 }
 
 fn fully_qualified(errors: &mut Errors, webhook: &Value, path: &Path) {
