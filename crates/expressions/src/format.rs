@@ -91,10 +91,7 @@ const LABEL_BYTES_MAX: usize = 63;
 /// kube-apiserver's message for an invalid DNS-1035 label; empty if the label is valid.
 #[must_use]
 pub fn label_problem(text: &str) -> String {
-    let first: String = text.chars().take(LABEL_BYTES_MAX).collect();
-    let whole = dns_label(&first, Unit::Characters).is_empty();
-    let is_label = whole
-        && !text.ends_with('-')
+    let is_label = !text.ends_with('-')
         && text
             .bytes()
             .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
@@ -310,6 +307,12 @@ fn unit_of(word: &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_label_with_a_hyphen_at_the_limit_is_only_too_long() {
+        let label = format!("{}-b", "a".repeat(62));
+        assert_eq!(label_problem(&label), "must be no more than 63 characters");
+    }
 
     #[test]
     fn the_duration_format_accepts_more_than_go() {
