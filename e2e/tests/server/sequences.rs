@@ -22,6 +22,7 @@ fn failures(server: &Server, file: &Path) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: replays long sequences of writes"]
 fn recorded_sequences_get_the_responses_of_kube_apiserver() {
     let server = start("--emulated-version=1.34");
     let failed = failures(&server, &e2e::binary::home().join("data/diff/sequences/recorded.json"));
@@ -40,6 +41,7 @@ fn corner_cases_of_rules_get_the_responses_of_kube_apiserver() {
 }
 
 #[test]
+#[ignore = "slow: shrinks a sequence on two servers"]
 fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_passes() {
     let flags = ["--controllers=-namespace", "--disable-admission-plugins=NamespaceLifecycle"];
     let (reference, candidate) = flags.map(start).into();

@@ -147,7 +147,8 @@ impl DiskJournal {
         self.insufficient_bytes = 0;
         self.wait_for_old_log_to_close();
         // Close the old log in the background. If the thread cannot be spawned, the log is dropped
-        // here.
+        // here. Truncating it piece by piece would delay syncs less, but a backup program may still
+        // be reading it.
         let closer = std::thread::Builder::new().name("storage-closer".to_owned());
         self.closing = closer.spawn(move || drop(old)).ok();
         Ok(())
@@ -222,6 +223,10 @@ impl Journal for DiskJournal {
             self.wait_for_old_log_to_close();
         }
         Ok(true)
+    }
+
+    fn is_rewrite_behind(&self) -> bool {
+        self.rewrite.as_ref().is_some_and(LogRewrite::is_behind)
     }
 
     fn room(&self, room: SpaceClass) -> u64 {

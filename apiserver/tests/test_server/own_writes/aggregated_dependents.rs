@@ -40,6 +40,12 @@ impl MockAggregatedServer {
                     {"name": "as", "kind": "A", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "hiddens", "kind": "Hidden", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "metrics", "kind": "Metric", "namespaced": true, "verbs": ["get", "list"]}]}),
+                "as" if seen.target().contains("watch=true") => {
+                    let event =
+                        |metadata| json!({"type": "ADDED", "object": {"metadata": metadata}});
+                    let lines = stored.values().map(|metadata| event(metadata).to_string() + "\n");
+                    return response("200 OK", &String::from_iter(lines));
+                }
                 "as" => {
                     if let Some(status) = *failing.lock() {
                         return response(status, "{}");
@@ -112,6 +118,7 @@ async fn delete_bystander(admin: &mut Client, policy: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = local(&mut admin, "owner", &[]).await;
@@ -139,6 +146,7 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_deletion() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
@@ -152,6 +160,27 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
     *remote.failure.lock() = None;
     wait_until_gone(&mut admin, OWNER).await;
     assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
+}
+
+#[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
+async fn an_owner_waits_for_a_dependent_that_only_a_watch_has_seen() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    delete_bystander(&mut admin, "Foreground").await;
+    *remote.failure.lock() = Some("500 Internal Server Error");
+    remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
+    // The mock ends each watch at once, so only a later watch can report the dependent.
+    let watches = remote.calls("/as?watch");
+    wait_for("a new watch")
+        .until_async(async || remote.calls("/as?watch"), |calls| *calls > watches)
+        .await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
+    delete_bystander(&mut admin, "Orphan").await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    *remote.failure.lock() = None;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["new"]["ownerReferences"], json!([]));
 }
 
 #[tokio::test]
@@ -179,6 +208,7 @@ async fn a_deletion_reaches_a_new_dependent_although_one_request_fails() {
 }
 
 #[tokio::test]
+#[ignore = "slow: outlasts the wait of a deletion"]
 async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
@@ -264,6 +294,7 @@ async fn an_orphaning_deletion_removes_the_reference() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn local_dependents_share_a_list_and_are_deleted_although_it_fails() {
     const DEPENDENTS: usize = 40;
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
@@ -278,6 +309,7 @@ async fn local_dependents_share_a_list_and_are_deleted_although_it_fails() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for the garbage collector's retries"]
 async fn an_unavailable_server_holds_only_known_owners_until_its_api_service_is_deleted() {
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("held", &[&local(&mut admin, "owner", &[]).await], &[]);

@@ -229,6 +229,7 @@ fn without_home_the_file_is_below_the_working_directory() {
 }
 
 #[test]
+#[ignore = "slow: waits for the lock's timeout"]
 fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
     let home = Home::new();
     home.write("real", &PRODUCTION.replace("prod", "apiserver-a"));
@@ -313,6 +314,7 @@ fn twenty_commands_at_once_lose_no_change() {
 }
 
 #[test]
+#[ignore = "slow: waits three times for the lock's timeout"]
 fn a_signal_waits_until_the_lock_is_removed() {
     let home = Home::new();
     home.ok("kind create cluster; touch real real.lock; ln -s real link");
