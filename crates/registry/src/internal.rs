@@ -70,13 +70,13 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
 /// Runs admission webhooks and policies on the server's own writes.
 pub mod own_writes {
     pub use crate::own_writes::{
-        ControllerUser, SERVER, deletion_needs_admission, set_may_review, without_admission,
-        write_needs_admission,
+        ControllerUser, SERVER, deletion_needs_admission, set_may_have_webhooks_or_policies,
+        without_admission, write_needs_admission,
     };
 }
 
 /// Whether the resource has a conversion webhook whose Service is backed only by simulated pods, so
-/// that there is no real server to call.
+/// that there is no real server to call. Always false without `--simulate-nodes`.
 #[must_use]
 pub fn has_simulated_converter(catalog: &Catalog, resource: &Resource) -> bool {
     resource.reviewed.as_ref().is_some_and(|webhook| webhook.is_simulated(catalog))
