@@ -60,7 +60,7 @@ pub(crate) async fn record_ttl_and_load_history(
 pub(crate) async fn longest_recorded_ttl(backend: &dyn Backend) -> Option<Duration> {
     let mut ttl = 0;
     update_installation_record(backend, |record| {
-        ttl = longest_ttl_of(&recorded_ttl_periods(record))
+        ttl = longest_ttl_of(&recorded_ttl_periods(record));
     })
     .await
     .ok()?;

@@ -48,8 +48,7 @@ pub(super) async fn authenticate(
     for warning in found.warnings {
         request.received.record.warn(warning.to_owned());
     }
-    let annotations =
-        token_annotations_with_warning(server, &request.received, &found.outcome, now);
+    let annotations = annotate_and_warn_about_token(server, &request.received, &found.outcome, now);
     server.access.authenticator.strip_credentials(&mut request.received.parts.headers);
     let received = &request.received;
     record_metrics(server, received, &found.outcome, took, now);
@@ -84,7 +83,7 @@ pub(super) async fn authenticate(
 
 /// Returns the audit annotations about the request's token. If that is a legacy token from a
 /// Secret, the response also gets a warning.
-fn token_annotations_with_warning(
+fn annotate_and_warn_about_token(
     server: &Server,
     received: &ReceivedRequest,
     outcome: &Outcome,

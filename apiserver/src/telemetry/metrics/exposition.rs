@@ -53,7 +53,7 @@ impl MetricsRenderer {
     /// Renders the metric families, flow control's series and `others` in the Prometheus text
     /// format.
     pub(super) fn text(&self, others: Vec<SeriesSnapshot>) -> String {
-        self.ratios.refresh_progress();
+        self.ratios.refresh_virtual_time();
         let mut read = BTreeMap::<_, Vec<_>>::new();
         for SeriesSnapshot { metric, labels, value } in
             self.ratios.read().into_iter().chain(self.flows.read()).chain(others)

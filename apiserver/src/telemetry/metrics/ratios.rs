@@ -27,7 +27,7 @@ impl fmt::Debug for RatioHistograms {
 
 impl RatioHistograms {
     /// Refreshes the gauges of fair queuing's virtual time, which are only updated on scrape.
-    pub(super) fn refresh_progress(&self) {
+    pub(super) fn refresh_virtual_time(&self) {
         if let Some(controller) = &self.controller {
             controller.tell_progress();
         }
