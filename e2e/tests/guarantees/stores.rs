@@ -91,14 +91,14 @@ fn no_command_makes_a_store_worse() {
         healthy.with("damaged settings", Broken, "conf", |settings| settings[14] ^= 1),
         with_blobs.with("a blob that is cut short", Broken, "blobs/", |blob| blob.truncate(9)),
         with_blobs.with("a zeroed segment that was reused", Broken, "db", |log| {
-            log[..SEGMENT_BYTES].fill(0)
+            log[..SEGMENT_BYTES].fill(0);
         }),
         with_blobs.with("a log without its last segment", Broken, "db", |log| {
-            log.truncate(7 * SEGMENT_BYTES)
+            log.truncate(7 * SEGMENT_BYTES);
         }),
         with_blobs.without("lost blobs whose records are also in the log", Intact, "blobs/"),
         zeroed.with("a zeroed segment and a damaged snapshot", Broken, "snap.", |snapshot| {
-            snapshot[9] ^= 1
+            snapshot[9] ^= 1;
         }),
     ];
 
