@@ -1,6 +1,5 @@
 //! System calls that the standard library lacks, and all code that differs between Linux and macOS.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -99,14 +98,11 @@ pub(crate) fn reset_peak_memory(_process: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// The user and system time of a process, in steps of 10 ms; `None` without such a process.
+/// The exact CPU time of a process, including its threads that have ended; `None` without such a process.
 #[cfg(target_os = "linux")]
 pub(crate) fn processor_time(process: u32) -> Option<Duration> {
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // `utime` and `stime` are fields 14 and 15; the name before them may contain spaces.
-    let ticks = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
-    let ticks: u64 = ticks.map(|ticks| ticks.parse::<u64>().ok()).sum::<Option<_>>()?;
-    Some(Duration::from_millis(ticks * 10))
+    let process = nix::unistd::Pid::from_raw(process.try_into().ok()?);
+    Some(nix::time::clock_getcpuclockid(process).ok()?.now().ok()?.into())
 }
 
 /// The user and system time of a process, which `ps` prints as `minutes:seconds`.
@@ -117,17 +113,6 @@ pub(crate) fn processor_time(process: u32) -> Option<Duration> {
     let mut parts = std::str::from_utf8(&output.stdout).ok()?.trim().split(':');
     let seconds = parts.try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))?;
     Duration::try_from_secs_f64(seconds).ok()
-}
-
-/// The processor time of each live thread of a process, in nanoseconds. Empty except on Linux.
-pub(crate) fn thread_times(process: u32) -> BTreeMap<u32, Duration> {
-    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten();
-    let read = |thread: std::fs::DirEntry| {
-        let stat = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
-        let time = Duration::from_nanos(stat.split(' ').next()?.parse().ok()?);
-        Some((thread.file_name().to_str()?.parse().ok()?, time))
-    };
-    threads.flatten().filter_map(read).collect()
 }
 
 /// How many files a process has open. Linux only.
