@@ -10,6 +10,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use tuning::Tunable;
@@ -19,6 +20,11 @@ const WORKERS_MAX: usize = 8;
 /// How many connections stay on the caller's runtime in cluster mode. A cluster with a few nodes
 /// opens fewer.
 const FEW_CONNECTIONS: Tunable = Tunable::new(32);
+/// How long a thread that has done blocking work waits for more before it ends. The allocator keeps
+/// several megabytes for each thread that has handled large objects. tokio uses its idle threads in
+/// turn, so with a longer wait none of them would end under load. With a shorter one, a single
+/// client would start a thread for each large write.
+const SPARE_THREAD_IDLE_MAX: Duration = Duration::from_millis(20);
 
 /// The threads that serve connections. They run until the last clone is dropped. The default value
 /// has no threads, and serves connections on the caller's runtime.
@@ -48,6 +54,7 @@ impl ConnectionThreads {
         // Only the multi-threaded flavor can hand its tasks to another thread during blocking work.
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name("connections").enable_all();
+        builder.thread_keep_alive(SPARE_THREAD_IDLE_MAX);
         let workers = (0..count).map(|_| Ok(ConnectionThread(Some(builder.build()?))));
         Ok(Self { threads: workers.collect::<io::Result<_>>()?, min_connections: 0 })
     }
