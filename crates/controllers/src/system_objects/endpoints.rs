@@ -209,7 +209,10 @@ impl EndpointReconciler {
 
 fn log_first_failure(failure: Option<Error>, is_failing: &mut bool) {
     let was_failing = std::mem::replace(is_failing, failure.is_some());
-    if !was_failing && let Some(error) = failure {
+    if !was_failing
+        && let Some(error) = failure
+        && !crate::runtime::is_caused_by_shutdown(&error.to_string())
+    {
         tracing::warn!(%error, "cannot update the endpoints of the Service kubernetes");
     }
 }
