@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use https::client;
-use https::internal::{LogLimit, call_within, is_transient, may_be_client_restriction};
+use https::internal::{LogLimit, WebhookThreads, is_transient, may_be_client_restriction};
 use https::webhook::successful_body;
 use serde_json::{Value, json};
 
@@ -64,6 +64,7 @@ pub struct Endpoint {
     timeout: Duration,
     /// For all tries together.
     total_timeout: Duration,
+    threads: Arc<WebhookThreads>,
 }
 
 impl Endpoint {
@@ -78,7 +79,13 @@ impl Endpoint {
     }
 
     pub(crate) fn new(connection: Connection, version: Version, timeout: Duration) -> Self {
-        Self { connection: Arc::new(connection), version, timeout, total_timeout: Duration::MAX }
+        Self {
+            connection: Arc::new(connection),
+            version,
+            timeout,
+            total_timeout: Duration::MAX,
+            threads: WebhookThreads::shared(),
+        }
     }
 
     pub(crate) fn with_one_timeout_for_all_tries(self) -> Self {
@@ -96,7 +103,7 @@ impl Endpoint {
         let review = json!({"kind": kind, "apiVersion": api_version, "metadata": {}, "spec": spec});
         let sending =
             Box::pin(send(Arc::clone(&self.connection), review.to_string().into(), self.timeout));
-        let sent = call_within(self.total_timeout, sending).await;
+        let sent = self.threads.call_within(self.total_timeout, sending).await;
         let body = sent.map_err(|_| self.connection.timed_out())??;
         review::status(&body, group, self.version.name(), kind).map_err(|why| {
             let is_restriction = review::may_hold_denial(&body);

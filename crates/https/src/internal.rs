@@ -21,6 +21,7 @@ use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
 pub use crate::webhook::loopback::Loopback;
 pub use crate::webhook::retries::{is_transient, send_obeying_retry_after};
+pub use crate::webhook_threads::WebhookThreads;
 
 /// The addresses of a Service's ready replicas.
 ///

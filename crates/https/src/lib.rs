@@ -14,6 +14,7 @@ mod restriction;
 pub mod testing;
 mod watched_file;
 pub mod webhook;
+mod webhook_threads;
 pub mod x509;
 
 use http::{HeaderMap, header};

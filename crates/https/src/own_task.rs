@@ -5,12 +5,18 @@
 
 use std::time::Duration;
 
+use tokio::task::JoinHandle;
 use tokio::time::error::Elapsed;
 use tokio_util::task::AbortOnDropHandle;
 
 /// Runs `call` whether or not the caller is polled. Dropping the returned future cancels it.
 pub async fn in_own_task<T: Send + 'static>(call: impl Future<Output = T> + Send + 'static) -> T {
-    match AbortOnDropHandle::new(tokio::spawn(call)).await.map_err(|error| error.try_into_panic()) {
+    output_of(tokio::spawn(call)).await
+}
+
+/// Waits for a task. Dropping the returned future cancels the task.
+pub(crate) async fn output_of<T>(task: JoinHandle<T>) -> T {
+    match AbortOnDropHandle::new(task).await.map_err(|error| error.try_into_panic()) {
         Ok(output) => output,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
         // The runtime is shutting down, and will drop the caller too. An error could count as the
@@ -19,7 +25,7 @@ pub async fn in_own_task<T: Send + 'static>(call: impl Future<Output = T> + Send
     }
 }
 
-/// Like [`in_own_task`], with a timeout that only the call itself can use up.
+/// Like [`in_own_task`], with a timeout that starts when the task does.
 ///
 /// # Errors
 ///

@@ -59,7 +59,8 @@ impl Error {
 /// collection and namespace deletion, and writes no files.
 ///
 /// It runs on threads of its own, so it works under any async runtime, with paused time, and in
-/// tests that block. Dropping it closes its port and connections and joins its threads. It logs
+/// tests that block. Dropping it closes its port and connections and joins its threads. The threads
+/// that call webhooks are shared, and end shortly after the last server that uses them. It logs
 /// through `tracing`, to the global subscriber if the test installs one.
 ///
 /// Starting one installs a default `CryptoProvider` for rustls if the process has none. This crate

@@ -193,7 +193,9 @@ impl Metrics {
     /// Records the number of Tokio tasks as `go_goroutines`.
     pub fn note_tasks(&self, runtimes: &[tokio::runtime::Handle]) {
         let tasks = runtimes.iter().map(|runtime| runtime.metrics().num_alive_tasks() as u64);
-        self.families.gauge("go_goroutines", Vec::new()).get().set(float(tasks.sum()));
+        let webhook_tasks = https::internal::WebhookThreads::shared().task_count() as u64;
+        let total = tasks.sum::<u64>() + webhook_tasks;
+        self.families.gauge("go_goroutines", Vec::new()).get().set(float(total));
     }
 
     /// Records the number and total size of a resource's stored objects.

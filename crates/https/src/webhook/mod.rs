@@ -22,6 +22,7 @@ use crate::client::fallback::Repeatable;
 use crate::client::http2::offering_http2;
 use crate::client::{self, Cause, Roots, Token};
 use crate::own_task::call_within;
+use crate::webhook_threads::WebhookThreads;
 use crate::x509::CaBundle;
 
 pub use credentials::{Credentials, CredentialsByHost};
@@ -112,6 +113,7 @@ pub struct Webhook {
     client: client::Client,
     token: Arc<Token>,
     timeout: Duration,
+    threads: Arc<WebhookThreads>,
 }
 
 impl Webhook {
@@ -151,7 +153,7 @@ impl Webhook {
         // kube-apiserver keeps to HTTP/1.1 wherever there can be several replicas.
         let tls = if target.is_loopback() { offering_http2(tls) } else { tls };
         let client = client::Client::for_url(tls, target.service_name()?, RESPONSE_BYTES_MAX);
-        Ok(Self { target, client, token, timeout })
+        Ok(Self { target, client, token, timeout, threads: WebhookThreads::shared() })
     }
 
     /// Sends a JSON document and returns the body of the response.
@@ -192,9 +194,15 @@ impl Webhook {
             .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
         let route =
             self.route(services, &mut request).map_err(|why| self.failed(Cause::Other(why)))?;
+        let is_loopback = matches!(route, Route::Loopback(_));
         // Boxed, or the client's large future would be part of that of every write.
         let sending = Box::pin(send_with_retries(route, request));
-        let response = call_within(self.timeout, sending).await;
+        let response = if is_loopback {
+            // This call runs a whole request, which would delay the other webhooks.
+            call_within(self.timeout, sending).await
+        } else {
+            self.threads.call_within(self.timeout, sending).await
+        };
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }
 
@@ -285,6 +293,27 @@ mod tests {
         let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
         let answer = webhook.call(&NoServices, Bytes::from_static(b"{\"a\":1}")).await.unwrap();
         assert_eq!(answer.as_ref(), br#"{"got":{"a":1}}"#);
+    }
+
+    #[test]
+    fn a_call_goes_on_while_the_thread_of_its_request_is_busy() {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        builder.worker_threads(1).enable_all();
+        let (ours, theirs) = (builder.build().unwrap(), builder.build().unwrap());
+        let answering = theirs.block_on(Answering::start(|asked| asked));
+        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+
+        let (started, is_started) = std::sync::mpsc::channel();
+        let (release, released) = std::sync::mpsc::channel();
+        let busy = ours.spawn(async move {
+            started.send(()).unwrap();
+            released.recv_timeout(3 * TIMEOUT)
+        });
+        is_started.recv().unwrap();
+        let answer = ours.block_on(webhook.call(&NoServices, Bytes::from_static(b"{}")));
+        assert!(release.send(()).is_ok(), "the call waited for the busy thread");
+        assert_eq!(answer.unwrap(), "{}");
+        ours.block_on(busy).unwrap().unwrap();
     }
 
     #[tokio::test]
