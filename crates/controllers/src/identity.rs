@@ -145,7 +145,9 @@ impl LeaseHolder {
 }
 
 fn report(what: &str, outcome: Result<(), Status>) {
-    if let Err(status) = outcome {
+    if let Err(status) = outcome
+        && !crate::runtime::is_caused_by_shutdown(&status.message)
+    {
         tracing::warn!(error = status.message, "{what}");
     }
 }

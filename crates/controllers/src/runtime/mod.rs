@@ -246,7 +246,7 @@ impl Runtime {
 
 /// Whether a write failed because the store is closed, which happens only when the server stops.
 pub(crate) fn is_caused_by_shutdown(error: &str) -> bool {
-    error == storage::Error::Closed.to_string()
+    error.ends_with(&storage::Error::Closed.to_string())
 }
 
 pub(crate) fn log_first_failure(controller: &str, key: &str, error: &str) {
