@@ -23,6 +23,21 @@ fn threads_and_descriptors() -> [usize; 2] {
     ["/proc/self/task", "/proc/self/fd"].map(|path| std::fs::read_dir(path).unwrap().count())
 }
 
+/// Starts the threads for webhook calls. The call fails, because it does not trust the certificate.
+async fn call_a_webhook(server: &TestServer) {
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [{
+        "name": "a.example.com", "clientConfig": { "url": server.url() },
+        "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "rules": [{ "operations": ["*"], "apiGroups": [""], "apiVersions": ["*"], "resources": ["secrets"] }],
+    }]});
+    let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    assert_eq!(admin.call("POST", path, &configuration).await.0, 201);
+    let secret = json!({ "metadata": { "name": "a" } });
+    let (_, status) = admin.call("POST", "/api/v1/namespaces/default/secrets", &secret).await;
+    assert!(status["message"].as_str().unwrap().contains("x509"), "{status}");
+}
+
 #[tokio::test]
 async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
     let directory = tempfile::tempdir().unwrap();
@@ -39,6 +54,7 @@ async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
         assert_eq!(admin.get("/readyz").await.0, 200);
         watches.push(admin.send("GET", "/api/v1/namespaces?watch=true", &Value::Null).await);
     }
+    call_a_webhook(&servers[0]).await;
     assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0);
     let addresses: Vec<_> =
         servers.iter().map(|server| server.url().replace("https://", "")).collect();

@@ -2,6 +2,9 @@
 //!
 //! On a connection's thread, each step of a call would wait behind that thread's requests. A flood of
 //! them could then use up the call's timeout, and a webhook whose failures are ignored would be skipped.
+//!
+//! Contention: all calls share these threads for TLS and HTTP, so many large reviews can delay other
+//! calls. The locks are held only to start the threads, to count their tasks or to clone a handle.
 
 use std::io;
 use std::sync::{Arc, Weak};
