@@ -4,8 +4,11 @@
 //! them could then use up the call's timeout, and a webhook whose failures are ignored would be skipped.
 //!
 //! Contention: all calls share these threads for TLS and HTTP, so many large reviews can delay other
-//! calls. The locks are held only to start the threads, to count their tasks or to clone a handle.
+//! calls. The checks of aggregated servers run here too, and so does the request by which the server
+//! calls a webhook through itself. The locks are held only to start the threads, to count their tasks
+//! or to clone a handle.
 
+use std::cell::Cell;
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -19,7 +22,17 @@ use crate::own_task::output_of;
 /// There is one thread for every two CPUs, up to this number.
 const THREADS_MAX: usize = 4;
 
+thread_local! {
+    static IS_WEBHOOK_THREAD: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether the caller runs on one of these threads.
+pub(crate) fn is_webhook_thread() -> bool {
+    IS_WEBHOOK_THREAD.get()
+}
+
 /// Threads that start at the first call, and end when this value is dropped.
+#[derive(Debug)]
 pub struct WebhookThreads(Mutex<Option<Runtime>>);
 
 impl WebhookThreads {
@@ -69,6 +82,7 @@ impl WebhookThreads {
         builder
             .worker_threads((cpus / 2).clamp(1, THREADS_MAX))
             .thread_name("webhooks")
+            .on_thread_start(|| IS_WEBHOOK_THREAD.set(true))
             .enable_all();
         Ok(runtime.insert(builder.build()?).handle().clone())
     }

@@ -16,6 +16,7 @@ use super::IDLE_MAX;
 use super::connect::{Connector, Dialer};
 use super::destination::Destination;
 use super::fallback::ProtocolChoice;
+use crate::webhook_threads::is_webhook_thread;
 
 /// How many unused connections to one host are kept.
 const IDLE_CONNECTIONS_MAX: usize = 25;
@@ -46,8 +47,8 @@ impl Pools {
 
     pub(super) fn take(&self, destination: &Destination) -> Pool {
         let mut unused = self.unused.lock();
-        let found =
-            unused.iter().rposition(|pool| pool.0.1 == *destination).map(|at| unused.remove(at));
+        let found = unused.iter().rposition(|pool| pool.is_usable_for(destination));
+        let found = found.map(|at| unused.remove(at));
         let pool = found.unwrap_or_else(|| Pool::new(self.connector.clone(), destination.clone()));
         if !self.connector.offers_http2() {
             keep(&mut unused, pool.clone());
@@ -81,7 +82,14 @@ impl Drop for Loan {
 
 /// Clones share their connections.
 #[derive(Clone)]
-pub(super) struct Pool(Arc<(Connector, Destination, Mutex<Connections>)>);
+pub(super) struct Pool(Arc<PoolState>);
+
+struct PoolState {
+    connector: Connector,
+    destination: Destination,
+    is_on_webhook_threads: bool,
+    connections: Mutex<Connections>,
+}
 
 struct Connections {
     client: legacy::Client<Dialer, Full<Bytes>>,
@@ -93,7 +101,18 @@ struct Connections {
 impl Pool {
     fn new(connector: Connector, destination: Destination) -> Self {
         let connections = Connections::new(&connector, &destination, None, false);
-        Self(Arc::new((connector, destination, Mutex::new(connections))))
+        Self(Arc::new(PoolState {
+            connector,
+            destination,
+            is_on_webhook_threads: is_webhook_thread(),
+            connections: Mutex::new(connections),
+        }))
+    }
+
+    /// A connection stays on the thread that opened it. If webhook calls and proxied requests shared
+    /// connections to an aggregated server, each would wait for the other's thread.
+    fn is_usable_for(&self, destination: &Destination) -> bool {
+        self.0.destination == *destination && self.0.is_on_webhook_threads == is_webhook_thread()
     }
 
     pub(super) fn request(
@@ -101,7 +120,7 @@ impl Pool {
         mut request: Request<Bytes>,
         protocol: ProtocolChoice,
     ) -> ResponseFuture {
-        let (connector, destination, connections) = &*self.0;
+        let PoolState { connector, destination, connections, .. } = &*self.0;
         // hyper would leave out port 443. Some HTTP/2 servers reject a `Host` beside `:authority`.
         if *destination != Destination::Url && !connector.offers_http2() {
             let host =
