@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::future::select_ok;
 use http::{Request, Uri};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
-use https::internal::{ProxyTarget, addresses_of, offering_http2};
+use https::internal::{ProxyTarget, WebhookThreads, addresses_of, offering_http2};
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
@@ -38,6 +38,9 @@ pub struct Remote {
     /// The client's without HTTP/2, for upgraded connections.
     pub(super) tls: Option<Arc<ClientConfig>>,
     checked: Mutex<Option<Checked>>,
+    /// Checks run on these threads. If busy connections made a check time out, the webhooks on the
+    /// aggregated server would count as failed, and `failurePolicy: Ignore` would skip them.
+    threads: Arc<WebhookThreads>,
 }
 
 struct Checked {
@@ -69,6 +72,7 @@ impl Remote {
             spec,
             rejects_redirects,
             checked: Mutex::default(),
+            threads: WebhookThreads::shared(),
         }
     }
 
@@ -207,24 +211,18 @@ impl Remote {
         target: &ProxyTarget,
         path: &str,
     ) -> Result<Value, String> {
-        let read = tokio::time::timeout(CHECK_MAX, Box::pin(self.get(address, target, path))).await;
-        read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()))
-    }
-
-    async fn get(
-        &self,
-        address: &Address,
-        target: &ProxyTarget,
-        path: &str,
-    ) -> Result<Value, String> {
         let mut request = Request::new(Bytes::new());
         *request.uri_mut() = self.url(path)?;
         let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
         identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
         request.extensions_mut().insert(target.clone());
+        let client = self.client.clone()?;
+        let replica = address.clone();
         // No redirect is followed: the request carries the front proxy's credentials.
-        let response = self.client.as_ref()?.exchange(request, Some(address)).await;
-        let response = response.map_err(|cause| cause.to_string())?;
+        let exchange = Box::pin(async move { client.exchange(request, Some(&replica)).await });
+        let response = self.threads.call_within(CHECK_MAX, exchange).await;
+        let response =
+            response.unwrap_or(Err(Cause::Deadline)).map_err(|cause| cause.to_string())?;
         if !response.status().is_success() {
             return Err(format!(
                 "bad status from https://{}{path}: {}",
