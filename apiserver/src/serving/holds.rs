@@ -12,7 +12,9 @@ use arc_swap::ArcSwap;
 use auth::User;
 use auth::request_info::RequestInfo;
 use https::internal::LogLimit;
-use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
+use registry::admission::{
+    Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin, Recorder,
+};
 use registry::catalog::REVIEW_GROUPS;
 use registry::internal::own_writes::ControllerUser;
 use registry::internal::try_again_later;
@@ -107,7 +109,7 @@ fn is_exempt(write: &Attributes<'_>, manifest_kind: &str) -> bool {
         return true;
     }
     if write.user.is_some() {
-        return false;
+        return write.recorder.is_some_and(Recorder::is_forwarded_webhook_call);
     }
     match (write.group_kind(), write.name) {
         // Without the server's own Lease, the controllers that `--load` waits for would not run.

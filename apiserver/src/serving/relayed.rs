@@ -15,7 +15,7 @@ use relay::internal::{Answer, Backend, Chunks, Error, Join, Upgrade, chunks};
 use tokio_util::sync::CancellationToken;
 
 use crate::connections::AbortResponse;
-use crate::serving::request::AuthorizedRequest;
+use crate::serving::request::{AuthorizedRequest, RequestContext};
 use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::stream_limit::{StreamLimit, StreamPermit};
 use crate::telemetry::metrics::StreamMetrics;
@@ -29,7 +29,8 @@ pub(crate) struct BackendRelays {
 
 /// A permit for one connection to a backend.
 pub(crate) struct RelaySlot {
-    _permit: StreamPermit,
+    /// A webhook call may go without one. Its timeout soon ends it.
+    _permit: Option<StreamPermit>,
     stop: CancellationToken,
     metrics: StreamMetrics,
 }
@@ -50,14 +51,22 @@ impl BackendRelays {
     /// timeout on HTTP/1: a stream's memory is bounded, so its client may stop reading, as in
     /// `kubectl logs | less`.
     pub(crate) fn slot(&self, request: &AuthorizedRequest) -> Result<RelaySlot, RequestFailure> {
-        let permit = self.limit.take(&request.user.name);
-        let permit = permit.ok_or(RequestFailure::TooManyRequests { retry_after_seconds: 1 })?;
+        let slot = self.take_slot(&request.user.name, &request.record)?;
         // HTTP/2 keeps the timeout: a paused stream does not block the socket, which other streams
         // share.
         if request.parts.version < Version::HTTP_2 {
             request.connection.write_timeout_waiver.grant();
         }
-        Ok(RelaySlot { _permit: permit, stop: self.stop.clone(), metrics: self.metrics.clone() })
+        Ok(slot)
+    }
+
+    fn take_slot(&self, user: &str, record: &RequestContext) -> Result<RelaySlot, RequestFailure> {
+        let permit = self.limit.take(user);
+        if permit.is_none() && !record.is_forwarded_webhook_call() {
+            return Err(RequestFailure::TooManyRequests { retry_after_seconds: 1 });
+        }
+        let stop = record.stop_token(&self.stop);
+        Ok(RelaySlot { _permit: permit, stop, metrics: self.metrics.clone() })
     }
 }
 
@@ -122,5 +131,31 @@ impl RelaySlot {
             drop((self, record));
         });
         Ok(HandlerReply::Handshake(Box::new(response)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::connections::{ConnectionInfo, IncomingBody, Shutdown};
+    use crate::serving::request::ReceivedRequest;
+    use crate::serving::testing::start;
+
+    #[tokio::test]
+    async fn neither_the_stream_limit_nor_shutdown_applies_to_a_webhook_call() {
+        let ready = start("", Shutdown::default()).await;
+        let relays = &ready.server.relays;
+        let connection = Arc::new(ConnectionInfo::new(([127, 0, 0, 1], 0).into(), None));
+        let request = Request::new(IncomingBody::whole("".into()));
+        let record = ReceivedRequest::new(request, connection).record;
+        let take_slot = || relays.take_slot("user", &record).ok();
+        let of_clients = Vec::from_iter(std::iter::from_fn(take_slot).take(10_000));
+        assert!(take_slot().is_none());
+
+        record.mark_as_forwarded_webhook_call();
+        let of_webhook = take_slot().unwrap();
+        relays.stop.cancel();
+        assert!(of_clients[0].stop.is_cancelled());
+        assert!(!of_webhook.stop.is_cancelled());
     }
 }

@@ -179,6 +179,12 @@ impl CpuScheduler {
         (polled, step)
     }
 
+    /// Holds every CPU permit until the returned value is dropped.
+    #[cfg(test)]
+    pub(crate) fn take_all_permits(&self) -> impl Sized + use<> {
+        [self.request_permits.take_all(), self.response_permits.take_all()]
+    }
+
     fn report_stall(&self, job: &impl CpuJob, elapsed: Duration, cpu_time: Duration) {
         self.stalls.count();
         // A stall with little CPU time is not the request's fault: the OS did not run the thread.

@@ -13,7 +13,6 @@ use registry::resources::Resource;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::turns::CpuPermit;
 use super::{STALL_MIN, UserLane};
 use crate::connections::{IncomingBody, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
@@ -53,11 +52,6 @@ async fn store_large_object(ready: &Ready, resource: &Resource) -> String {
 async fn is_served(ready: &Ready, request: Request<IncomingBody>) -> bool {
     let first_part = async { send(ready, request).await.into_body().frame().await };
     timeout(Duration::from_secs(1), first_part).await.is_ok()
-}
-
-fn take_all_cpu_permits(ready: &Ready) -> [Vec<CpuPermit>; 2] {
-    let cpu = &ready.server.cpu;
-    [cpu.request_permits.take_all(), cpu.response_permits.take_all()]
 }
 
 async fn assert_cheap_requests_succeed(ready: &Ready, holder: &str) {
@@ -145,7 +139,7 @@ async fn large_requests_wait_for_a_cpu_permit_but_lease_renewals_do_not() {
         }
     }
 
-    let all_turns = take_all_cpu_permits(&ready);
+    let all_turns = ready.server.cpu.take_all_permits();
     for request in requests {
         let sent = format!("{} {} {:?}", request.method(), request.uri(), request.headers());
         assert!(!is_served(&ready, request).await, "{sent} needed no turn");
@@ -187,11 +181,11 @@ async fn only_the_first_request_for_each_encoding_of_a_document_needs_a_cpu_perm
             get.headers_mut().insert("accept-encoding", encoding.parse().unwrap());
             get
         };
-        let all_turns = take_all_cpu_permits(&ready);
+        let all_turns = ready.server.cpu.take_all_permits();
         assert!(!is_served(&ready, get()).await, "{path} as {accept} needed no turn");
         drop(all_turns);
         let first = succeed(&ready, get()).await;
-        let _all_turns = take_all_cpu_permits(&ready);
+        let _all_turns = ready.server.cpu.take_all_permits();
         assert!(succeed(&ready, get()).await == first, "{path} as {accept} has changed");
         assert!(!bodies.contains(&first), "{path} as {accept} has the body of another");
         bodies.push(first);
@@ -210,7 +204,7 @@ async fn encoding_or_compressing_needs_a_cpu_permit_but_copying_cached_bytes_doe
         get
     };
     for is_encoded in [false, true] {
-        let all_turns = take_all_cpu_permits(&ready);
+        let all_turns = ready.server.cpu.take_all_permits();
         for suffix in ["/a", "", "?watch=1"] {
             assert_eq!(is_served(&ready, get(suffix, "identity")).await, is_encoded, "{suffix}");
         }
@@ -239,7 +233,7 @@ async fn started_lists_and_watches_keep_streaming_while_writes_hold_all_cpu_perm
 #[tokio::test(start_paused = true)]
 async fn bodies_with_yaml_aliases_or_copy_operations_wait_for_a_cpu_permit() {
     let ready = start("", Shutdown::default()).await;
-    let _all_turns = take_all_cpu_permits(&ready);
+    let _all_turns = ready.server.cpu.take_all_permits();
     let path = format!("{CONFIG_MAPS}/a?fieldManager=m");
     for (media_type, body, needs_turn) in [
         ("application/apply-patch+yaml", "a: &a [1]\nb: [*a, *a]", true),
@@ -258,7 +252,7 @@ async fn bodies_with_yaml_aliases_or_copy_operations_wait_for_a_cpu_permit() {
 async fn small_requests_of_a_busy_user_temporarily_need_a_cpu_permit() {
     let ready = start("", Shutdown::default()).await;
     let cpu = &ready.server.cpu;
-    let _all_turns = take_all_cpu_permits(&ready);
+    let _all_turns = ready.server.cpu.take_all_permits();
     let list = |user| request(user, "GET", CONFIG_MAPS, &Value::Null);
     cpu.busy_users.charge_cpu_time(UserLane::of("exempt", "admin"), Duration::from_secs(1));
     assert!(is_served(&ready, list("user")).await);

@@ -25,6 +25,9 @@ pub(super) async fn dispatch(
     route: RequestRoute,
     endpoint: &Arc<Endpoint>,
 ) -> Result<HandlerReply, RequestFailure> {
+    if request.record.is_forwarded_webhook_call() {
+        return call_handler(server, request, route, endpoint).await;
+    }
     let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;

@@ -40,6 +40,7 @@ use crate::identity::access::PoolFull;
 use crate::serving::draining::InFlightToken;
 use crate::serving::flow_control::SeatRequest;
 use crate::serving::handlers::{RequestRoute, changed_crd, route, unless_disabled};
+use crate::serving::loopback::is_forwarded_webhook_call;
 use crate::serving::nonresource;
 use crate::serving::request::seats::HeldSeats;
 use crate::serving::request::{
@@ -103,7 +104,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     // as CPU-heavy work, and queues for a time slice.
     let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
     let completing = pin!(complete(server, &record, outcome, trail));
-    let mut response = if is_long {
+    let mut response = if is_long && !record.is_forwarded_webhook_call() {
         let in_a_turn = pin!(async {
             work::announce(CpuCost::LONG).await;
             completing.await
@@ -161,6 +162,9 @@ async fn process(
     let deadline = request.deadline;
     let record = Arc::clone(&request.received.record);
     let (route, endpoint) = route_and_endpoint(server, &request);
+    if is_forwarded_webhook_call(server, &request.received.connection, &request.info, &route) {
+        record.mark_as_forwarded_webhook_call();
+    }
     let timed_out = || {
         set_metric_labels(&record, &endpoint);
         record.audit.time_out();
@@ -184,7 +188,11 @@ async fn process(
         let handler = |request| dispatch(server, request, route, &endpoint);
         Box::pin(faults::around_handler(faults, authorized, handler)).await
     });
-    let serving = server.cpu.run(&*record, filters_and_handler);
+    let serving = if record.is_forwarded_webhook_call() {
+        filters_and_handler.left_future()
+    } else {
+        server.cpu.run(&*record, filters_and_handler).right_future()
+    };
     match deadline {
         None => serving.await,
         Some(deadline) => tokio::select! {
@@ -258,6 +266,9 @@ async fn wait_for_rule_and_crd_changes(
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
     may_be_custom_resource: bool,
 ) -> Result<(), Status> {
+    if request.received.record.is_forwarded_webhook_call() {
+        return Ok(());
+    }
     let give_up = rule_wait_deadline(request.deadline);
     if may_be_custom_resource {
         changed_crd::wait(server, &request.info, &request.received.record, give_up).await?;
@@ -273,6 +284,9 @@ fn check_up_to_date(
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
     endpoint: &Arc<Endpoint>,
 ) -> Result<(), RequestFailure> {
+    if request.received.record.is_forwarded_webhook_call() {
+        return Ok(());
+    }
     if let Err(rejection) = server.health.following.check(user, &request.info) {
         set_metric_labels(&request.received.record, endpoint);
         return Err(rejection.into());

@@ -36,9 +36,6 @@ use crate::telemetry::audit::AwaitedStep;
 /// The timeout for an aggregated server's discovery document. It is short, because clients read all
 /// such documents before their first request.
 const DISCOVERY_MAX: Duration = Duration::from_secs(5);
-/// The polling interval while a webhook call waits for an aggregated server's first availability
-/// check.
-const FIRST_CHECK_POLL: Duration = Duration::from_millis(10);
 
 /// The APIGroupList for `/apis`, including the groups of aggregated API servers.
 pub(super) fn groups(server: &Server) -> Value {
@@ -153,7 +150,7 @@ pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
 }
 
 /// If an aggregated API server serves this path, returns the name of its APIService.
-pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
+pub(crate) fn api_service(server: &Server, path: &str) -> Option<String> {
     match path.strip_prefix("/openapi/v3/") {
         Some(key) if key.split('/').count() == 3 => api_service_for_prefix(server, key),
         _ => api_service_for_prefix(server, path.strip_prefix('/')?),
@@ -168,30 +165,6 @@ fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
     serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
-/// Returns the aggregated server behind an APIService. A stored `Available` condition may be stale,
-/// so in that case this first waits until availability has been checked since startup and since the
-/// APIService last changed.
-async fn remote_after_availability_check(
-    server: &Server,
-    api_service: &str,
-) -> Option<Arc<Remote>> {
-    let was_available = || {
-        let stored = stored_api_service(server, api_service).unwrap_or_default();
-        let mut conditions = stored["status"].items("conditions").iter();
-        conditions
-            .any(|condition| condition["type"] == "Available" && condition["status"] == "True")
-    };
-    let give_up = Instant::now() + DISCOVERY_MAX;
-    loop {
-        let remote = server.aggregator.listing().remote(api_service).cloned();
-        let is_checked = remote.as_ref().is_some_and(|remote| remote.due().is_some());
-        if is_checked || !was_available() || Instant::now() >= give_up {
-            return remote;
-        }
-        tokio::time::sleep(FIRST_CHECK_POLL).await;
-    }
-}
-
 /// Proxies a request to an aggregated server. Except for watches and upgrades, the request keeps
 /// its seats until the response has ended.
 pub(super) async fn forward(
@@ -204,11 +177,12 @@ pub(super) async fn forward(
             "a path with the segment \".\" or \"..\" is not passed on to an aggregated API server";
         return Err(Status::bad_request(why).into());
     }
-    // Only this server's own webhook calls wait for the first availability check. A client can
-    // retry after a 503, but a webhook with `failurePolicy: Ignore` would be skipped.
-    let remote = match request.connection.own_user {
-        Some(_) => remote_after_availability_check(server, api_service).await,
-        None => server.aggregator.listing().remote(api_service).cloned(),
+    let is_webhook_call = request.connection.own_user.is_some();
+    let remote = if is_webhook_call {
+        let stored = stored_api_service(server, api_service);
+        stored.and_then(|stored| server.aggregator.remote_for_webhook(&stored))
+    } else {
+        server.aggregator.listing().remote(api_service).cloned()
     };
     let remote = remote.ok_or_else(|| forwarding_failure(&ForwardError::Unavailable))?;
     let body = read_body(&mut request.body).await?;
@@ -235,7 +209,12 @@ pub(super) async fn forward(
     let peer = connection.peer.ip();
     let forwarding = Box::pin(async move {
         let sender = Sender { user: &user, peer, audit_id: &audit_id };
-        remote.forward(&*catalog, sender, Request::from_parts(*parts, body)).await
+        let request = Request::from_parts(*parts, body);
+        if is_webhook_call {
+            remote.forward_unchecked(&*catalog, sender, request).await
+        } else {
+            remote.forward(&*catalog, sender, request).await
+        }
     });
     let response = if is_discovery {
         let response = call_within(DISCOVERY_MAX, forwarding).await;
@@ -255,7 +234,7 @@ pub(super) async fn forward(
     let body = BodyDataStream::new(body).inspect(move |_| {
         let _kept_with_the_body = (&loan, &registered_watch);
     });
-    let stopped = server.stop.clone().cancelled_owned();
+    let stopped = record.stop_token(&server.stop).cancelled_owned();
     let body = match deadline {
         None if info.verb == "watch" => Body::from_stream(body.take_until(stopped)),
         None => body_aborted_on(stopped, body),

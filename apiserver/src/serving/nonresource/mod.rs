@@ -23,7 +23,7 @@ use codec::json;
 
 #[doc(hidden)]
 pub use crate::serving::health::Health;
-pub(crate) use aggregated::is_served_by_aggregated_server;
+pub(crate) use aggregated::{api_service, is_served_by_aggregated_server};
 pub(crate) use documents::build_info;
 #[doc(hidden)]
 pub use registry::documents::{AboutServer, Documents};

@@ -8,6 +8,7 @@ use auth::request_info::RequestInfo;
 use http::request::Parts;
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::seats::{FlowControlOutcome, HeldSeats};
@@ -64,6 +65,7 @@ pub struct RequestContext {
     pub(crate) is_authorized: AtomicBool,
     /// Whether the connection or HTTP/2 stream broke while the request body was being read.
     pub(crate) is_body_cut_off: AtomicBool,
+    is_forwarded_webhook_call: AtomicBool,
 }
 
 impl RequestContext {
@@ -71,6 +73,26 @@ impl RequestContext {
     /// disconnect.
     pub(crate) fn is_committing(&self) -> bool {
         self.committing_guards.load(Ordering::Relaxed) > 0
+    }
+
+    /// Whether this server is passing on its own call to a webhook. `serving::loopback` explains
+    /// why such a request must not wait.
+    pub(crate) fn is_forwarded_webhook_call(&self) -> bool {
+        self.is_forwarded_webhook_call.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn mark_as_forwarded_webhook_call(&self) {
+        self.is_forwarded_webhook_call.store(true, Ordering::Relaxed);
+    }
+
+    /// The token that ends this request's stream at shutdown. A webhook call is left to its own
+    /// timeout, because the write that waits for it can still be stored.
+    pub(crate) fn stop_token(&self, server_stop: &CancellationToken) -> CancellationToken {
+        if self.is_forwarded_webhook_call() {
+            CancellationToken::new()
+        } else {
+            server_stop.clone()
+        }
     }
 
     /// Creates the context of a new request. The response preferences come from the headers and the
@@ -91,6 +113,7 @@ impl RequestContext {
             committing_guards: AtomicI32::new(0),
             is_authorized: AtomicBool::new(false),
             is_body_cut_off: AtomicBool::new(false),
+            is_forwarded_webhook_call: AtomicBool::new(false),
             is_patch: parts.method == http::Method::PATCH,
             seats: Mutex::default(),
             user: OnceLock::new(),
@@ -179,6 +202,10 @@ impl registry::admission::Recorder for RequestContext {
 
     fn is_patch(&self) -> bool {
         self.is_patch
+    }
+
+    fn is_forwarded_webhook_call(&self) -> bool {
+        self.is_forwarded_webhook_call()
     }
 
     fn set_committing(&self, is_committing: bool) {

@@ -63,9 +63,23 @@ impl Remote {
         &self,
         services: &dyn Services,
         sender: Sender<'_>,
+        request: Request<Bytes>,
+    ) -> Result<Response<Incoming>, ForwardError> {
+        if !self.is_available() {
+            return Err(ForwardError::Unavailable);
+        }
+        self.forward_unchecked(services, sender, request).await
+    }
+
+    /// Like [`Self::forward`], but the server need not have passed an availability check.
+    #[doc(hidden)]
+    pub async fn forward_unchecked(
+        &self,
+        services: &dyn Services,
+        sender: Sender<'_>,
         mut request: Request<Bytes>,
     ) -> Result<Response<Incoming>, ForwardError> {
-        let client = self.available_client().ok_or(ForwardError::Unavailable)?;
+        let client = self.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
         if request.headers().contains_key(UPGRADE) {
             return Err(ForwardError::Upgrade);
         }

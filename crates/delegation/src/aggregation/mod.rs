@@ -41,18 +41,37 @@ impl Aggregator {
             let priority = listing.priorities.entry(spec.text("group").to_owned()).or_default();
             *priority = spec.int("groupPriorityMinimum").unwrap_or(0).max(*priority);
             if spec.has("service") {
-                let known = before.remotes.get(name).filter(|remote| remote.spec == *spec).cloned();
-                let new = || {
-                    Arc::new(Remote::new(
-                        spec.clone(),
-                        self.identity.clone(),
-                        self.rejects_redirects,
-                    ))
-                };
-                listing.remotes.insert(name.to_owned(), known.unwrap_or_else(new));
+                listing.remotes.insert(name.to_owned(), self.known_or_new(&before, name, spec));
             }
         }
         *self.listing.write() = Arc::new(listing);
+    }
+
+    fn known_or_new(&self, listing: &Listing, name: &str, spec: &Value) -> Arc<Remote> {
+        match listing.remotes.get(name) {
+            Some(known) if known.spec == *spec => Arc::clone(known),
+            _ => Arc::new(Remote::new(spec.clone(), self.identity.clone(), self.rejects_redirects)),
+        }
+    }
+
+    /// The server to which a webhook call for a stored APIService goes, unless it is unavailable.
+    ///
+    /// After a restart or a change of the spec, clients get a 503 until the server has been checked,
+    /// and can retry. A webhook with `failurePolicy: Ignore` would be skipped instead. So its call
+    /// relies on the stored `Available` condition meanwhile, as in kube-apiserver.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remote_for_webhook(&self, api_service: &Value) -> Option<Arc<Remote>> {
+        let name = api_service.member("metadata").text("name");
+        let remote = self.known_or_new(&self.listing(), name, api_service.member("spec"));
+        let is_checked = remote.due().is_some();
+        let is_available = if is_checked {
+            remote.is_available()
+        } else {
+            let mut conditions = api_service.member("status").items("conditions").iter();
+            conditions.any(|it| it.text("type") == "Available" && it.text("status") == "True")
+        };
+        is_available.then_some(remote)
     }
 
     /// The current APIServices.

@@ -21,7 +21,6 @@ use crate::client::destination::{Destination, ProxyTarget};
 use crate::client::fallback::Repeatable;
 use crate::client::http2::offering_http2;
 use crate::client::{self, Cause, Roots, Token};
-use crate::own_task::call_within;
 use crate::webhook_threads::WebhookThreads;
 use crate::x509::CaBundle;
 
@@ -194,15 +193,9 @@ impl Webhook {
             .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
         let route =
             self.route(services, &mut request).map_err(|why| self.failed(Cause::Other(why)))?;
-        let is_loopback = matches!(route, Route::Loopback(_));
         // Boxed, or the client's large future would be part of that of every write.
         let sending = Box::pin(send_with_retries(route, request));
-        let response = if is_loopback {
-            // This call runs a whole request, which would delay the other webhooks.
-            call_within(self.timeout, sending).await
-        } else {
-            self.threads.call_within(self.timeout, sending).await
-        };
+        let response = self.threads.call_within(self.timeout, sending).await;
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }
 

@@ -53,6 +53,11 @@ pub trait Recorder: std::fmt::Debug + Send + Sync {
     fn is_patch(&self) -> bool {
         false
     }
+    /// Whether the request is the server's own call to a webhook, through a `proxy` subresource.
+    #[doc(hidden)]
+    fn is_forwarded_webhook_call(&self) -> bool {
+        false
+    }
 }
 
 /// A request as admission plugins see it. The new object is passed separately.

@@ -146,6 +146,7 @@ pub(super) async fn serve(
     call.check_name_and_namespace_given()?;
     let options = options_after_admission(&call, connect).await?;
     let server = call.server;
+    let stop = call.request.record.stop_token(&server.stop);
     let serving = async {
         if connect == ConnectSubresource::Proxy {
             // Proxied requests have no timeout: they last as long as the client is willing to wait.
@@ -155,7 +156,7 @@ pub(super) async fn serve(
         let served = tokio::time::timeout(server.request_timeout, serving).await;
         served.unwrap_or_else(|_| Err(Status::timeout("the kubelet did not respond").into()))
     };
-    let served = server.stop.run_until_cancelled(serving).await;
+    let served = stop.run_until_cancelled(serving).await;
     served.unwrap_or_else(|| Err(Status::service_unavailable("apiserver is shutting down").into()))
 }
 

@@ -1,9 +1,18 @@
 //! Serves webhook calls that target the API server's own Service, `default/kubernetes`, in process.
 //! These calls go through the whole filter chain as the user `system:apiserver`.
+//!
+//! A delay or rejection here counts as the webhook's failure, which `failurePolicy: Ignore` lets
+//! through. So a call that this server only forwards is exempt from the queue for CPU time, the
+//! checks for outdated rules, the stream limit and the end of streams at shutdown. As in
+//! kube-apiserver, it is still audited, and a call through `proxy` still passes admission.
+
+#[cfg(test)]
+mod tests;
 
 use std::sync::{Arc, Weak};
 
 use auth::User;
+use auth::request_info::RequestInfo;
 use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -11,9 +20,11 @@ use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response, Uri};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use https::client::Cause;
-use https::internal::Loopback;
+use https::internal::{Loopback, WebhookThreads};
 
 use super::filters::FilterChain;
+use super::handlers::RequestRoute;
+use super::nonresource::api_service;
 use super::server::Server;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler as _};
 
@@ -25,8 +36,30 @@ const AGENT: &str = "kube-apiserver/loopback";
 pub(crate) fn connect(server: &Arc<Server>) {
     let mut user = User::new("system:apiserver").with_groups([MASTERS_GROUP, AUTHENTICATED_GROUP]);
     user.uid = uuid::Uuid::new_v4().to_string();
-    let own = LoopbackServer { server: Arc::downgrade(server), user: Arc::new(user) };
+    let own = LoopbackServer {
+        server: Arc::downgrade(server),
+        user: Arc::new(user),
+        _threads: WebhookThreads::shared(),
+    };
     registry::internal::set_loopback(&server.catalog, Arc::new(own));
+}
+
+/// Whether a request is a webhook call that this server passes on, to an aggregated server or
+/// through a `proxy` subresource.
+pub(crate) fn is_forwarded_webhook_call(
+    server: &Server,
+    connection: &ConnectionInfo,
+    info: &RequestInfo,
+    route: &RequestRoute,
+) -> bool {
+    if connection.own_user.is_none() {
+        return false;
+    }
+    match route {
+        RequestRoute::Other => api_service(server, &info.path).is_some(),
+        RequestRoute::Objects(_) => info.api_group.is_empty() && info.subresource == "proxy",
+        _ => false,
+    }
 }
 
 #[derive(Debug)]
@@ -34,6 +67,9 @@ struct LoopbackServer {
     /// A weak reference avoids a cycle: the server owns the catalog, which owns this struct.
     server: Weak<Server>,
     user: Arc<User>,
+    /// A call can leave tasks on these threads, for example to release seats. Those tasks must
+    /// finish even if the last webhook is deleted.
+    _threads: Arc<WebhookThreads>,
 }
 
 impl Loopback for LoopbackServer {
