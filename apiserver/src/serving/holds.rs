@@ -109,6 +109,7 @@ fn is_exempt(write: &Attributes<'_>, manifest_kind: &str) -> bool {
         return true;
     }
     if write.user.is_some() {
+        // If the call were rejected, `failurePolicy: Ignore` would skip its webhook.
         return write.recorder.is_some_and(Recorder::is_forwarded_webhook_call);
     }
     match (write.group_kind(), write.name) {

@@ -42,7 +42,7 @@ pub(crate) struct PendingUpgrade {
 }
 
 impl BackendRelays {
-    /// Creates the state with no open streams. Cancelling `stop` ends all streams.
+    /// Creates the state with no open streams. Cancelling `stop` ends the streams of clients.
     pub(crate) fn new(stop: CancellationToken, metrics: StreamMetrics) -> Self {
         Self { limit: StreamLimit::default(), stop, metrics }
     }

@@ -3,8 +3,8 @@
 //!
 //! A delay or rejection here counts as the webhook's failure, which `failurePolicy: Ignore` lets
 //! through. So a call that this server only forwards is exempt from the queue for CPU time, the
-//! checks for outdated rules, the stream limit and the end of streams at shutdown. As in
-//! kube-apiserver, it is still audited, and a call through `proxy` still passes admission.
+//! checks for outdated rules and unapplied manifests, the stream limit and the end of streams at
+//! shutdown. As in kube-apiserver, it is still audited, and admission still runs for `proxy`.
 
 #[cfg(test)]
 mod tests;

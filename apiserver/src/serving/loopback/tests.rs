@@ -1,4 +1,4 @@
-//! Each test blocks one thing that ordinary requests need, and expects that a webhook behind the
+//! These tests block something that ordinary requests need, and expect that a webhook behind the
 //! Service `default/kubernetes` is still called.
 
 use std::sync::mpsc;
@@ -150,6 +150,18 @@ fn a_call_does_not_wait_for_the_check_of_a_changed_api_service() {
     servers.ready.server.aggregator.set(&[changed]);
     assert_eq!(servers.code_for_client("GET", REVIEWS, &Value::Null), 503);
     servers.assert_webhook_is_called();
+}
+
+#[test]
+fn an_unchecked_server_that_is_stored_as_unavailable_is_not_called() {
+    let servers = Servers::start("");
+    let mut changed = servers.runtime.block_on(stored_api_service(&servers.ready));
+    changed["spec"]["versionPriority"] = json!(2);
+    for (status, is_called) in [("True", true), ("False", false), ("Unknown", false)] {
+        changed["status"]["conditions"][0]["status"] = json!(status);
+        let remote = servers.ready.server.aggregator.remote_for_webhook(&changed);
+        assert_eq!(remote.is_some(), is_called, "{status}");
+    }
 }
 
 #[test]
