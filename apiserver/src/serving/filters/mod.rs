@@ -40,7 +40,6 @@ use crate::identity::access::PoolFull;
 use crate::serving::draining::InFlightToken;
 use crate::serving::flow_control::SeatRequest;
 use crate::serving::handlers::{RequestRoute, changed_crd, route, unless_disabled};
-use crate::serving::loopback::is_forwarded_webhook_call;
 use crate::serving::nonresource;
 use crate::serving::request::seats::HeldSeats;
 use crate::serving::request::{
@@ -162,7 +161,7 @@ async fn process(
     let deadline = request.deadline;
     let record = Arc::clone(&request.received.record);
     let (route, endpoint) = route_and_endpoint(server, &request);
-    if is_forwarded_webhook_call(server, &request.received.connection, &request.info, &route) {
+    if is_forwarded_webhook_call(server, &request, &route) {
         record.mark_as_forwarded_webhook_call();
     }
     let timed_out = || {
@@ -335,6 +334,24 @@ fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> Reque
         RequestRoute::Other
     } else {
         route
+    }
+}
+
+/// Whether a request is a webhook call that this server passes on, to an aggregated server or
+/// through a `proxy` subresource.
+fn is_forwarded_webhook_call(
+    server: &Server,
+    request: &RequestWithDeadline,
+    route: &RequestRoute,
+) -> bool {
+    let RequestWithDeadline { received, info, .. } = request;
+    if received.connection.own_user.is_none() {
+        return false;
+    }
+    match route {
+        RequestRoute::Other => nonresource::api_service(server, &info.path).is_some(),
+        RequestRoute::Objects(_) => info.api_group.is_empty() && info.subresource == "proxy",
+        _ => false,
     }
 }
 

@@ -12,7 +12,6 @@ mod tests;
 use std::sync::{Arc, Weak};
 
 use auth::User;
-use auth::request_info::RequestInfo;
 use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -23,8 +22,6 @@ use https::client::Cause;
 use https::internal::{Loopback, WebhookThreads};
 
 use super::filters::FilterChain;
-use super::handlers::RequestRoute;
-use super::nonresource::api_service;
 use super::server::Server;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler as _};
 
@@ -42,24 +39,6 @@ pub(crate) fn connect(server: &Arc<Server>) {
         _threads: WebhookThreads::shared(),
     };
     registry::internal::set_loopback(&server.catalog, Arc::new(own));
-}
-
-/// Whether a request is a webhook call that this server passes on, to an aggregated server or
-/// through a `proxy` subresource.
-pub(crate) fn is_forwarded_webhook_call(
-    server: &Server,
-    connection: &ConnectionInfo,
-    info: &RequestInfo,
-    route: &RequestRoute,
-) -> bool {
-    if connection.own_user.is_none() {
-        return false;
-    }
-    match route {
-        RequestRoute::Other => api_service(server, &info.path).is_some(),
-        RequestRoute::Objects(_) => info.api_group.is_empty() && info.subresource == "proxy",
-        _ => false,
-    }
 }
 
 #[derive(Debug)]
