@@ -1,4 +1,4 @@
-//! The polling helper of the workspace's tests. It is not part of the promised API.
+//! How the workspace's tests wait, and how they [`skip()`]. It is not part of the promised API.
 //!
 //! A test names what it waits for, and gives one closure that reads a value and one that judges it:
 //!
@@ -10,11 +10,15 @@
 //! On a timeout the test fails with the last value that was read. So read the response or the
 //! object, and not just a `bool`.
 
+mod skip;
+
 use std::fmt::Debug;
 use std::panic::Location;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
+
+pub use crate::skip::{skip, skip_without};
 
 /// Generous, so that a busy machine fails no test. Only a failing test waits this long.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(120);
