@@ -9,7 +9,7 @@ use std::time::Duration;
 use auth::internal::issue_secret_token;
 use auth::user::ServiceAccountName;
 use controllers::flow_control::EventCounter;
-use controllers::internal::{self, EndpointReconciler, OptionalObjects};
+use controllers::internal::{self, EndpointReconciler, OptionalObjects, RunningTasks};
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
 use controllers::{Client, leadership, token_use};
 use features::Gate;
@@ -84,6 +84,11 @@ impl<'a> ControllerManager<'a> {
         );
         let root_ca = &pki.server_authority;
         Self { server, config, client, cluster, root_ca, run, has_stored_rules, signer: None }
+    }
+
+    /// Counts the controllers' tasks in `tasks`.
+    pub(crate) fn with_tasks(self, tasks: RunningTasks) -> Self {
+        Self { client: internal::with_tasks(self.client, tasks), ..self }
     }
 
     /// Lets the simulated controllers issue tokens, and sign certificates with `authority`.

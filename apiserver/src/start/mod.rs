@@ -23,6 +23,7 @@ use std::sync::Arc;
 
 use api::time::{Clock, SystemClock};
 use auth::authenticate::TokenAuthenticator;
+use controllers::internal::RunningTasks;
 use settings::checks;
 use settings::config::{Config, Settings};
 use storage::Backend;
@@ -72,7 +73,10 @@ pub async fn start_with_clock(
     let settings = config.clone().into();
     let (ready, mut started) =
         start_program(&settings, shutdown, clock).await.map_err(|error| error.to_string())?;
-    started.complete(RETRIES_MAX).await.map_err(|error| error.to_string())?;
+    if let Err(error) = started.complete(RETRIES_MAX).await {
+        ready.tasks.ended().await;
+        return Err(error.to_string());
+    }
     Ok(ready)
 }
 
@@ -96,7 +100,11 @@ pub(crate) async fn start_with(
     shutdown: Shutdown,
     setup: ServerSetup,
 ) -> Result<(Ready, StartedServer), StartError> {
-    let started = Box::pin(prepare_and_build(settings, shutdown, setup)).await;
+    let tasks = RunningTasks::default();
+    let started = Box::pin(prepare_and_build(settings, shutdown, setup, tasks.clone())).await;
+    if started.is_err() {
+        tasks.ended().await;
+    }
     started.map_err(|error| match store::full_disk_hint(&settings.config) {
         Some(hint) => error.with_full_disk_hint(&hint),
         None => error,
@@ -107,6 +115,7 @@ async fn prepare_and_build(
     settings: &Settings,
     shutdown: Shutdown,
     setup: ServerSetup,
+    tasks: RunningTasks,
 ) -> Result<(Ready, StartedServer), StartError> {
     https::crypto::install_default();
     let config = &settings.config;
@@ -134,6 +143,7 @@ async fn prepare_and_build(
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
     let controllers =
         ControllerManager::new(&server, config, &pki, address.port(), StartMode::Real)
+            .with_tasks(tasks.clone())
             .with_signing_ca(authority.clone());
     let (endpoints, reloader) =
         Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
@@ -160,8 +170,16 @@ async fn prepare_and_build(
     checks::warn_of_unmet_dependencies(config);
 
     let data_dir = prepared.store.data_dir();
-    let ready =
-        Ready { data_dir, server, listener, workers, shutdown, url: url(address), endpoints };
+    let ready = Ready {
+        data_dir,
+        server,
+        listener,
+        workers,
+        shutdown,
+        url: url(address),
+        endpoints,
+        tasks,
+    };
     ready::spawn_background_tasks(&ready, &raw, encryption, pki, reloaded_cas);
     Ok((ready, started))
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use controllers::internal::EndpointReconciler;
+use controllers::internal::{EndpointReconciler, RunningTasks};
 use controllers::system_objects::TrustedCas;
 use settings::config::{Config, VERSION};
 use storage::Backend;
@@ -33,6 +33,8 @@ pub struct Ready {
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have
     /// replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
+    /// The controllers' tasks, which must end before the store closes.
+    pub(super) tasks: RunningTasks,
     /// The data directory of the sled store. Under envtest it differs from `--data-dir`.
     pub(super) data_dir: Option<PathBuf>,
 }
@@ -70,7 +72,7 @@ impl Ready {
 
     /// Serves until the server is told to stop.
     pub async fn run(self) {
-        let Self { server, listener, workers, shutdown, endpoints, .. } = self;
+        let Self { server, listener, workers, shutdown, endpoints, tasks, .. } = self;
         // This task lists the server in the Service `kubernetes`, and removes it when shutdown
         // begins.
         let endpoints_task = endpoints
@@ -93,6 +95,9 @@ impl Ready {
             let _in_time = shutdown.immediate.run_until_cancelled(removed).await;
             task.abort();
         }
+        server.stop.cancel();
+        tasks.ended().await;
+
         // These warnings name the entries of `--watch-lag` that never matched a resource, and so
         // may be misspelt.
         for warning in server.watch_lag.iter().flat_map(|lag| lag.warnings()) {

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use crate::authorization::{Roles, check_write};
 use crate::dynamic_admission::AdmissionProgress;
 use crate::error::Error;
+use crate::running::RunningTasks;
 use crate::{Controller, users};
 
 /// A controller's handle on the registry, and the signal to stop.
@@ -29,6 +30,7 @@ use crate::{Controller, users};
 pub struct Client {
     registry: Arc<Registry>,
     pub(crate) stop: CancellationToken,
+    pub(crate) tasks: RunningTasks,
     /// Whether this replica does the work that one of them is enough for.
     pub(crate) leads: Arc<AtomicBool>,
     /// Tells this replica to leave that work to another, before `stop`.
@@ -51,6 +53,7 @@ impl Client {
             registry,
             resign: stop.child_token(),
             stop,
+            tasks: RunningTasks::default(),
             leads: Arc::new(true.into()),
             acting_as: &SERVER,
             rules: Arc::default(),
@@ -118,7 +121,15 @@ impl Client {
             }
             registry::internal::work::run_controller(work).await;
         });
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
+        tokio::spawn(self.until_stopped(work));
+    }
+
+    /// Ends `work` when the server stops, which waits for that.
+    pub(crate) fn until_stopped<F: Future>(
+        &self,
+        work: F,
+    ) -> impl Future<Output = Option<F::Output>> + use<F> {
+        self.tasks.count(self.stop.clone().run_until_cancelled_owned(work))
     }
 }
 

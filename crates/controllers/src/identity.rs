@@ -145,9 +145,7 @@ impl LeaseHolder {
 }
 
 fn report(what: &str, outcome: Result<(), Status>) {
-    if let Err(status) = outcome
-        && !crate::runtime::is_caused_by_shutdown(&status.message)
-    {
+    if let Err(status) = outcome {
         tracing::warn!(error = status.message, "{what}");
     }
 }

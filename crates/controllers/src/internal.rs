@@ -11,6 +11,7 @@ use crate::dynamic_admission::AdmissionProgress;
 pub use crate::enabled::SimulationOptions;
 pub use crate::error::Error;
 pub use crate::role_aggregation::has_own_rules;
+pub use crate::running::RunningTasks;
 pub use crate::simulated::writer::{Rescale, Rescaled};
 pub use crate::starts::*;
 pub use crate::system_objects::endpoints::EndpointReconciler;
@@ -35,6 +36,13 @@ pub fn for_start(
 ) -> Client {
     client.rules = Arc::new(AdmissionProgress::of_starting_server(has_stored_rules, has_manifests));
     client.aggregator = Some(aggregator);
+    client
+}
+
+/// A client whose tasks are counted in `tasks`.
+#[must_use]
+pub fn with_tasks(mut client: Client, tasks: RunningTasks) -> Client {
+    client.tasks = tasks;
     client
 }
 

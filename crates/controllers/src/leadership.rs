@@ -59,7 +59,8 @@ pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error
     leadership.decide().await?;
     let client = client.clone();
     tokio::spawn(async move {
-        client.resign.run_until_cancelled(leadership.keep_deciding()).await;
+        let deciding = client.tasks.count(Box::pin(leadership.keep_deciding()));
+        client.resign.run_until_cancelled(deciding).await;
         leadership.resign().await;
         client.leads.store(false, Ordering::Relaxed);
     });

@@ -32,6 +32,7 @@ mod preferred;
 mod quota;
 pub mod rbac;
 mod role_aggregation;
+mod running;
 mod runtime;
 pub mod simulated;
 mod starts;

@@ -107,7 +107,9 @@ pub fn start_leadership(client: &Client, needs: Needs) -> Starting<'_> {
 
 /// Creates and restores the default FlowSchemas and priority levels.
 pub fn start_flow_control_producer(client: &Client) -> Starting<'_> {
-    Box::pin(producer::try_start(client))
+    // The server runs this as a task, which a failed start does not join.
+    let starting = client.until_stopped(Box::pin(producer::try_start(client)));
+    Box::pin(async move { starting.await.unwrap_or(Ok(())) })
 }
 
 /// Feeds the stored FlowSchemas and priority levels to flow control.

@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::RETRY;
+use crate::running::RunningTasks;
 
 #[derive(Default)]
 pub(super) struct Fills {
@@ -21,6 +22,7 @@ pub(super) struct Fills {
     running: BTreeMap<String, Fill>,
     ended: Arc<Notify>,
     has_started: bool,
+    tasks: RunningTasks,
 }
 
 struct Fill {
@@ -34,6 +36,10 @@ enum Progress {
 }
 
 impl Fills {
+    pub(super) fn new(tasks: RunningTasks) -> Self {
+        Self { tasks, ..Self::default() }
+    }
+
     /// Waits until a fill ends.
     pub(super) async fn one_ends(&self) {
         self.ended.notified().await;
@@ -128,11 +134,11 @@ impl Fills {
             let stored = Arc::clone(stored);
             let store = Arc::clone(&store);
             let ended = Arc::clone(&self.ended);
-            async move {
+            self.tasks.count(async move {
                 let opened = open_with_retries(&catalog, &stored).await;
                 store.get_or_init(|| opened);
                 ended.notify_one();
-            }
+            })
         });
         Fill { store, task: AbortOnDropHandle::new(task) }
     }

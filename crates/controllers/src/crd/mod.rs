@@ -99,9 +99,9 @@ impl Controller {
     fn new(crds: ResourceClient) -> Self {
         Self {
             writes: StatusWrites::new(),
+            fills: Fills::new(crds.client.tasks.clone()),
             crds: Arc::new(crds),
             known: CrdCache::default(),
-            fills: Fills::default(),
             name_hot_loops: Arc::new(HotLoops::of_server()),
             establish_hot_loops: Arc::new(HotLoops::of_server()),
             cleanups: JoinSet::new(),
@@ -253,7 +253,7 @@ impl Controller {
                 }
             } else if self.cleaning.insert(known.uid().to_owned()) {
                 let cleanup = cleanup::Cleanup::new(&self.crds, &name, known, self.slots.clone());
-                let cleanup = run_controller(Box::pin(cleanup.run()));
+                let cleanup = self.crds.client.tasks.count(run_controller(Box::pin(cleanup.run())));
                 self.cleanups.spawn(self.crds.client.acting_as.writes(cleanup));
             }
         }

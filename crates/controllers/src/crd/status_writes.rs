@@ -55,10 +55,10 @@ impl StatusWrites {
         } else if !self.retries.is_paused(&name) {
             self.in_flight.insert(name.clone(), false);
             let slots = Arc::clone(&self.slots);
-            self.tasks.spawn(client.acting_as.writes(async move {
+            self.tasks.spawn(client.tasks.count(client.acting_as.writes(async move {
                 let _slot = slots.acquire().await;
                 (name, run_controller(write).await.err())
-            }));
+            })));
         }
     }
 

@@ -60,21 +60,18 @@ pub(crate) async fn try_start(
     } else {
         consumer.run().await
     };
-    let client = client.clone();
-    tokio::spawn(async move {
-        if client.stop.run_until_cancelled(client.rules.wait_for_start()).await.is_none() {
-            return;
-        }
+    let (rules, user) = (Arc::clone(&client.rules), client.acting_as);
+    tokio::spawn(client.until_stopped(async move {
+        rules.wait_for_start().await;
         loop {
             let again = retry.map(|after| Instant::now() + after);
             tokio::select! {
                 () = consumer.configuration.changed() => {}
                 () = sleep_until(again) => {}
-                () = client.stop.cancelled() => break,
             }
-            retry = client.acting_as.writes(consumer.run()).await;
+            retry = user.writes(consumer.run()).await;
         }
-    });
+    }));
     Ok(())
 }
 

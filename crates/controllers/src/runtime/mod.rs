@@ -244,14 +244,6 @@ impl Runtime {
     }
 }
 
-/// Whether a write failed because the store is closed, which happens only when the server stops.
-pub(crate) fn is_caused_by_shutdown(error: &str) -> bool {
-    error.ends_with(&storage::Error::Closed.to_string())
-}
-
 pub(crate) fn log_first_failure(controller: &str, key: &str, error: &str) {
-    if is_caused_by_shutdown(error) {
-        return;
-    }
     tracing::warn!(controller, key, error, "a controller's write failed, and is tried again");
 }

@@ -360,10 +360,10 @@ impl Runner {
             self.rescale,
             Arc::clone(&self.events),
         );
-        self.tasks.spawn(async move {
+        self.tasks.spawn(self.client.tasks.count(async move {
             writer.carry_out(&mut run, &brake, pace).await;
             (key, run, begun + pause.unwrap_or_default())
-        });
+        }));
         true
     }
 

@@ -72,6 +72,10 @@ impl EndpointReconciler {
     /// Keeps this server listed until `stopping`, and returns once it is removed. The caller limits
     /// that wait, which lasts while etcd is unavailable.
     pub async fn run_until(self, stopping: CancellationToken) {
+        self.client.tasks.count(Box::pin(self.keep_listed(stopping))).await;
+    }
+
+    async fn keep_listed(&self, stopping: CancellationToken) {
         let cluster_ip = self.cluster_ip();
         if let Some(address) = self.own_address.filter(|it| it.is_ipv4() != cluster_ip.is_ipv4()) {
             tracing::warn!(
@@ -209,10 +213,7 @@ impl EndpointReconciler {
 
 fn log_first_failure(failure: Option<Error>, is_failing: &mut bool) {
     let was_failing = std::mem::replace(is_failing, failure.is_some());
-    if !was_failing
-        && let Some(error) = failure
-        && !crate::runtime::is_caused_by_shutdown(&error.to_string())
-    {
+    if !was_failing && let Some(error) = failure {
         tracing::warn!(%error, "cannot update the endpoints of the Service kubernetes");
     }
 }
