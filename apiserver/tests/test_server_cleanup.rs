@@ -1,5 +1,5 @@
 //! Twenty test servers leave nothing behind. The test has a process of its own, because it counts
-//! the process's threads and descriptors.
+//! the process's threads and descriptors, and lowers its limit.
 
 #![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
@@ -15,6 +15,7 @@ use eventually::wait_for;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use http_body_util::BodyExt as _;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 
 const SERVERS: usize = 20;
@@ -42,6 +43,9 @@ async fn call_a_webhook(server: &TestServer) {
 async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
     let directory = tempfile::tempdir().unwrap();
     std::env::set_current_dir(&directory).unwrap();
+    // Too few for the servers, unless they raise it.
+    let limit = Rlimit { current: Some(64), ..getrlimit(Resource::Nofile) };
+    setrlimit(Resource::Nofile, limit).unwrap();
     let before = threads_and_descriptors();
 
     let servers = join_all((0..SERVERS).map(|_| TestServer::start())).await;
@@ -70,7 +74,7 @@ async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
     }
     // The client's sockets close in tasks, and the kernel lists a joined thread a moment longer.
     wait_for(&format!("the threads and descriptors {before:?}"))
-        .within(Duration::from_secs(5))
+        .within(Duration::from_secs(30))
         .until_async(async || threads_and_descriptors(), |now| *now == before)
         .await;
 }

@@ -98,7 +98,7 @@ impl TestServerBuilder {
     ///
     /// See [`Error`].
     pub async fn start(self) -> Result<TestServer, Error> {
-        let settings = self.settings().map_err(Error::Flags)?;
+        let settings = self.prepare().map_err(Error::Flags)?;
         TestServer::start_with(settings).await.map_err(Error::from_start_error)
     }
 
@@ -108,7 +108,7 @@ impl TestServerBuilder {
     ///
     /// See [`Error`].
     pub fn start_blocking(self) -> Result<TestServer, Error> {
-        TestServer::start_blocking_with(self.settings().map_err(Error::Flags)?)
+        TestServer::start_blocking_with(self.prepare().map_err(Error::Flags)?)
     }
 
     /// Like [`Self::start`], but returns a more detailed error. It distinguishes a storage failure,
@@ -118,7 +118,7 @@ impl TestServerBuilder {
     ///
     /// See [`StartError`].
     pub async fn try_start(self) -> Result<TestServer, StartError> {
-        TestServer::start_with(self.settings().map_err(StartError::Flags)?).await
+        TestServer::start_with(self.prepare().map_err(StartError::Flags)?).await
     }
 
     /// [`Self::try_start`] for a test that is not async.
@@ -127,11 +127,13 @@ impl TestServerBuilder {
     ///
     /// See [`StartError`].
     pub fn try_start_blocking(self) -> Result<TestServer, StartError> {
-        TestServer::try_start_blocking_with(self.settings().map_err(StartError::Flags)?)
+        TestServer::try_start_blocking_with(self.prepare().map_err(StartError::Flags)?)
     }
 
-    /// Parses the flags. The error has a message for each flag that is wrong.
-    fn settings(mut self) -> Result<Settings, Vec<String>> {
+    /// Readies the process and parses the flags. The error has a message for each flag that is wrong.
+    fn prepare(mut self) -> Result<Settings, Vec<String>> {
+        // A shell often allows only 256 open files, which all tests share with their servers.
+        system::os::raise_limit();
         self.flags.extend(flags::variable::of_stale_check().into_iter().map(Into::into));
         let mut settings = flags::parse_temporary(self.flags)?;
         settings.config.load.extend(self.manifests);

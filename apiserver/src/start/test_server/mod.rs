@@ -64,7 +64,8 @@ impl Error {
 /// through `tracing`, to the global subscriber if the test installs one.
 ///
 /// Starting one installs a default `CryptoProvider` for rustls if the process has none. This crate
-/// enables both of rustls's providers, and rustls then no longer picks one by itself.
+/// enables both of rustls's providers, and rustls then no longer picks one by itself. It also
+/// raises the process's soft limit on open files to the hard limit.
 pub struct TestServer {
     pub(crate) access: Kubeconfig,
     kubeconfig: String,
