@@ -53,9 +53,17 @@ pub(crate) fn ignores_hangup() -> Option<bool> {
 }
 
 /// Raises this process's soft limit on open files to its hard limit.
-pub(crate) fn raise_open_files_limit() -> io::Result<()> {
+#[doc(hidden)]
+pub fn raise_open_files_limit() -> io::Result<()> {
+    /// macOS reports no hard limit, but can refuse a soft limit above this.
+    const MACOS_OPEN_MAX: u64 = 10_240;
+
     let limit = getrlimit(Resource::Nofile);
-    Ok(setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })?)
+    let raise = |current| setrlimit(Resource::Nofile, Rlimit { current, ..limit });
+    match raise(limit.maximum) {
+        Err(_) if cfg!(target_os = "macos") => Ok(raise(limit.current.max(Some(MACOS_OPEN_MAX)))?),
+        raised => Ok(raised?),
+    }
 }
 
 /// Limits the size of the files that another process writes; `None` lifts the limit.

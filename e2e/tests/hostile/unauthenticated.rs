@@ -4,6 +4,7 @@ use std::net::TcpListener;
 use std::sync::mpsc;
 
 use e2e::case::Sender;
+use parking_lot::Mutex;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -28,6 +29,10 @@ fn silent_webhook() -> (TcpListener, NamedTempFile) {
 /// Sends requests that each need their own webhook review. Asserts that `WAITING_MAX` of them wait
 /// and the rest get 429.
 fn assert_waiting_is_limited(flags: &[&str], config_flag: &str, head: fn(usize) -> String) {
+    // Two of these tests at once would not fit into a hard limit of 1,024 open files.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock();
+
     let (_webhook, kubeconfig) = silent_webhook();
     let config = format!("{config_flag}={}", kubeconfig.path().display());
     let victim = Victim::start_with(&[flags, &[&config]].concat());

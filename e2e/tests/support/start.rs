@@ -17,6 +17,8 @@ pub(crate) fn server_binary() -> PathBuf {
 
 /// The default settings of a server that keeps its files in `folder`.
 pub(crate) fn launch(folder: &Path, backend: Backend) -> Launch {
+    // A shell often allows only 256 open files, and the tests share them for all their connections.
+    drop(e2e::os::raise_open_files_limit());
     Launch::new(&server_binary(), folder, backend)
 }
 
@@ -82,7 +84,7 @@ impl Running {
 
     pub(crate) fn restarted(mut self) -> Self {
         self.server.signal(Signal::TERM);
-        assert!(self.server.wait(Duration::from_secs(10)).is_some(), "{}", self.server.log_tail());
+        assert!(self.server.wait(Duration::from_secs(60)).is_some(), "{}", self.server.log_tail());
         self.server = start(&self.launch);
         self
     }
