@@ -36,10 +36,14 @@ mod tests {
 
     #[test]
     fn a_thread_that_has_ended_is_counted() {
-        const WORK: Duration = Duration::from_millis(5);
-        let thread_time = || Duration::from(ClockId::CLOCK_THREAD_CPUTIME_ID.now().unwrap());
-        let stopwatch = Stopwatch::start([std::process::id()]).unwrap();
-        std::thread::spawn(move || while thread_time() < WORK {}).join().unwrap();
-        assert!(stopwatch.used().unwrap() >= WORK);
+        const WORK: Duration = Duration::from_millis(50);
+        let read = |clock: ClockId| Duration::from(clock.now().unwrap());
+        let work = move || while read(ClockId::CLOCK_THREAD_CPUTIME_ID) < WORK {};
+        std::thread::spawn(work).join().unwrap();
+
+        // The work of other tests is on both sides, so it cannot stand in for that of the thread.
+        let all_threads = read(ClockId::CLOCK_PROCESS_CPUTIME_ID);
+        let used = Stopwatch::from_process_start(std::process::id()).used().unwrap();
+        assert!(used >= all_threads, "{used:?} of {all_threads:?}");
     }
 }

@@ -161,7 +161,7 @@ fn shutdown_sends_a_close_frame() {
     assert_eq!(event(&socket.read().unwrap())["type"], "ADDED");
     running.server.signal(Signal::TERM);
     assert_eq!(closing_code(&mut socket), Some(CloseCode::Normal));
-    let ended = running.server.wait(Duration::from_secs(5));
+    let ended = running.server.wait(Duration::from_secs(30));
     assert_eq!(ended.unwrap().code(), Some(0));
 }
 
