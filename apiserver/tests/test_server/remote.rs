@@ -10,7 +10,7 @@ use apf::bootstrap;
 use axum::Router;
 use axum::routing::get;
 use base64::Engine as _;
-use eventually::wait_for;
+use eventually::{skip_without, wait_for};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tempfile::NamedTempFile;
@@ -55,8 +55,10 @@ struct Gateway {
 impl Gateway {
     #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
     fn start() -> Option<Self> {
-        let path = std::env::var_os("PATH")?;
-        std::env::split_paths(&path).find(|directory| directory.join("kubectl").is_file())?;
+        if skip_without("kubectl") {
+            return None;
+        }
+
         let mut levels: Vec<_> = bootstrap::priority_levels().map(|level| level.build()).collect();
         levels.retain(|level| level.metadata.name != "global-default");
         let schemas: Vec<_> = bootstrap::flow_schemas().map(|schema| schema.build()).collect();

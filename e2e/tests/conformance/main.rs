@@ -16,13 +16,10 @@ mod switched_off;
 mod tampered;
 mod unattended;
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use e2e::replay::Tool;
-
-use crate::support::server_binary;
+use crate::support::{kubectl_or_skip, server_binary, write_program};
 
 /// The Kubernetes versions as which broken servers are checked.
 const VERSIONS: [&str; 2] = ["1.37", "1.34"];
@@ -36,8 +33,7 @@ fn all_recorded_cases_agree() {
 
 fn script(folder: &Path, lines: &str) -> PathBuf {
     let path = folder.join("script");
-    std::fs::write(&path, format!("#!/bin/sh\n{lines}\n")).unwrap();
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    write_program(&path, &format!("#!/bin/sh\n{lines}\n"));
     path
 }
 
@@ -64,6 +60,8 @@ fn conformance(server: &Path, arguments: &[&str]) -> (Option<i32>, String) {
 fn assert_passes(arguments: &[&str]) -> String {
     let (code, report) = conformance(&server_binary(), &[&["--verbose"], arguments].concat());
     assert_eq!(code, Some(0), "{report}");
+    let skipped = report.lines().filter_map(|line| line.strip_prefix("Skipped "));
+    skipped.filter(|line| !line.contains(": known difference: ")).for_each(eventually::skip);
     report
 }
 
@@ -94,7 +92,7 @@ fn the_other_scenarios_pass() {
     assert_passes(&["--only=fairness/"]);
     assert_passes(&["--only=objects/"]);
     assert_passes(&["--area=admission,controllers"]);
-    if Tool::find().is_some() {
+    if kubectl_or_skip().is_some() {
         assert_passes(&["--only=commands/"]);
     }
 }

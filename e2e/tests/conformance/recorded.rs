@@ -3,7 +3,6 @@
 //! A step that fails must be listed in `not-yet-passing.txt`, and a step that is listed must fail:
 //! see `e2e ratchet`.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
@@ -24,6 +23,7 @@ const MANDATORY_OBJECTS: &str = "cases-slow/mandatory.json";
 
 /// Replays each file against a new server, and panics if any of them disagrees.
 pub(super) fn replay_all() {
+    report_missing_kubectl();
     let folder = tempfile::tempdir().unwrap();
     let mut idle = Vec::new();
     let mut queue = Vec::new();
@@ -82,6 +82,7 @@ fn split_by_object(path: &Path, folder: &Path) -> Vec<PathBuf> {
 #[test]
 #[ignore = "slow: waits for the recorded pauses one after another"]
 fn the_files_of_a_suite_agree_on_a_shared_server() {
+    report_missing_kubectl();
     thread::scope(|scope| {
         for suite in &SUITES {
             let files = suite.files().unwrap();
@@ -115,11 +116,12 @@ fn replay_file(server: &Server, path: &Path) -> FileOutcome {
     let agreeing: usize = cases.iter().map(|case| case.agreeing()).sum();
     let skipped = cases.iter().filter(|case| case.skipped).count();
     println!("{file}: {agreeing} of {compared} steps agree, {skipped} cases skipped");
-    if skipped > 0 {
-        // Unlike `eprintln!`, this is shown although the test passes.
-        let notice =
-            format!("{file}: {skipped} cases were skipped, because they need kubectl 1.32\n");
-        std::io::stderr().write_all(notice.as_bytes()).unwrap();
-    }
     FileOutcome { file, cases }
+}
+
+/// Reports once for the whole test, because the files are replayed on threads without its name.
+fn report_missing_kubectl() {
+    if Tool::recorded().is_none() {
+        eventually::skip("the cases with kubectl's output need kubectl 1.32");
+    }
 }

@@ -1,6 +1,6 @@
 //! A small tmpfs as the data directory, in a mount namespace that outlasts the servers.
 
-use std::io::{Read as _, Write as _};
+use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 
 use e2e::server::{Backend, Launch};
@@ -18,10 +18,7 @@ impl SmallDisk {
     pub(crate) fn mount(megabytes: u32) -> Option<Self> {
         let disk = Self::try_mount(megabytes);
         if disk.is_none() {
-            // The test harness would hide the output of `eprintln!`.
-            let note =
-                b"skipped: a test with a small disk, because `unshare -rm` cannot mount one\n";
-            std::io::stderr().write_all(note).unwrap();
+            eventually::skip("needs a small disk, and `unshare -rm` cannot mount one");
         }
         disk
     }

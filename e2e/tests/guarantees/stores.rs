@@ -7,7 +7,6 @@
 mod machine;
 mod samples;
 
-use std::io::Write as _;
 use std::path::Path;
 use std::process::Output;
 
@@ -131,9 +130,7 @@ fn no_command_makes_a_store_worse() {
 
     let folder = tempfile::tempdir().unwrap();
     if !can_mount(folder.path()) {
-        // The test harness would hide the output of `eprintln!`.
-        let note = b"skipped: the rows with a small disk, because `unshare -rm` cannot mount one\n";
-        std::io::stderr().write_all(note).unwrap();
+        eventually::skip("some rows need a small disk, and `unshare -rm` cannot mount one");
         rows.retain(|row| row.room == Ample);
     }
     let library = killing_library(folder.path());

@@ -2,7 +2,6 @@
 //! copy programs into them and out of them, which must break no installed program.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -21,8 +20,7 @@ impl Home {
     fn new() -> Self {
         let home = Self(tempfile::tempdir().unwrap());
         fs::create_dir(home.program("")).unwrap();
-        fs::write(home.program("kubectl"), KUBECTL).unwrap();
-        fs::set_permissions(home.program("kubectl"), fs::Permissions::from_mode(0o755)).unwrap();
+        crate::support::write_program(&home.program("kubectl"), KUBECTL);
         // In another process, because a file that this one has open for writing cannot be run.
         let mut copy = Command::new("cp");
         copy.arg(server_binary()).arg(home.program("apiserver"));

@@ -7,7 +7,7 @@ use e2e::client::Client;
 use e2e::diff::{self, Class, Plan};
 use e2e::internal::metrics::{self, Observed};
 use e2e::internal::{Reviews, diff_applies};
-use e2e::replay::{self, Options, Tool};
+use e2e::replay::{self, Options};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
@@ -78,7 +78,7 @@ fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_pass
 #[test]
 #[ignore = "slow: runs kubectl many times"]
 fn kubectls_applies_differ_only_between_servers_that_differ() {
-    let Some(kubectl) = Tool::find() else { return };
+    let Some(kubectl) = crate::support::kubectl_or_skip() else { return };
     let (one, other) = (start(&[]), start(&[]));
     let (reference, candidate) = (one.target(), other.target());
     let run = |plan| diff_applies(&kubectl.path, reference, candidate, &plan).unwrap();

@@ -11,13 +11,14 @@ use e2e::server::Backend;
 use e2e::target::{TOKENS, Target};
 use serde_json::json;
 
-use crate::support::{KillOnDrop, Requests as _, launch, server_binary};
+use crate::support::{KillOnDrop, Requests as _, launch, server_binary, write_program};
 
 #[test]
 fn an_unwritable_log_does_not_block_requests() {
     let (_unread, stalled) = std::io::pipe().unwrap();
     let closed = std::io::pipe().unwrap().1;
-    let full = fs::File::options().write(true).open("/dev/full").ok().map(Stdio::from);
+    let full = fs::File::options().write(true).open("/dev/full").map(Stdio::from);
+    let full = full.inspect_err(|_| eventually::skip("one row needs /dev/full"));
     for log in [stalled.into(), closed.into()].into_iter().chain(full) {
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new(server_binary());
@@ -107,8 +108,7 @@ fn envtest_assets_leaves_a_kubectl_that_runs_wherever_path_finds_it() {
         let kubectl = folder.path().join(real).join("kubectl");
         fs::create_dir_all(folder.path().join(real)).unwrap();
         symlink("disk", folder.path().join("link")).unwrap();
-        fs::write(&kubectl, "#!/bin/sh\nprintf 'the real one'").unwrap();
-        fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o755)).unwrap();
+        write_program(&kubectl, "#!/bin/sh\nprintf 'the real one'");
         let mut command = Command::new(fs::canonicalize(server_binary()).unwrap());
         command.args(["envtest-assets", assets]).current_dir(folder.path()).env("PATH", path);
         assert!(command.output().unwrap().status.success());

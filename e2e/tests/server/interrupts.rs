@@ -1,12 +1,13 @@
 //! After SIGTERM, SIGHUP or Ctrl-C, the commands of `e2e` leave no process and no temporary folder.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, Stdio};
 
 use e2e::os::{self, Signal};
 use eventually::wait_for;
+
+use crate::support::write_program;
 
 /// Stands for a server or a test suite. It never becomes ready, and has a child in another session, as envtest has.
 const PROGRAM: &str = r#"#!/bin/sh
@@ -21,8 +22,7 @@ fn an_interrupted_command_leaves_nothing_behind() {
     let folder = tempfile::tempdir().unwrap();
     let [program, ids, temporary] =
         ["program", "program.ids", "tmp"].map(|it| folder.path().join(it));
-    fs::write(&program, PROGRAM).unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    write_program(&program, PROGRAM);
     fs::create_dir(&temporary).unwrap();
     let commands = [
         ("bench", ""),

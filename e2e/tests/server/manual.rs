@@ -8,6 +8,7 @@ use std::os::unix::fs::symlink;
 use std::process::{Command, Stdio};
 
 use e2e::binary;
+use eventually::skip_without;
 
 use crate::support::server_binary;
 
@@ -99,16 +100,15 @@ fn line_matches(shown: &str, printed: &str) -> bool {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "says why a test does nothing")]
 fn check(path: &str) {
-    for tool in ["kubectl", "curl"] {
-        if Command::new(tool).arg("--help").output().is_err() {
-            return eprintln!("skipped: there is no {tool}");
-        }
-    }
     let page = fs::read_to_string(binary::home().join("..").join(path)).unwrap();
     let examples = examples(&page);
     assert!(!examples.is_empty(), "{path} has no console block");
+    let is_used = |tool| examples.iter().any(|example| example.command.contains(tool));
+    if ["kubectl", "curl"].into_iter().any(|tool| is_used(tool) && skip_without(tool)) {
+        return;
+    }
+
     let outputs = outputs(&examples, &server_flags(&page));
     assert_eq!(outputs.len(), examples.len(), "{outputs:?}");
     for (example, output) in examples.iter().zip(outputs) {

@@ -8,7 +8,6 @@ use std::time::Duration;
 use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::http::{Timeouts, read_head};
-use e2e::replay::Tool;
 use e2e::server::{Backend, Ended, Server, Signal};
 use serde_json::{Value, json};
 
@@ -279,10 +278,9 @@ fn the_readme_has_the_two_commands() {
     }
 }
 
-/// Runs only where there is a kubectl.
 #[test]
 fn kubectl_uses_every_context_of_the_kubeconfig() {
-    let Some(tool) = Tool::find() else { return };
+    let Some(tool) = crate::support::kubectl_or_skip() else { return };
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);

@@ -8,7 +8,6 @@ use std::process::{Child, Command, Output, Stdio};
 use e2e::binary;
 use e2e::case::Call;
 use e2e::os::{self, Signal};
-use e2e::replay::Tool;
 use e2e::server::Backend;
 use tempfile::TempDir;
 
@@ -114,7 +113,7 @@ fn signals_reach_the_command_and_the_server_stays_until_it_ends() {
 
 #[test]
 fn kubectl_lists_the_loaded_flow_schemas() {
-    let Some(kubectl) = Tool::find() else { return };
+    let Some(kubectl) = crate::support::kubectl_or_skip() else { return };
     let (manifests, kubectl) = (manifests(), kubectl.path.to_str().unwrap().to_owned());
     let arguments =
         ["--load", manifests.to_str().unwrap(), "--", &kubectl, "get", "flowschemas", "-oname"];

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use e2e::binary;
+use eventually::{skip, skip_without};
 use tempfile::TempDir;
 
 use crate::support::server_binary;
@@ -43,12 +44,6 @@ impl Home {
     #[track_caller]
     fn keeps(&self, line: &str) {
         assert_eq!(self.run(line).as_deref(), Ok("server kept\n"), "{line}");
-    }
-
-    #[expect(clippy::print_stderr, reason = "says why a test does nothing")]
-    fn lacks(&self, program: &str) -> bool {
-        let found = self.run(&format!("command -v {program}"));
-        found.inspect_err(|_| eprintln!("skipped: there is no {program}")).is_err()
     }
 }
 
@@ -111,7 +106,7 @@ fn what_is_appended_to_bash_env_reaches_later_steps() {
 #[test]
 fn zshenv_sets_all_but_the_cluster() {
     let home = Home::with(&[(".zshenv", START_UP), ("z/.zshenv", START_UP), (".zshrc", "RC=read")]);
-    if home.lacks("zsh") {
+    if skip_without("zsh") {
         return;
     }
     home.keeps("./apiserver run -- zsh -c 'zsh show; :'");
@@ -140,7 +135,7 @@ fn an_outer_make_overrides_all_but_the_cluster() {
     let makefile = "outer:\n\t@./apiserver run -- $(MAKE) -s inner\ninner:\n\t@bash show\n";
     let default = format!("export KUBECONFIG = own\n{makefile}");
     let home = Home::with(&[("Makefile", makefile), ("default", &default), ("start", START_UP)]);
-    if home.lacks("make") {
+    if skip_without("make") {
         return;
     }
     for line in [
@@ -167,7 +162,7 @@ fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
         ("outer", "include inner"),
         ("inner", "export HELM_KUBEAPISERVER = own"),
     ]);
-    if home.lacks("make") {
+    if skip_without("make") {
         return;
     }
     home.keeps("MAKEFILES=default ./apiserver run -- make");
@@ -202,7 +197,7 @@ fn the_documented_network_namespace_reaches_its_server_alone() {
         let run =
             |line: &str| home.run(&format!("chmod +x pytest; PATH=$PWD:$PATH; {switch} {line}"));
         if let Err(why) = run("unshare --map-current-user --net --keep-caps ip link set lo up") {
-            eprintln!("skipped: user {} gets no network namespace: {why}", id.trim());
+            skip(&format!("user {} gets no network namespace: {why}", id.trim()));
             continue;
         }
         assert_eq!(run("sh recipe").unwrap(), format!("server yes, own no\nlo\n{id}"));

@@ -2,8 +2,7 @@
 //! Unlike time, that count does not change on a busy machine.
 
 use std::cell::Cell;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -28,8 +27,7 @@ pub(super) fn start(binary: &Path, folder: &Path) -> Server {
     // Valgrind runs one thread at a time. Without fair turns, a spin lock in sled's start can starve its holder.
     let text = "#!/bin/sh\nexec valgrind -q --tool=none --fair-sched=try \
                 --vgdb-prefix=\"$PWD/vgdb\" \"$COUNTED\" \"$@\"\n";
-    fs::write(&script, text).unwrap();
-    fs::set_permissions(&script, Permissions::from_mode(0o755)).unwrap();
+    crate::support::write_program(&script, text);
     let binary = std::path::absolute(binary).unwrap();
     launch(&script, folder).variable("COUNTED", binary).start().unwrap()
 }

@@ -30,7 +30,6 @@ mod counted;
 mod enlarge;
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
 use e2e::case::{Body, Call, Sender};
 use e2e::client::Client;
@@ -182,8 +181,8 @@ fn delete(client: &mut Client, paths: &[String]) {
 #[test]
 #[ignore = "slow: runs the server under Valgrind for several minutes"]
 fn no_cost_is_the_product_of_two_parts() {
-    if Command::new("valgrind").arg("--version").output().is_err() {
-        return eprintln!("nothing is counted: valgrind is not on the PATH");
+    if eventually::skip_without("valgrind") {
+        return;
     }
     let items = std::env::var("GROWTH_ITEMS").map_or(DEFAULT_ITEMS, |it| it.parse().unwrap());
     let chosen = std::env::var("GROWTH_SAMPLES").ok();

@@ -230,7 +230,7 @@ fn blocking_strict_mode_rejects_requests_if_the_log_cannot_be_written() {
     // Every write to this file fails with ENOSPC.
     let full = Path::new("/dev/full");
     if !full.exists() {
-        return;
+        return eventually::skip("needs /dev/full");
     }
     let folder = tempfile::tempdir().unwrap();
     let flags =

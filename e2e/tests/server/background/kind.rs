@@ -96,7 +96,7 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     let class = get("/apis/storage.k8s.io/v1/storageclasses/standard");
     assert_eq!(class["provisioner"], "rancher.io/local-path");
     assert_eq!(class["volumeBindingMode"], "WaitForFirstConsumer");
-    if let Some(kubectl) = e2e::replay::Tool::find() {
+    if let Some(kubectl) = crate::support::kubectl_or_skip() {
         let auth = |question| home.ok(&format!("'{}' auth {question}", kubectl.path.display()));
         assert_eq!(auth("whoami -o jsonpath={.status.userInfo.username}"), "kubernetes-admin");
         assert_eq!(auth("can-i '*' '*'"), "yes\n");

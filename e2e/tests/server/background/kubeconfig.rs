@@ -101,7 +101,9 @@ fn an_access_control_list_is_neither_lost_nor_gained() {
         [(CONFIG, "system.posix_acl_access"), ("shared", "system.posix_acl_default")]
     {
         match setxattr(home.path(file), name, &list, XattrFlags::empty()) {
-            Err(rustix::io::Errno::NOTSUP) => return,
+            Err(rustix::io::Errno::NOTSUP) => {
+                return eventually::skip("needs a file system with ACLs");
+            }
             set => set.unwrap(),
         }
     }
