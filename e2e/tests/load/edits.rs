@@ -141,7 +141,7 @@ fn matched_schema(loaded: &Loaded, call: &Call) -> Option<String> {
 }
 
 #[test]
-fn an_edit_takes_effect_within_milliseconds() {
+fn an_edit_applies_to_the_next_request() {
     let loaded = Loaded::start(&[]);
     // Add FlowSchemas that each reconfiguration has to process too.
     for number in 0..if at_full_size() { 500 } else { 50 } {
@@ -149,22 +149,14 @@ fn an_edit_takes_effect_within_milliseconds() {
         loaded.create(FLOW_SCHEMAS, &format!("other-{number}"), &spec);
     }
     let probe = as_user(Call::of("GET", "/version"), "somebody");
-    let mut delays = Vec::new();
     for number in 0..5 {
         let name = format!("fresh-{number}");
         let spec = flow_schema(&["somebody"], "global-default", 900 - number);
         let object = json!({ "metadata": { "name": name }, "spec": spec });
         let create = json_call("POST", FLOW_SCHEMAS, object);
         let (status, created): (u16, Value) = loaded.server.call(&create);
-        let begin = now();
         assert_eq!(status, 201);
         let uid = created["metadata"]["uid"].as_str().map(str::to_owned);
-        wait_for("the new FlowSchema to match")
-            .within(PROMPTLY)
-            .until(|| matched_schema(&loaded, &probe), |matched| *matched == uid);
-        delays.push(begin.elapsed());
+        assert_eq!(matched_schema(&loaded, &probe), uid);
     }
-    // A busy machine can stall one request, so one slow edit is allowed.
-    let slow = delays.iter().filter(|delay| **delay >= Duration::from_secs(1)).count();
-    assert!(slow <= 1, "{delays:?}");
 }
