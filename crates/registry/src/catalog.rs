@@ -15,7 +15,7 @@ use crate::modes::ServerModes;
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
 use crate::serving::AggregatedKindLookup;
-use crate::write::creates::RunningCreates;
+use crate::write::running::{ObjectParents, RunningWrites};
 use serde_json::Value;
 
 /// The API groups of review resources such as TokenReview, whose objects are never stored.
@@ -80,7 +80,7 @@ pub struct Catalog {
     pub(crate) may_have_webhooks_or_policies: AtomicBool,
     pub(crate) discovery: Option<Arc<dyn AggregatedKindLookup>>,
     pub(crate) crds_in_force: CrdsInForce,
-    pub(crate) creates: RunningCreates,
+    pub(crate) running_writes: RunningWrites,
     pub(crate) loopback: OnceLock<Arc<dyn Loopback>>,
 }
 
@@ -114,7 +114,7 @@ impl Catalog {
             may_have_webhooks_or_policies: true.into(),
             discovery: None,
             crds_in_force: CrdsInForce::default(),
-            creates: RunningCreates::default(),
+            running_writes: RunningWrites::default(),
             loopback: OnceLock::new(),
         })
     }
@@ -201,6 +201,14 @@ impl Catalog {
         // after etcd is restored from a backup.
         stored.set_outdated(false);
         self.opener.open(stored).await
+    }
+
+    /// Waits until the matching writes that have begun so far are stored or rejected.
+    pub(crate) async fn wait_for_writes(&self, matches: impl Fn(&ObjectParents) -> bool) {
+        self.running_writes.wait_for(matches).await;
+        // A write that was aborted after a timeout can still be in the store's queue. An error means
+        // that the store is unavailable, which the caller's next read or write reports.
+        drop(self.opener.backend.catch_up().await);
     }
 
     /// Marks a store as outdated if it is in the previous snapshot, `before`, but not in the

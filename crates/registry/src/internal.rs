@@ -59,12 +59,13 @@ pub fn is_damaged(object: &Object) -> bool {
 /// Waits until the running creates in a namespace are stored or rejected. They may have passed
 /// admission before the namespace began to terminate.
 pub async fn wait_for_creates(registry: &crate::Registry, namespace: &str) {
-    registry.catalog.creates.wait_for(|parents| parents.namespace == namespace).await;
+    registry.catalog.wait_for_writes(|parents| parents.namespace == namespace).await;
 }
 
-/// Like [`wait_for_creates`], for the custom resources of a CRD.
-pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
-    registry.catalog.creates.wait_for(|parents| parents.crd.as_deref() == Some(name)).await;
+/// Like [`wait_for_creates`], for the creates and updates of a CRD's custom resources. They may have
+/// been checked against its former definition.
+pub async fn wait_for_writes_of_crd(catalog: &Catalog, name: &str) {
+    catalog.wait_for_writes(|parents| parents.crd.as_deref() == Some(name)).await;
 }
 
 /// Runs admission webhooks and policies on the server's own writes.
@@ -116,8 +117,8 @@ pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback
 /// Prevents requests from being handled with an outdated version of a CRD.
 pub mod crd_changes {
     pub use crate::crd_changes::{
-        CrdRequirement, CrdState, end_watches_if_retired, retire, set_in_force, wait_for_crd,
-        was_overtaken,
+        CrdRequirement, CrdState, crd_name, end_watches_if_retired, retire, set_in_force,
+        wait_for_crd, was_overtaken,
     };
 }
 

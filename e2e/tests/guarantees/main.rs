@@ -10,6 +10,7 @@ mod file_modes;
 mod refusals;
 mod revoked_access;
 mod seats;
+mod storage_migrations;
 mod stores;
 #[path = "../support/mod.rs"]
 mod support;

@@ -39,7 +39,9 @@ pub(super) fn take_small(waiting: &mut Vec<WriterRequest>) -> Vec<WriterRequest>
     let mut skipped_keys = BTreeSet::new();
     let mut has_skipped_cancelled = false;
     let small = waiting.extract_if(.., |request| {
-        let WriterRequest::Commit { change, reply, .. } = request else { return true };
+        let WriterRequest::Commit { change, reply, .. } = request else {
+            return !has_skipped_cancelled;
+        };
         let must_wait = is_large(change.value())
             || has_skipped_cancelled
             || skipped_keys.contains(change.key());
@@ -69,6 +71,6 @@ pub(super) fn take_oldest(waiting: &mut Vec<WriterRequest>) -> Vec<WriterRequest
 fn value_bytes(request: &WriterRequest) -> usize {
     match request {
         WriterRequest::Commit { change, .. } => change.value().map_or(0, Bytes::len),
-        WriterRequest::Compacted(_) => 0,
+        WriterRequest::Compacted(_) | WriterRequest::CatchUp(_) => 0,
     }
 }

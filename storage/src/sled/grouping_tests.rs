@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use futures_util::FutureExt as _;
+
 use super::fault_tests::enqueue_commit;
 use super::journal::MaintenanceCause;
 use super::layout::LogRecord;
@@ -144,6 +146,19 @@ fn a_cancelled_change_is_not_overtaken() {
     drop(enqueue(&store, "/cancelled", LARGE));
     let _small = enqueue(&store, "/small", SMALL);
     assert_eq!(disk.advance(), "/cancelled /small");
+}
+
+#[tokio::test]
+async fn catching_up_waits_for_a_cancelled_change() {
+    let (store, mut disk) = start_busy_store(0);
+    drop(enqueue(&store, "/cancelled", LARGE));
+    let mut caught_up = store.catch_up();
+    assert!(caught_up.as_mut().now_or_never().is_none());
+    assert_eq!(disk.advance(), "/cancelled");
+    assert!(caught_up.as_mut().now_or_never().is_none());
+    drop(disk);
+    caught_up.await.unwrap();
+    assert_eq!(store.status().revision, Revision(3));
 }
 
 #[test]

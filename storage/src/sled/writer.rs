@@ -43,6 +43,8 @@ pub(super) enum WriterRequest {
     },
     /// Wakes the writer after a compaction, so that it may free disk space.
     Compacted(ReplySender<()>),
+    /// Is answered after the earlier changes whose callers have stopped waiting.
+    CatchUp(ReplySender<()>),
 }
 
 /// The channel for a request's result. The caller may have stopped waiting.
@@ -153,6 +155,10 @@ impl<J: Journal> JournalWriter<J> {
                 }
                 WriterRequest::Compacted(reply) => {
                     self.maintain(MaintenanceCause::Compacted);
+                    reply.send(Ok(()));
+                }
+                WriterRequest::CatchUp(reply) => {
+                    self.commit(std::mem::take(&mut group));
                     reply.send(Ok(()));
                 }
             }

@@ -20,7 +20,7 @@ use crate::runtime::work_queue::back_off;
 use crate::write::{self, Write, unless_gone, unless_outdated};
 use registry::Subresource;
 use registry::internal::own_writes::without_admission;
-use registry::internal::wait_for_creates_of_crd;
+use registry::internal::wait_for_writes_of_crd;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::write::Deletion;
@@ -94,7 +94,7 @@ impl Cleanup {
     async fn try_run(&self) -> Result<(), Error> {
         self.note(Progress::Running).await?;
         let Some(store) = &self.store else { return self.note(self.nothing).await };
-        wait_for_creates_of_crd(&self.crds.client, &self.name).await;
+        wait_for_writes_of_crd(&self.crds.client.catalog, &self.name).await;
         while !self.delete_all(&self.newest(store)).await? {
             tokio::time::sleep(RETRY).await;
         }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use registry::catalog::{Catalog, CustomResource};
-use registry::internal::crd_changes::retire;
+use registry::internal::crd_changes::{crd_name, retire};
+use registry::internal::wait_for_writes_of_crd;
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 use tokio::sync::Notify;
@@ -135,6 +136,8 @@ impl Fills {
             let store = Arc::clone(&store);
             let ended = Arc::clone(&self.ended);
             self.tasks.count(async move {
+                // Otherwise a list could miss an object that is yet to be stored in the former version.
+                wait_for_writes_of_crd(&catalog, &crd_name(&stored)).await;
                 let opened = open_with_retries(&catalog, &stored).await;
                 store.get_or_init(|| opened);
                 ended.notify_one();

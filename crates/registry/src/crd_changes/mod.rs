@@ -1,8 +1,9 @@
 //! Prevents requests from being handled with an outdated version of a CRD.
 //!
-//! After a CRD is changed, the controller compiles it and fills a new cache, which can take
-//! seconds. Only then is the CRD *in force*, meaning that the catalog serves it. Until then,
-//! requests for that resource wait. Writes do not wait if the change cannot affect them.
+//! After a CRD is changed, the controller compiles it, waits for the writes that are already on
+//! their way to the store, and fills a new cache. That can take seconds. Only then is the CRD *in
+//! force*, meaning that the catalog serves it. Until then, requests for that resource wait. Writes
+//! do not wait if the change cannot affect them.
 
 mod write_rules;
 
@@ -223,7 +224,8 @@ pub(crate) fn check_crd_not_terminating(
 }
 
 /// The name of a custom resource's CRD.
-pub(crate) fn crd_name(resource: &Resource) -> String {
+#[must_use]
+pub fn crd_name(resource: &Resource) -> String {
     [&resource.described.plural, ".", &resource.kind.group].concat()
 }
 

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::*;
 use crate::Subresource;
-use crate::internal::wait_for_creates_of_crd;
+use crate::internal::wait_for_writes_of_crd;
 use crate::options::DeleteOptions;
 use crate::resources::custom::{Compiled, testing::definition};
 use crate::testing::TestCluster;
@@ -135,23 +135,38 @@ async fn a_create_that_began_before_its_crd_was_deleted_is_not_committed() {
 }
 
 #[tokio::test]
-async fn crd_cleanup_waits_for_in_flight_creates_of_that_crd() {
+async fn the_crd_controller_can_wait_for_each_kind_of_running_write() {
     let TestCluster { registry, .. } = TestCluster::start().await;
     let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
     registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
     let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
     let write = WriteContext::internal(&registry, &store, "test", ("n", ""), Subresource::NONE);
-    let widget =
-        json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
-    let is_awaited = |name| wait_for_creates_of_crd(&registry, name).now_or_never().is_none();
+    let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+        "metadata": { "name": "a", "finalizers": ["example.com/mine"] } });
+    let update = WriteContext::internal(&registry, &store, "test", ("n", "a"), Subresource::NONE);
+    let resize = |live: &Value| {
+        let mut object = live.clone();
+        object["spec"] = json!({ "size": 2 });
+        Ok(UpdatedObject { object, applied: false, uid: None })
+    };
+    let deletion = Deletion { registry: &registry, resource: &store.resource, store: &store };
+    let key = store.resource.key("n", "a");
+    let options = DeleteOptions::default();
+    let is_awaited =
+        |name| wait_for_writes_of_crd(&registry.catalog, name).now_or_never().is_none();
 
-    // After one poll the create is still committing: it waits for the watch cache, whose task runs
-    // only when this test next awaits.
-    let mut create = Box::pin(write.create(widget));
-    assert!(create.as_mut().now_or_never().is_none());
-    assert!(is_awaited(NAME) && !is_awaited("gadgets.example.com"));
-    create.await.unwrap();
-    assert!(!is_awaited(NAME));
+    for (verb, mut running) in [
+        ("create", async { write.create(widget).await.map(drop) }.boxed_local()),
+        ("update", async { Box::pin(update.update(resize)).await.map(drop) }.boxed_local()),
+        ("delete", async { deletion.delete(&key, "a", &options).await.map(drop) }.boxed_local()),
+    ] {
+        // After one poll the write is still committing: it waits for the watch cache, whose task
+        // runs only when this test next awaits.
+        assert!(running.as_mut().now_or_never().is_none(), "{verb}");
+        assert!(is_awaited(NAME) && !is_awaited("gadgets.example.com"), "{verb}");
+        running.await.unwrap();
+        assert!(!is_awaited(NAME), "{verb}");
+    }
 }
 
 #[test]

@@ -300,7 +300,7 @@ impl ObjectStore {
 #[derive(Debug)]
 pub struct StoreOpener {
     caches: Caches,
-    backend: Arc<dyn Backend>,
+    pub(crate) backend: Arc<dyn Backend>,
 }
 
 impl StoreOpener {

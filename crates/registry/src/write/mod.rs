@@ -9,7 +9,6 @@ mod apply;
 pub(crate) mod committing;
 mod conversions;
 mod create;
-pub(crate) mod creates;
 mod delete;
 mod empty;
 pub(crate) mod label_source;
@@ -19,6 +18,7 @@ mod names;
 mod preconditions;
 mod raw;
 mod reservations;
+pub(crate) mod running;
 mod shapes;
 mod size_limit;
 #[cfg(test)]

@@ -11,11 +11,11 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::committing::UncancellableWrite;
-use super::creates::{ObjectParents, RunningCreateGuard};
+use super::running::{ObjectParents, RunningWriteGuard};
 use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
-use crate::crd_changes::{check_crd_not_terminating, crd_name};
+use crate::crd_changes::check_crd_not_terminating;
 use crate::internal::CONFLICT_TRIES;
 use crate::{Registry, errors};
 
@@ -24,7 +24,7 @@ pub(super) struct WriteReservations<'a> {
     registry: &'a Registry,
     held: Vec<Box<dyn Reservation>>,
     _committing: Option<UncancellableWrite<Arc<dyn Recorder>>>,
-    _creating: Option<RunningCreateGuard<'a>>,
+    _running: Option<RunningWriteGuard<'a>>,
 }
 
 impl<'c> WriteContext<'c> {
@@ -117,14 +117,9 @@ impl<'c> WriteContext<'c> {
         // disconnects, and keeps it from queuing for a CPU time slice while it holds them. That
         // applies to a dry run too.
         let committing = self.options.recorder.clone().map(UncancellableWrite::begin);
-        // The create is registered before the last checks that its namespace and its CRD are not
-        // being deleted.
-        let creating = request.old.is_none().then(|| {
-            let crd = (!self.resource.is_typed()).then(|| crd_name(self.resource));
-            registry
-                .catalog
-                .creates
-                .begin(ObjectParents { namespace: self.namespace.to_owned(), crd })
+        let is_tracked = request.old.is_none() || !self.resource.is_typed();
+        let running = is_tracked.then(|| {
+            registry.catalog.running_writes.begin(ObjectParents::new(self.resource, self.namespace))
         });
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
@@ -139,7 +134,7 @@ impl<'c> WriteContext<'c> {
         };
         let taken = taken.await;
         let reserved =
-            WriteReservations { registry, held, _committing: committing, _creating: creating };
+            WriteReservations { registry, held, _committing: committing, _running: running };
         match taken {
             Ok(()) => Ok(reserved),
             Err(status) => {

@@ -19,6 +19,7 @@ use storage::cache::Freshness;
 use self::grace::current_grace_period;
 use super::committing::UncancellableWrite;
 use super::preconditions::{precondition_failed_error, precondition_failure};
+use super::running::ObjectParents;
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
 use crate::internal::CONFLICT_TRIES;
@@ -286,6 +287,13 @@ impl Deletion<'_> {
         if stored.is_of_former_version && self.resource.reviewed.is_some() {
             object = Box::pin(self.in_storage_version(entry)).await?;
         }
+        // The object is written back, so a change of its CRD must wait for this as for an update.
+        let _running = (!self.resource.is_typed()).then(|| {
+            let parents = ObjectParents::new(self.resource, &stored.metadata.namespace);
+            self.registry.catalog.running_writes.begin(parents)
+        });
+        self.check_crd_unchanged()?;
+
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", finalizers);
         self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
@@ -314,9 +322,7 @@ impl Deletion<'_> {
         let served = vec![Arc::clone(entry)];
         let served = conversion::as_served(self.registry, self.resource, served).await?;
         let served = served.first().unwrap_or(entry).object.value(self.resource);
-        let stored = conversion::as_stored(self.registry, self.resource, served).await?;
-        self.check_crd_unchanged()?;
-        Ok(stored)
+        Ok(conversion::as_stored(self.registry, self.resource, served).await?)
     }
 
     /// Removes the object from the store. If its kind has a grace period, as a Pod does, watchers
