@@ -9,6 +9,7 @@ use rustls::ServerConfig;
 use rustls_pki_types::PrivateKeyDer;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::broadcast;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -38,6 +39,10 @@ pub fn response(head: &str, body: &str) -> String {
     format!("HTTP/1.1 {head}\r\nContent-Length: {}\r\n\r\n{body}", body.len())
 }
 
+/// The head of a response that stays open, and whose body comes from [`Mock::stream`].
+#[doc(hidden)]
+pub const STREAMED_RESPONSE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n";
+
 type Respond = dyn Fn(&Seen) -> String + Send + Sync;
 
 /// Serves on loopback until it is dropped, with a certificate for 127.0.0.1 and `hook.default.svc`.
@@ -45,6 +50,7 @@ pub struct Mock {
     pub port: u16,
     pub certificate: String,
     pub seen: Arc<Mutex<Vec<Seen>>>,
+    streamed: broadcast::Sender<String>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -61,13 +67,22 @@ impl Mock {
             noted.lock().push(request.clone());
             respond(request)
         });
+        let streamed = broadcast::Sender::new(64);
+        let texts = streamed.clone();
         let task = tokio::spawn(async move {
             for connection in 0.. {
                 let (socket, _) = listener.accept().await.unwrap();
-                tokio::spawn(serve(acceptor.clone(), socket, connection, Arc::clone(&respond)));
+                let respond = Arc::clone(&respond);
+                tokio::spawn(serve(acceptor.clone(), socket, connection, respond, texts.clone()));
             }
         });
-        Self { port, certificate, seen, _task: AbortOnDropHandle::new(task) }
+        Self { port, certificate, seen, streamed, _task: AbortOnDropHandle::new(task) }
+    }
+
+    /// Appends text to every open [`STREAMED_RESPONSE`], and returns their number.
+    #[doc(hidden)]
+    pub fn stream(&self, text: &str) -> usize {
+        self.streamed.send(text.to_owned()).unwrap_or(0)
     }
 
     pub fn url(&self, path: &str) -> String {
@@ -94,6 +109,7 @@ async fn serve(
     socket: TcpStream,
     connection: usize,
     respond: Arc<Respond>,
+    streamed: broadcast::Sender<String>,
 ) -> Option<()> {
     let mut stream = BufReader::new(acceptor.accept(socket).await.ok()?);
     loop {
@@ -106,5 +122,13 @@ async fn serve(
         let response = respond(&seen);
         stream.write_all(response.as_bytes()).await.ok()?;
         stream.flush().await.ok().filter(|()| response.starts_with("HTTP/1.1"))?;
+        if response == STREAMED_RESPONSE {
+            let mut texts = streamed.subscribe();
+            drop(streamed);
+            loop {
+                stream.write_all(texts.recv().await.ok()?.as_bytes()).await.ok()?;
+                stream.flush().await.ok()?;
+            }
+        }
     }
 }

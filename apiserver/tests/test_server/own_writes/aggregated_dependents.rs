@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use https::testing::STREAMED_RESPONSE;
 use parking_lot::Mutex;
 
 use super::*;
@@ -16,6 +17,8 @@ struct MockAggregatedServer {
     objects: Arc<Mutex<BTreeMap<String, Value>>>,
     /// The status with which the list of `as` fails.
     failure: Arc<Mutex<Option<&'static str>>>,
+    /// The response to a watch of `as`, in place of one that has the objects and ends at once.
+    watch_response: Arc<Mutex<Option<String>>>,
     /// The status of the next request whose target contains the key.
     single_failures: Arc<Mutex<BTreeMap<&'static str, &'static str>>>,
 }
@@ -28,6 +31,8 @@ impl MockAggregatedServer {
         let failing = Arc::clone(&failure);
         let single_failures = Arc::new(Mutex::new(BTreeMap::<&str, &str>::new()));
         let pending = Arc::clone(&single_failures);
+        let watch_response = Arc::new(Mutex::new(None::<String>));
+        let fixed_watch = Arc::clone(&watch_response);
         let mock = Mock::start(move |seen| {
             let due = pending.lock().keys().copied().find(|part| seen.target().contains(part));
             if let Some(status) = due.and_then(|part| pending.lock().remove(part)) {
@@ -41,6 +46,9 @@ impl MockAggregatedServer {
                     {"name": "hiddens", "kind": "Hidden", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "metrics", "kind": "Metric", "namespaced": true, "verbs": ["get", "list"]}]}),
                 "as" if seen.target().contains("watch=true") => {
+                    if let Some(response) = fixed_watch.lock().clone() {
+                        return response;
+                    }
                     let event =
                         |metadata| json!({"type": "ADDED", "object": {"metadata": metadata}});
                     let lines = stored.values().map(|metadata| event(metadata).to_string() + "\n");
@@ -68,7 +76,7 @@ impl MockAggregatedServer {
         let mock = mock.await;
         let (server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
         wait_for_code(&mut admin, ROOT, 200).await;
-        (Self { mock, objects, failure, single_failures }, server, admin)
+        (Self { mock, objects, failure, watch_response, single_failures }, server, admin)
     }
 
     fn add(&self, name: &str, owners: &[&Value], finalizers: &[&str]) {
@@ -226,11 +234,59 @@ async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
 }
 
 #[tokio::test]
-async fn deleting_its_api_service_ends_the_wait_for_a_throttling_server() {
+#[ignore = "slow: outlasts the wait of a deletion"]
+async fn a_throttling_server_holds_only_the_owners_that_its_open_watch_reports() {
+    const THROTTLED: &str = "429 Too Many Requests";
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
+    *remote.watch_response.lock() = Some(STREAMED_RESPONSE.to_owned());
+    wait_for("an open watch")
+        .until_async(async || remote.mock.stream("\n"), |open| *open > 0)
+        .await;
+    *remote.failure.lock() = Some(THROTTLED);
+    *remote.watch_response.lock() = Some(response(THROTTLED, "{}"));
+
+    // A new resource makes the collector start all its watches again.
+    let watches = remote.calls("/a.example.com/v1/as?watch");
+    let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+        "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "hook", "port": remote.mock.port}});
+    create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    wait_for("a refused watch")
+        .until_async(async || remote.calls("/a.example.com/v1/as?watch"), |calls| *calls > watches)
+        .await;
+    admin.delete(&format!("{API_SERVICES}/v1.b.example.com")).await;
+
+    let mut owner = local(&mut admin, "owner", &[]).await;
+    owner["blockOwnerDeletion"] = json!(false);
+    remote.add("new", &[&owner], &[]);
+    let event = json!({"type": "ADDED", "object": {"metadata": remote.objects.lock()["new"]}});
+    remote.mock.stream(&format!("{event}\n"));
+    admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
+    delete_bystander(&mut admin, "Orphan").await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    *remote.failure.lock() = None;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert!(remote.objects.lock().is_empty());
+}
+
+#[tokio::test]
+#[ignore = "slow: outlasts the wait of a deletion"]
+async fn a_server_that_throttles_lists_and_watches_does_not_hold_an_unrelated_owner() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    delete_bystander(&mut admin, "Orphan").await;
     *remote.failure.lock() = Some("429 Too Many Requests");
-    local(&mut admin, "owner", &[]).await;
+    *remote.watch_response.lock() = Some(response("429 Too Many Requests", "{}"));
+    delete_bystander(&mut admin, "Foreground").await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/foreground")).await.0, 404);
+}
+
+#[tokio::test]
+async fn deleting_its_api_service_ends_the_wait_for_a_throttling_server() {
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
+    remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
+    delete_bystander(&mut admin, "Foreground").await;
+    *remote.failure.lock() = Some("429 Too Many Requests");
     admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
     remote.wait_for_two_lists().await;
     assert_eq!(admin.get(OWNER).await.0, 200);

@@ -134,6 +134,10 @@ pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
 /// Returns whether the dependent needs another step.
 async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
     let (client, object) = (&actor.client, &step.object);
+    // A busy server will answer later, so even a dependent that does not block is waited for.
+    if object.is_throttled {
+        return Err(ContentError::Failed(429).into());
+    }
     if object.is_unreachable {
         return Err(StepError::Unreachable(object.source.api_service.clone()));
     }

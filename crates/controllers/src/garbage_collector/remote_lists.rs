@@ -2,8 +2,9 @@
 //!
 //! In an outage, Kubernetes' collector waits only for the dependents that its watch has seen. Here a
 //! deletion repeats a failed list for a while, once in each outage. After that it uses the last list
-//! and what a watch has seen since, so a server that is down holds up no other owner. A 429 does not
-//! count as an outage.
+//! and what a watch has seen since, so a server that is down holds up no other owner. The same
+//! goes for a server that keeps responding with 429. It may refuse a new watch too, so a watch stays
+//! open until another has replaced it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -19,7 +20,9 @@ use https::internal::LogLimit;
 use parking_lot::Mutex;
 use registry::objects::metadata;
 use serde_json::Value;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{RECHECK, RETRY};
 use crate::{Client, preferred};
@@ -30,7 +33,8 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a deletion waits for a server that fails or is unavailable.
 const FAILING_SERVER_WAIT: Duration = Duration::from_secs(10);
-/// How long a deletion waits for a server that is slow, or that responds with 429 and was never listed.
+/// How long a deletion waits for a server that is slow, or that responds with 429 while no watch
+/// reports its dependents.
 const BUSY_SERVER_WAIT: Duration = Duration::from_secs(30);
 
 /// A resource that Kubernetes' collector would watch.
@@ -63,6 +67,14 @@ pub(super) struct RemoteObject {
     pub(super) value: Value,
     /// Whether it is only remembered, because its server has failed since.
     pub(super) is_unreachable: bool,
+    /// Whether that failure is a 429.
+    pub(super) is_throttled: bool,
+}
+
+impl RemoteObject {
+    fn new(source: &Arc<Source>, value: Value) -> Self {
+        Self { source: Arc::clone(source), value, is_unreachable: false, is_throttled: false }
+    }
 }
 
 #[derive(Default)]
@@ -82,13 +94,29 @@ enum ListError {
     Failed(#[from] ContentError),
 }
 
+impl ListError {
+    fn is_throttling(&self) -> bool {
+        matches!(self, Self::Failed(ContentError::Failed(429)))
+    }
+}
+
+/// The objects with owners that a watch has seen since the last refresh, and when, by uid.
+type WatchedObjects = Mutex<BTreeMap<String, (Instant, RemoteObject)>>;
+
 #[derive(Default)]
 struct ListHistory {
     has_succeeded: bool,
     /// How long a deletion has waited in vain in the current outage.
     waited: Duration,
-    /// The objects with owners that a watch has seen since the last refresh, and when, by uid.
-    watched: BTreeMap<String, (Instant, RemoteObject)>,
+    watched: Arc<WatchedObjects>,
+    /// The task that reads the newest watch into `watched`.
+    watch: Option<AbortOnDropHandle<()>>,
+}
+
+impl ListHistory {
+    fn is_watched(&self) -> bool {
+        self.has_succeeded && self.watch.as_ref().is_some_and(|task| !task.is_finished())
+    }
 }
 
 pub(super) struct RemoteLists {
@@ -161,7 +189,7 @@ impl RemoteLists {
                     lists.push(self.list_once(source, "", REFRESH_TIMEOUT));
                 }
                 let began = Instant::now();
-                // Each round starts new watches, which replaces any that hang.
+                // Each round starts new watches, which replace any that hang.
                 watches = Box::pin(self.watch_all(found.sources.clone()));
                 let lists = tokio::select! {
                     lists = join_all(lists) => lists,
@@ -186,7 +214,7 @@ impl RemoteLists {
             if list.is_ok()
                 && let Some(history) = histories.get_mut(&source.key())
             {
-                history.watched.retain(|_, (seen, _)| *seen >= began);
+                history.watched.lock().retain(|_, (seen, _)| *seen >= began);
             }
         }
     }
@@ -202,27 +230,32 @@ impl RemoteLists {
 
     /// Records the dependents that appear between two lists, in case the second list fails.
     async fn watch(&self, source: &Arc<Source>) -> Infallible {
-        let record = |value: Value| {
-            let uid = metadata::text(&value, "uid").to_owned();
-            let mut histories = self.histories.lock();
-            let watched = &mut histories.entry(source.key()).or_default().watched;
-            if value.member("metadata").items("ownerReferences").is_empty() {
-                watched.remove(&uid);
-            } else {
-                let object =
-                    RemoteObject { source: Arc::clone(source), value, is_unreachable: true };
-                watched.insert(uid, (Instant::now(), object));
-            }
-        };
-        let remote = source.at(&self.client, "");
         let mut pause = RETRY;
         loop {
-            if let Err(error) = remote.watch_owners(&source.plural, &record).await {
+            if let Err(error) = self.watch_once(source).await {
                 tracing::debug!(%error, resource = source.plural, "an aggregated watch has failed");
             }
             sleep(pause).await;
             pause = RECHECK.min(2 * pause);
         }
+    }
+
+    /// Opens a watch in place of the former one, and waits for its end. The watch stays open if
+    /// this future is dropped.
+    async fn watch_once(&self, source: &Arc<Source>) -> Result<(), ContentError> {
+        let watched = Arc::clone(&self.histories.lock().entry(source.key()).or_default().watched);
+        let shared_source = Arc::clone(source);
+        let record = move |value| record_watched(&watched, &shared_source, value);
+        let events = source.at(&self.client, "").watch_owners(&source.plural, record).await?;
+
+        let (is_open, ended) = oneshot::channel::<()>();
+        let task = AbortOnDropHandle::new(tokio::spawn(async move {
+            events.await;
+            drop(is_open);
+        }));
+        self.histories.lock().entry(source.key()).or_default().watch = Some(task);
+        let _closed = ended.await;
+        Ok(())
     }
 
     /// The objects that an owner in `namespace` may have as dependents.
@@ -233,10 +266,20 @@ impl RemoteLists {
             lists.push(self.list_with_retries(source, namespace));
         }
         let lists = join_all(lists).await;
+        let mut throttled = BTreeSet::new();
+        for (source, list) in found.sources.iter().zip(&lists) {
+            if list.as_ref().is_err_and(ListError::is_throttling) {
+                throttled.insert(&source.id);
+            }
+        }
+
         let mut objects = self.watched_without_list(&found, &lists);
         self.remember(&found, namespace, lists);
         objects.retain(|object| is_in(object, namespace));
         objects.extend(self.known.lock().iter().filter(|object| is_in(object, namespace)).cloned());
+        for object in &mut objects {
+            object.is_throttled = throttled.contains(&object.source.id);
+        }
         objects
     }
 
@@ -251,7 +294,7 @@ impl RemoteLists {
             let mut results = found.sources.iter().zip(lists);
             let has_failed = results.any(|(source, list)| list.is_err() && source.key() == *key);
             if history.has_succeeded && (has_failed || found.unavailable.contains(&key.0)) {
-                objects.extend(history.watched.values().map(|(_, object)| object.clone()));
+                objects.extend(history.watched.lock().values().map(|(_, object)| object.clone()));
             }
         }
         objects
@@ -289,22 +332,15 @@ impl RemoteLists {
         namespace: &str,
     ) -> Result<Vec<Value>, ListError> {
         let Source { api_service, plural, .. } = source;
-        let mut began = Instant::now();
+        let began = Instant::now();
+        let mut longest_wait = Duration::ZERO;
         let mut limit = DELETION_TIMEOUT;
         loop {
             let error = match self.list_once(source, namespace, limit).await {
                 Ok(objects) => return Ok(objects),
                 Err(error) => error,
             };
-            if self.is_throttled(source, &error) {
-                self.end_outage(source);
-                self.log_throttling(source);
-                sleep(RETRY).await;
-                began = Instant::now();
-                limit = DELETION_TIMEOUT;
-                continue;
-            }
-            let Some(wait) = self.wait_after(source, &error, began.elapsed()) else {
+            let Some(wait) = self.wait_after(source, &error, began.elapsed(), longest_wait) else {
                 if self.log_limit.admit(api_service).is_some() {
                     tracing::warn!(
                         %error,
@@ -314,17 +350,11 @@ impl RemoteLists {
                 }
                 return Err(error);
             };
+            longest_wait = wait;
             self.log_wait(api_service, wait, &error.to_string());
             sleep(RETRY).await;
             limit = BUSY_SERVER_WAIT.saturating_sub(began.elapsed()).max(RETRY);
         }
-    }
-
-    /// Whether a server that Kubernetes' collector would be watching asks for a later try.
-    fn is_throttled(&self, source: &Source, error: &ListError) -> bool {
-        matches!(error, ListError::Failed(ContentError::Failed(429)))
-            && self.is_registered(source)
-            && self.histories.lock().get(&source.key()).is_some_and(|history| history.has_succeeded)
     }
 
     /// A terminating APIService does not count: its own deletion must not wait for its server.
@@ -343,11 +373,13 @@ impl RemoteLists {
     }
 
     /// How long a deletion waits in all after this error. `None` if that time is used up in this outage.
+    /// `earlier_wait` is the result for the deletion's previous error, which this one does not shorten.
     fn wait_after(
         &self,
         source: &Source,
         error: &ListError,
         elapsed: Duration,
+        earlier_wait: Duration,
     ) -> Option<Duration> {
         if !self.is_registered(source) {
             return None;
@@ -355,6 +387,7 @@ impl RemoteLists {
         let mut histories = self.histories.lock();
         let history = histories.entry(source.key()).or_default();
         let wait = match error {
+            _ if error.is_throttling() && history.is_watched() => FAILING_SERVER_WAIT,
             ListError::TimedOut | ListError::Failed(ContentError::Failed(429)) => BUSY_SERVER_WAIT,
             // Kubernetes' collector has never seen these objects either.
             ListError::Failed(ContentError::Failed(401 | 403..=405)) if !history.has_succeeded => {
@@ -362,6 +395,7 @@ impl RemoteLists {
             }
             ListError::Failed(_) => FAILING_SERVER_WAIT,
         };
+        let wait = wait.max(earlier_wait);
         if history.waited >= wait {
             return None;
         }
@@ -378,15 +412,6 @@ impl RemoteLists {
                 why,
                 "deletions wait up to {wait:?} for the APIService {api_service}, whose server may \
                  have dependents"
-            );
-        }
-    }
-
-    fn log_throttling(&self, Source { api_service, plural, .. }: &Source) {
-        if self.log_limit.admit(&format!("429 from {api_service}")).is_some() {
-            tracing::warn!(
-                "foreground and orphaning deletions wait while the list of {plural} gets a 429: \
-                 reduce the load on its server, or delete the APIService {api_service}"
             );
         }
     }
@@ -421,14 +446,20 @@ impl RemoteLists {
             let Ok(values) = list else { continue };
             earlier.retain(|it| it.source.id != source.id);
             for value in values {
-                known.push(RemoteObject {
-                    source: Arc::clone(source),
-                    value,
-                    is_unreachable: false,
-                });
+                known.push(RemoteObject::new(source, value));
             }
         }
         known.extend(earlier.into_iter().map(|it| RemoteObject { is_unreachable: true, ..it }));
+    }
+}
+
+fn record_watched(watched: &WatchedObjects, source: &Arc<Source>, value: Value) {
+    let uid = metadata::text(&value, "uid").to_owned();
+    if value.member("metadata").items("ownerReferences").is_empty() {
+        watched.lock().remove(&uid);
+    } else {
+        let object = RemoteObject { is_unreachable: true, ..RemoteObject::new(source, value) };
+        watched.lock().insert(uid, (Instant::now(), object));
     }
 }
 

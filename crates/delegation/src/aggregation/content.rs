@@ -7,12 +7,13 @@ use std::time::Duration;
 use api::json::Fields as _;
 use auth::User;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response};
 use https::client::Cause;
 use https::internal::{stream_to_any, with_response_limit};
 use https::webhook::Services;
-use hyper::body::Body as _;
+use hyper::body::{Body as _, Incoming};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -194,8 +195,9 @@ impl RemoteNamespace<'_> {
         }
     }
 
-    /// Calls `on_change` with the metadata of each existing or changed object, until the watch ends
-    /// or is cut off. A deleted object is reported as having no owners.
+    /// Opens a watch. The returned future calls `on_change` with the metadata of each existing or
+    /// changed object, until the watch ends or is cut off. A deleted object is reported as having no
+    /// owners.
     ///
     /// # Errors
     ///
@@ -203,8 +205,8 @@ impl RemoteNamespace<'_> {
     pub async fn watch_owners(
         &self,
         plural: &str,
-        on_change: impl Fn(Value),
-    ) -> Result<(), ContentError> {
+        on_change: impl Fn(Value) + Send + 'static,
+    ) -> Result<BoxFuture<'static, ()>, ContentError> {
         let path = format!("{}?watch=true", self.collection(plural)?);
         let request = self.request(Method::GET, &path, METADATA_EVENTS, Bytes::new())?;
         let client = self.remote.available_client().ok_or(ForwardError::Unavailable)?;
@@ -214,23 +216,7 @@ impl RemoteNamespace<'_> {
         if response.status().as_u16() != 200 {
             return Err(ContentError::Failed(response.status().as_u16()));
         }
-        let mut body = response.into_body();
-        let mut line = Vec::new();
-        while line.len() <= RESPONSE_BYTES_MAX
-            && let Some(Ok(frame)) =
-                poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
-        {
-            for part in frame.into_data().unwrap_or_default().split_inclusive(|byte| *byte == b'\n')
-            {
-                line.extend_from_slice(part);
-                if line.ends_with(b"\n")
-                    && let Some(object) = read_event(&std::mem::take(&mut line))
-                {
-                    on_change(object);
-                }
-            }
-        }
-        Ok(())
+        Ok(Box::pin(read_events(response.into_body(), on_change)))
     }
 
     /// Deletes a listed object with a `propagationPolicy`.
@@ -368,6 +354,22 @@ fn read_list(body: &[u8]) -> Result<(Vec<Value>, String), ContentError> {
     }
     let objects = page.items.into_iter().flatten().map(Item::into_object);
     Ok((objects.collect(), page.metadata.text("continue").to_owned()))
+}
+
+async fn read_events(mut body: Incoming, on_change: impl Fn(Value)) {
+    let mut line = Vec::new();
+    while line.len() <= RESPONSE_BYTES_MAX
+        && let Some(Ok(frame)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
+    {
+        for part in frame.into_data().unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
+            line.extend_from_slice(part);
+            if line.ends_with(b"\n")
+                && let Some(object) = read_event(&std::mem::take(&mut line))
+            {
+                on_change(object);
+            }
+        }
+    }
 }
 
 fn read_event(line: &[u8]) -> Option<Value> {
