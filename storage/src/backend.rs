@@ -376,9 +376,7 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         )
     }
 
-    /// Returns the change made to a key at a revision, without copying its values out of the store.
-    /// Returns `None` if the change is compacted, or if the store does not keep old versions as
-    /// diffs.
+    /// Nothing calls this. It remains because its signature is released.
     #[doc(hidden)]
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None
@@ -428,7 +426,7 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
     }
 
     /// Waits until [`Self::status`] and watches include every change that any replica has
-    /// acknowledged.
+    /// acknowledged, and every queued change whose caller has stopped waiting.
     fn catch_up(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(std::future::ready(Ok(())))
     }

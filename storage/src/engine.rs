@@ -19,7 +19,6 @@ use crate::backend::{
     Status, WATCH_EVENTS_MAX, Watch,
 };
 use crate::failure::ReadOnlyCause;
-use crate::internal::SharedChange;
 use crate::mvcc::shared_change::SharedVersion;
 use crate::mvcc::{Index, rebuild_values, stored_bytes};
 use crate::queue::EventSender;
@@ -140,10 +139,6 @@ impl StoreEngine {
             };
         }
         Ok(rebuild_values(read))
-    }
-
-    pub(crate) fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
-        self.index.read().shared_change(key, revision)
     }
 
     /// Counts the keys under `prefix`, starting at `from`. The index is unlocked between steps, so

@@ -4,7 +4,6 @@
 //! them.
 
 use crate::backend::BoxFuture;
-pub use crate::cache::backlog::WatchBacklog;
 pub use crate::cache::past::{PastList, StoredList};
 pub use crate::compressed::{compress, decompress, decompress_all, is_compressed};
 pub use crate::etcd::calls::{EtcdCall, EtcdCalls};

@@ -15,7 +15,6 @@ use crate::backend::{
     Revision, Snapshot, Status, Watch, WatchEnd,
 };
 use crate::failure::ReadOnlyCause;
-use crate::internal::SharedChange;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
 const READ_AHEAD: Tunable = Tunable::new(64);
@@ -35,12 +34,6 @@ pub trait Transformer: Send + Sync + fmt::Debug + 'static {
 
     /// Whether [`Self::store`] would now use another form, such as a newer key.
     fn is_stale(&self, key: &Key, stored: &Bytes) -> bool;
-
-    /// Whether every stored form that differs from its value begins with `k8s:enc:`.
-    #[doc(hidden)]
-    fn marks_transformed_values(&self) -> bool {
-        false
-    }
 }
 
 /// A store whose values pass through a [`Transformer`]. An unreadable value is never skipped: a
@@ -157,15 +150,6 @@ impl Backend for Transformed {
                 value: value.map(|stored| self.reader.read(&stored)).transpose()?,
             })
         })
-    }
-
-    /// Returns only changes whose values are stored untransformed. An encrypted value's key may be
-    /// gone by the time a cache decodes the value again.
-    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
-        if !self.reader.transformer.marks_transformed_values() {
-            return None;
-        }
-        self.inner.shared_change(key, revision).filter(|change| !change.has_opaque_value())
     }
 
     fn count_keys<'a>(

@@ -69,11 +69,6 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // sees it counted, and a counted change has already been sent to all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
-        let batch = state.history.next_batch_to_store_as_diffs();
-        drop(state);
-        if let Some(batch) = batch {
-            self.replace_events_with_diffs(&batch);
-        }
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {

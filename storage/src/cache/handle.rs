@@ -9,11 +9,11 @@ use tokio::sync::watch;
 
 use super::past::{PastList, StoredList};
 use super::selection::select;
-use super::state::{CacheState, List, ListLookup, ResumedWatch};
+use super::state::{CacheState, List, ListLookup};
 use super::timeline::RevisionTimeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
-use crate::backend::{Backend, Error, Event, Page, Revision};
+use crate::backend::{Backend, Error, Event, Revision};
 use crate::engine::RELOADING;
 
 /// How long a read waits for a revision in the future.
@@ -179,7 +179,7 @@ impl<D: Decoder> Cache<D> {
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
         let rollback = self.state.lock().rollback_for_prefix(prefix, revision)?;
-        Some(self.roll_back(&rollback).entries.to_vec())
+        Some(rollback.list().entries.to_vec())
     }
 
     /// Lists all objects.
@@ -203,7 +203,7 @@ impl<D: Decoder> Cache<D> {
         match self.past(revision).await? {
             PastList::Cached(list) => Ok(list),
             PastList::Stored(stored) => {
-                let entries = stored.read(&self.prefix, Page::default()).await?.into();
+                let entries = stored.read_all().await?.into();
                 Ok(List { entries, revision })
             }
         }
@@ -222,7 +222,7 @@ impl<D: Decoder> Cache<D> {
         let entries = match lookup {
             ListLookup::Cached(entries) => entries,
             ListLookup::Rollback(rollback) => {
-                let list = self.roll_back(&rollback);
+                let list = rollback.list();
                 let entries = Arc::clone(&list.entries);
                 self.state.lock().cache_snapshot(list);
                 entries
@@ -241,16 +241,7 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
-        let (subscription, backlog) = self.resume(EventFilter::Internal, after)?;
-        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
-    }
-
-    pub(super) fn resume(
-        &self,
-        wanted: EventFilter<D::Object>,
-        after: Revision,
-    ) -> Result<ResumedWatch<D::Object>, ReadError> {
-        self.state.lock().resume(wanted, after, self.progress())
+        self.state.lock().subscribe(EventFilter::Internal, after, self.progress())
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
@@ -321,19 +312,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         filter: Filter,
         after: Revision,
     ) -> Result<Subscription<D::Object>, ReadError> {
-        let (subscription, backlog) = self.resume_matching(filter, after)?;
-        Ok(Subscription { backlog: backlog.take_all(self), ..subscription })
-    }
-
-    /// Like [`Self::subscribe_matching`], but returns the past events beside the subscription, so
-    /// that the caller can decode them one at a time.
-    #[doc(hidden)]
-    pub fn resume_matching(
-        &self,
-        filter: Filter,
-        after: Revision,
-    ) -> Result<ResumedWatch<D::Object>, ReadError> {
-        self.resume(self.event_filter_for(filter), after)
+        self.state.lock().subscribe(self.event_filter_for(filter), after, self.progress())
     }
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.

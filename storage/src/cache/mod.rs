@@ -7,7 +7,6 @@
 //! The first list that selects by a field or label builds an index for it. Watchers are indexed by
 //! the value that they select, and receive the changes of a commit as one batch.
 
-pub(crate) mod backlog;
 mod feed;
 mod fill;
 mod filter;
@@ -15,7 +14,6 @@ mod handle;
 mod history;
 mod indexes;
 mod pace;
-mod packing;
 pub(crate) mod past;
 mod routes;
 mod selection;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use tuning::Tunable;
 
-use super::history::EventForm;
 use super::{Entry, Event};
 use crate::backend::{Key, Revision};
 
@@ -80,7 +79,7 @@ impl<T> ListSnapshots<T> {
 pub(super) struct ListRollback<T> {
     pub(super) now: SortedEntries<T>,
     /// The events to undo, oldest first.
-    pub(super) undo: Vec<EventForm<T>>,
+    pub(super) undo: Vec<Arc<Event<T>>>,
     pub(super) from: Revision,
     pub(super) until: Revision,
 }
@@ -88,15 +87,12 @@ pub(super) struct ListRollback<T> {
 impl<T> ListRollback<T> {
     /// Builds the earlier list. The time this takes grows with the number of objects, so do not
     /// hold the cache's lock.
-    pub(super) fn list(
-        &self,
-        mut unpack: impl FnMut(&EventForm<T>) -> Arc<Event<T>>,
-    ) -> ListSnapshot<T> {
-        let mut before: BTreeMap<&Key, Option<Arc<Entry<T>>>> = BTreeMap::new();
+    pub(super) fn list(self) -> ListSnapshot<T> {
+        let mut before: BTreeMap<&Key, Option<&Arc<Entry<T>>>> = BTreeMap::new();
         for event in &self.undo {
             // Keep only each key's earliest event: its `previous` is the object at the target
             // revision.
-            before.entry(event.key()).or_insert_with(|| unpack(event).previous.clone());
+            before.entry(&event.current.key).or_insert(event.previous.as_ref());
         }
         let outdated_bytes = before.values().flatten().map(|entry| entry.bytes as u64).sum();
         let mut entries = Vec::with_capacity(self.now.len() + before.len());
@@ -106,7 +102,7 @@ impl<T> ListRollback<T> {
                 entries.push(Arc::clone(entry));
             }
             now.next_if(|entry| entry.key == *key);
-            entries.extend(previous);
+            entries.extend(previous.map(Arc::clone));
         }
         entries.extend(now.map(Arc::clone));
         ListSnapshot { entries: entries.into(), from: self.from, until: self.until, outdated_bytes }

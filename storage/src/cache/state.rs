@@ -12,9 +12,8 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tuning::Tunable;
 
-use super::backlog::WatchBacklog;
 use super::filter::{Attribute, Filter};
-use super::history::{EventForm, EventHistory};
+use super::history::EventHistory;
 use super::indexes::{AttributeIndex, AttributeIndexes};
 use super::shares::EVENT_OVERHEAD_BYTES;
 use super::snapshots::{ListRollback, ListSnapshot, ListSnapshots, SortedEntries};
@@ -73,8 +72,6 @@ impl<T> Clone for List<T> {
     }
 }
 
-pub(super) type ResumedWatch<T> = (Subscription<T>, WatchBacklog<T>);
-
 /// The result of looking up the list at an earlier revision.
 #[derive(Debug)]
 pub(super) enum ListLookup<T> {
@@ -91,7 +88,7 @@ pub(super) enum ListLookup<T> {
 pub(super) struct CacheState<T> {
     objects: BTreeMap<Key, Arc<Entry<T>>>,
     bytes: u64,
-    pub(super) history: EventHistory<T>,
+    history: EventHistory<T>,
     /// Changes after this revision are all in the history.
     oldest: Revision,
     /// The revision of the last change, or of the state that the cache was filled with.
@@ -100,8 +97,7 @@ pub(super) struct CacheState<T> {
     listed: Option<SortedEntries<T>>,
     snapshots: ListSnapshots<T>,
     indexes: AttributeIndexes<T>,
-    /// Held while an index is built without the cache's main lock. Meanwhile no event is replaced by
-    /// its diff, because the new index must catch up with the decoded events.
+    /// Held while an index is built without the cache's main lock.
     pub(super) building: Arc<Mutex<()>>,
     watchers: WatcherIndex<T>,
 }
@@ -246,14 +242,17 @@ impl<T> CacheState<T> {
         let since = self.events_after(revision)?;
         Some(ListRollback {
             now: self.below(prefix).cloned().collect(),
-            undo: since.filter(|event| event.key().as_str().starts_with(prefix)).cloned().collect(),
+            undo: since
+                .filter(|event| event.current.key.as_str().starts_with(prefix))
+                .cloned()
+                .collect(),
             from: revision,
             until: revision.next(),
         })
     }
 
     /// The changes after a revision, if the history reaches back to it.
-    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &EventForm<T>>> {
+    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
         if revision < self.oldest {
             return None;
         }
@@ -286,8 +285,7 @@ impl<T> CacheState<T> {
         from: Revision,
     ) {
         let Some(events) = self.events_after(from) else { return };
-        for form in events {
-            let Some(event) = form.decoded() else { return };
+        for event in events {
             let before = event.previous.as_ref().map(|entry| &entry.object);
             let after = (event.kind == EventKind::Put).then_some(&event.current.object);
             index.update(attribute, &event.current.key, before, after);
@@ -320,7 +318,7 @@ impl<T> CacheState<T> {
         let Some(since) = self.events_after(revision) else { return ListLookup::TooOld };
         let undo: Vec<_> = since.cloned().collect();
         let from = self.history.last_revision_up_to(revision).unwrap_or(self.oldest);
-        let until = undo.first().map_or(self.newest, EventForm::revision);
+        let until = undo.first().map_or(self.newest, |event| event.revision());
         ListLookup::Rollback(ListRollback { now: self.entries(), undo, from, until })
     }
 
@@ -331,19 +329,18 @@ impl<T> CacheState<T> {
         }
     }
 
-    /// Watches from a past revision. The past events are returned beside the subscription.
-    pub(super) fn resume(
+    pub(super) fn subscribe(
         &mut self,
         wanted: EventFilter<T>,
         after: Revision,
         progress: Revision,
-    ) -> Result<ResumedWatch<T>, ReadError> {
+    ) -> Result<Subscription<T>, ReadError> {
         let too_old = ReadError::TooOld { requested: after, oldest: self.oldest };
         let since = self.events_after(after).ok_or(too_old)?;
-        let revision = self.revision(progress);
-        let backlog = WatchBacklog::new(since, wanted.clone(), revision);
+        let backlog = since.filter(|event| wanted.includes(event)).cloned().collect();
         let events = self.add_watcher(wanted);
-        Ok((Subscription { initial: None, backlog: Vec::new(), events, revision }, backlog))
+        let revision = self.revision(progress);
+        Ok(Subscription { initial: None, backlog, events, revision })
     }
 
     /// Watches all objects from their current state.

@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use super::filter::{Attribute, AttributeReader, Filter};
 use super::pace::DeletionPacer;
 use super::{Entry, Event};
-use crate::backend::Key;
 use crate::queue::EventSender;
 
 /// The size of a watcher's event buffer. A watcher that overflows it is dropped.
@@ -94,22 +93,7 @@ pub(super) enum EventFilter<T> {
     Matching(Filter, AttributeReader<T>),
 }
 
-impl<T> Clone for EventFilter<T> {
-    fn clone(&self) -> Self {
-        match self {
-            Self::Internal => Self::Internal,
-            Self::All => Self::All,
-            Self::Matching(filter, read) => Self::Matching(filter.clone(), *read),
-        }
-    }
-}
-
 impl<T> EventFilter<T> {
-    pub(super) fn may_include_key(&self, key: &Key) -> bool {
-        let Self::Matching(filter, _) = self else { return true };
-        key.as_str().starts_with(&filter.prefix)
-    }
-
     pub(super) fn includes(&self, event: &Event<T>) -> bool {
         let Self::Matching(filter, read) = self else { return true };
         event.previous.iter().chain([&event.current]).any(|entry| filter.matches(entry, *read))
@@ -226,7 +210,7 @@ fn send_or_drop_watchers<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{EventKind, Revision};
+    use crate::{EventKind, Key, Revision};
 
     #[test]
     fn a_client_with_many_unread_events_causes_a_few_warnings() {

@@ -8,8 +8,8 @@ use crate::backend::{Event, EventKind, Key, KeyValue, Revision};
 /// A version of a key whose value is shared with the index.
 #[derive(Debug)]
 pub(crate) struct SharedVersion {
-    pub(crate) key: Key,
-    pub(crate) modified: Revision,
+    pub(super) key: Key,
+    pub(super) modified: Revision,
     pub(super) created: Revision,
     pub(super) value: VersionValue,
 }
@@ -26,22 +26,18 @@ impl SharedVersion {
 /// turned them into diffs, and stays readable after the index is compacted.
 #[derive(Debug)]
 pub struct SharedChange {
-    pub(crate) key: Key,
+    pub(super) key: Key,
     pub(super) current: KeyVersion,
     pub(super) previous: Option<KeyVersion>,
 }
 
 impl SharedChange {
-    pub(crate) fn kind(&self) -> EventKind {
+    fn kind(&self) -> EventKind {
         if self.current.value.is_some() { EventKind::Put } else { EventKind::Delete }
     }
 
-    pub(crate) fn revision(&self) -> Revision {
-        self.current.revision
-    }
-
     /// The new version. For a deletion, it has the last value and the revision of the deletion.
-    pub(crate) fn current(&self) -> SharedVersion {
+    pub(super) fn current(&self) -> SharedVersion {
         let value = self.values().next().cloned();
         SharedVersion {
             key: self.key.clone(),
@@ -51,7 +47,7 @@ impl SharedChange {
         }
     }
 
-    pub(crate) fn previous(&self) -> Option<SharedVersion> {
+    fn previous(&self) -> Option<SharedVersion> {
         self.previous.as_ref()?.share(&self.key)
     }
 
@@ -63,11 +59,6 @@ impl SharedChange {
     /// The full size of the new or the previous value, whichever is larger.
     pub(crate) fn bytes(&self) -> usize {
         self.values().map(VersionValue::len).max().unwrap_or_default()
-    }
-
-    /// Whether the new or the previous value is encrypted or compressed.
-    pub(crate) fn has_opaque_value(&self) -> bool {
-        self.values().any(VersionValue::is_opaque)
     }
 
     /// Stores the value that an update has overwritten as a diff against the new value.

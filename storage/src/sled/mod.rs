@@ -47,7 +47,6 @@ use crate::backend::{
 };
 use crate::engine::{SpaceClass, StoreEngine};
 use crate::fault::Faults;
-use crate::internal::SharedChange;
 use crate::mvcc::Index;
 use disk::DiskJournal;
 use faulty::FaultyJournal;
@@ -194,10 +193,6 @@ impl Backend for Sled {
         Box::pin(std::future::ready(self.engine.get(key, at)))
     }
 
-    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
-        self.engine.shared_change(key, revision)
-    }
-
     fn count_keys<'a>(
         &'a self,
         prefix: &'a str,
@@ -237,6 +232,10 @@ impl Backend for Sled {
             self.engine.compact(up_to).await?;
             self.submit(WriterRequest::Compacted).await
         })
+    }
+
+    fn catch_up(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.submit(WriterRequest::CatchUp))
     }
 
     fn status(&self) -> Status {

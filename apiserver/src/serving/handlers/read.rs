@@ -195,21 +195,24 @@ impl ResourceRequest<'_> {
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
         let mut entries = Vec::new();
         let mut from = prefix.clone() + start.unwrap_or_default();
-        let mut step = limit.min(BACKEND_BATCH_MAX.get());
+        // If one name is selected, this is its key, which sorts first among the keys that begin so.
+        let selected_prefix = self.filter(options).prefix;
+        let selects_one_name = self.selects_one_name(options);
+        let mut step = if selects_one_name { 1 } else { limit.min(BACKEND_BATCH_MAX.get()) };
         loop {
-            // Reading one extra object shows whether the list continues.
-            let part = storage::Page { from: Some(from), limit: Some(step + 1) };
-            let read = list.read(&prefix, part).await.map_err(failure)?;
-            let candidates = &read[..step.min(read.len())];
+            let (read, key_after) =
+                list.read(&selected_prefix, from, step).await.map_err(failure)?;
             let (picked, examined) =
-                self.select_matching(candidates, options, limit - entries.len()).await?;
+                self.select_matching(&read, options, limit - entries.len()).await?;
             entries.extend_from_slice(&picked);
-            let Some((last, next)) = read[..examined].last().zip(read.get(examined)) else { break };
-            from = next.key.as_str().to_owned();
+            if selects_one_name {
+                break;
+            }
+            let next = read.get(examined).map(|entry| &entry.key).or(key_after.as_ref());
+            let Some((last, next)) = read[..examined].last().zip(next) else { break };
+            from = next.as_str().to_owned();
             if entries.len() == limit {
-                if !self.selects_one_name(options) {
-                    meta.continue_token = continue_token_after(last, &prefix, list.revision);
-                }
+                meta.continue_token = continue_token_after(last, &prefix, list.revision);
                 if is_unfiltered(options) {
                     meta.remaining_items = Some(list.count(&prefix, &from).await.map_err(failure)?);
                 }

@@ -13,23 +13,6 @@ fn entry(key: u8, revision: u64) -> NumberEntry {
     Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object: revision })
 }
 
-fn decoded<T>(form: &EventForm<T>) -> Arc<Event<T>> {
-    Arc::clone(form.decoded().unwrap())
-}
-
-impl<T> CacheState<T> {
-    /// Like `resume`, for a history without packed events.
-    pub(super) fn subscribe(
-        &mut self,
-        wanted: EventFilter<T>,
-        after: Revision,
-        progress: Revision,
-    ) -> Result<Subscription<T>, ReadError> {
-        let (subscription, backlog) = self.resume(wanted, after, progress)?;
-        Ok(Subscription { backlog: backlog.events.iter().map(decoded).collect(), ..subscription })
-    }
-}
-
 /// Generates changes as (key, true for a put or false for a delete, revision increment).
 fn arbitrary_changes() -> impl Strategy<Value = Vec<(u8, bool, u64)>> {
     proptest::collection::vec((0..5u8, proptest::bool::weighted(0.7), 1..4u64), 1..40)
@@ -47,7 +30,7 @@ fn list_at(state: &mut CacheState<u64>, revision: Revision) -> Option<Vec<(Strin
     match state.list_at(revision) {
         ListLookup::Cached(entries) => Some(keys_and_revisions(&*entries)),
         ListLookup::Rollback(rollback) => {
-            let list = rollback.list(decoded);
+            let list = rollback.list();
             let entries = keys_and_revisions(&*list.entries);
             state.cache_snapshot(list);
             Some(entries)
@@ -88,7 +71,7 @@ proptest! {
         }
         for (at, expected) in states.iter().enumerate() {
             let expected: Vec<_> = expected.clone().into_iter().collect();
-            let below = state.rollback_for_prefix("/1", Revision(at as u64 + 1)).unwrap().list(decoded);
+            let below = state.rollback_for_prefix("/1", Revision(at as u64 + 1)).unwrap().list();
             prop_assert!(keys_and_revisions(&*below.entries).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
             prop_assert_eq!(list_at(&mut state, Revision(at as u64 + 1)), Some(expected));
         }

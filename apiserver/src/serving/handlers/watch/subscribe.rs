@@ -8,13 +8,10 @@ use api::status::Status;
 use bytes::Bytes;
 use features::Gate;
 use registry::errors;
-use registry::internal::work::{self, CpuCost};
 use registry::objects::Object;
 use rehearsal::OpenWatch;
 use storage::Revision;
 use storage::cache::{Filter, Freshness, ReadError, Subscription};
-use storage::internal::WatchBacklog;
-use tuning::Tunable;
 
 use super::changes::ChangeQueue;
 use super::events::PendingEvent;
@@ -26,18 +23,6 @@ use crate::serving::request::seats::HeldSeats;
 
 /// An upper bound on the revision at which the watch caches start when the storage backend is new.
 const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
-
-/// A watch sends the past events that it has queued once it has decoded this many bytes for them.
-const BACKLOG_STEP_BYTES: Tunable = Tunable::new(2 << 20);
-
-/// What a new watch gets from the cache.
-struct CacheSubscription {
-    subscription: Subscription<Object>,
-    /// The changes since the requested revision, if the watch resumes from one.
-    backlog: Option<Box<WatchBacklog<Object>>>,
-    /// The cache's reset counter, by which the watch detects that the cache has discarded its history.
-    resets: u64,
-}
 
 impl WatchContext {
     /// Subscribes to the cache, and returns the chunks of the response. If the cache cannot serve
@@ -53,8 +38,8 @@ impl WatchContext {
     {
         let mut pending = VecDeque::new();
         let cursor = match self.subscribe(filter, start).await {
-            Ok(subscription) => {
-                Some(self.queue_first_events(subscription, start, &mut pending).await?)
+            Ok((subscription, resets)) => {
+                Some(self.queue_first_events(subscription, start, resets, &mut pending).await?)
             }
             Err(error @ ReadError::Store(_)) => return Err(errors::read(&error)),
             Err(error) => {
@@ -80,12 +65,14 @@ impl WatchContext {
         }))
     }
 
-    /// Waits until the cache is fresh enough for the watch, and subscribes to it.
+    /// Waits until the cache is fresh enough for the watch, and subscribes to it. Also returns the
+    /// cache's reset counter, so that the watch can detect if the cache later discards its event
+    /// history.
     async fn subscribe(
         &self,
         filter: Filter,
         start: WatchStart,
-    ) -> Result<CacheSubscription, ReadError> {
+    ) -> Result<(Subscription<Object>, u64), ReadError> {
         let cache = &self.store.cache;
         let wants_initial_events = self.options.wants_initial_events();
         let freshness = match start {
@@ -97,22 +84,21 @@ impl WatchContext {
         };
         cache.wait_until(freshness).await?;
         let resets = cache.resets();
-        let (subscription, backlog) = match start {
+        let subscription = match start {
             WatchStart::After(revision) if !wants_initial_events => {
                 let first = self.effective_start_revision(revision).await;
                 // A future revision is not an error: the watch skips changes until it is reached.
-                match cache.resume_matching(filter, first.min(cache.progress())) {
+                match cache.subscribe_matching(filter, first.min(cache.progress())) {
                     Err(ReadError::TooOld { oldest, .. }) => {
                         return Err(ReadError::TooOld { requested: revision, oldest });
                     }
-                    Err(error) => return Err(error),
-                    Ok((subscription, backlog)) => (subscription, Some(Box::new(backlog))),
+                    subscribed => subscribed?,
                 }
             }
-            _ => (cache.subscribe_matching_with_state(filter), None),
+            _ => cache.subscribe_matching_with_state(filter),
         };
         registry::internal::crd_changes::end_watches_if_retired(&self.store);
-        Ok(CacheSubscription { subscription, backlog, resets })
+        Ok((subscription, resets))
     }
 
     /// Returns the revision to subscribe from. It differs from `asked` only if `asked` is one of
@@ -139,11 +125,11 @@ impl WatchContext {
     /// since the requested revision. Returns the cursor for receiving later changes.
     async fn queue_first_events(
         &self,
-        CacheSubscription { subscription, backlog, resets }: CacheSubscription,
+        Subscription { initial, mut backlog, events, revision }: Subscription<Object>,
         start: WatchStart,
+        resets: u64,
         pending: &mut VecDeque<PendingEvent>,
     ) -> Result<WatchCursor, Status> {
-        let Subscription { initial, events, revision, .. } = subscription;
         let wants_initial_events = self.options.wants_initial_events();
         let requested = match start {
             WatchStart::After(revision) => revision,
@@ -161,48 +147,22 @@ impl WatchContext {
                 pending.push_back(PendingEvent::InitialEventsEnd(revision));
             }
         }
+        // With `--watch-lag`, this moves the changes that are not due yet out of the backlog.
         let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.store));
-        let mut cursor = WatchCursor {
-            // The existing objects already include every change up to `revision`.
-            skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },
-            position: if backlog.is_some() { requested } else { requested.max(revision) },
-            resets,
-            backlog,
-            changes: ChangeQueue::new(events, delay),
-            next_bookmark: self.first_bookmark(),
-        };
-        self.queue_past_events(&mut cursor, pending).await?;
-        Ok(cursor)
-    }
-
-    /// Queues the next events of the cursor's backlog. Afterwards `pending` is empty only if the
-    /// backlog is finished, so no live change or bookmark can overtake a past event.
-    pub(super) async fn queue_past_events(
-        &self,
-        cursor: &mut WatchCursor,
-        pending: &mut VecDeque<PendingEvent>,
-    ) -> Result<(), Status> {
-        let Some(backlog) = &mut cursor.backlog else { return Ok(()) };
-        let mut decoded_bytes = 0;
-        while let Some(bytes) = backlog.bytes_to_decode_next() {
-            if decoded_bytes >= BACKLOG_STEP_BYTES.get() && !pending.is_empty() {
-                return Ok(());
-            }
-            if bytes > 0 {
-                decoded_bytes += bytes;
-                work::announce(CpuCost::parsing(bytes)).await;
-            }
-            if let Some(change) = backlog.take_next(&self.store.cache)
-                && let Some(change) = cursor.changes.delay_unless_due(change)
-                && change.revision() > cursor.skip_up_to
-            {
+        let changes = ChangeQueue::new(events, &mut backlog, delay);
+        for change in backlog {
+            if change.revision() > requested {
                 pending.extend(self.event_for_change(change).await?);
             }
         }
-        // Changes that `--watch-lag` still holds back have not been queued yet.
-        let queued = cursor.changes.revision_before_delayed().unwrap_or(backlog.revision);
-        cursor.position = cursor.position.max(queued);
-        cursor.backlog = None;
-        Ok(())
+        Ok(WatchCursor {
+            // The existing objects already include every change up to `revision`.
+            skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },
+            // Changes that `--watch-lag` still holds back have not been queued yet.
+            position: requested.max(changes.revision_before_delayed().unwrap_or(revision)),
+            resets,
+            changes,
+            next_bookmark: self.first_bookmark(),
+        })
     }
 }
