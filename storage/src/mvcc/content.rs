@@ -14,7 +14,7 @@ use super::diff::ValueDiff;
 
 /// The longest chain of consecutive versions stored as diffs. It bounds the work of rebuilding a
 /// value.
-const DIFF_CHAIN_MAX: u8 = 24;
+const DIFF_CHAIN_MAX: u8 = 8;
 /// The prefix of every encrypted or compressed value.
 const OPAQUE_PREFIX: &[u8] = b"k8s:enc:";
 

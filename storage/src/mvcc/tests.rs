@@ -194,27 +194,27 @@ fn diffs_that_are_computed_out_of_order_form_no_long_chain() {
 #[test]
 fn most_overwritten_versions_are_stored_as_small_diffs() {
     let mut index = Index::default();
-    (100..127).for_each(|seed| put_similar(&mut index, 0, seed).replace_previous_with_diff());
+    (100..111).for_each(|seed| put_similar(&mut index, 0, seed).replace_previous_with_diff());
     let is_small = |version: &KeyVersion| {
         let content = version.value.as_ref().unwrap();
         content.diff_len().is_some_and(|packed| packed < content.len() / 10)
     };
     let small = Vec::from_iter(index.keys["0"].iter().map(is_small));
-    assert_eq!(small[..24], [true; 24]);
-    assert_eq!(small[24..], [false, true, false]);
+    assert_eq!(small[..8], [true; 8]);
+    assert_eq!(small[8..], [false, true, false]);
 }
 
 #[test]
 fn the_limit_on_a_chain_of_diffs_holds_across_compactions() {
     let mut index = Index::default();
     let mut held = Vec::new();
-    for seed in 100..127 {
+    for seed in 100..111 {
         put_similar(&mut index, 0, seed).replace_previous_with_diff();
         index.compact(index.revision()).unwrap();
         held.extend(index.keys["0"][0].value.clone());
     }
-    assert_eq!(held.iter().map_while(VersionValue::diff_len).count(), 24);
-    assert!(held.iter().map(VersionValue::value).eq((100..127).map(similar_value)));
+    assert_eq!(held.iter().map_while(VersionValue::diff_len).count(), 8);
+    assert!(held.iter().map(VersionValue::value).eq((100..111).map(similar_value)));
 }
 
 proptest! {
