@@ -117,7 +117,8 @@ pub(super) async fn prepare(
     let (listener, address) = listen(settings, &certificates.pki)?;
     certificates.unsaved.check().map_err(StartError::certificate)?;
     if config.writes_kubeconfig {
-        Kubeconfig::check(&config.kubeconfig_out).map_err(StartError::file)?;
+        Kubeconfig::check(&config.kubeconfig_out, settings.names_kubeconfig)
+            .map_err(StartError::file)?;
     }
 
     let resources = resources.await?;

@@ -14,3 +14,4 @@ mod storage_migrations;
 mod stores;
 #[path = "../support/mod.rs"]
 mod support;
+mod users_files;

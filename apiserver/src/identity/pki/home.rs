@@ -9,6 +9,7 @@
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::service_account::SigningKey;
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use settings::config::Config;
 use system::os;
 
@@ -99,7 +100,15 @@ impl PkiDirectory {
         let files = PairFiles::new(directory, AUTHORITY);
         let pair = match files.load()? {
             Some(pair) => pair,
-            None => self.unsaved.add_pair(&files, make_authority()?),
+            None if are_generated(&files)? => self.unsaved.add_pair(&files, make_authority()?),
+            None => {
+                let why = format!(
+                    "it or {} may be yours, and is not overwritten: move both away to have a new \
+                     CA made",
+                    files.certificate.display()
+                );
+                return Err(Error::Content { path: files.key, why });
+            }
         };
         Authority::from_pair(pair, files)
     }
@@ -125,7 +134,13 @@ impl PkiDirectory {
                 return Ok(IssuedCertificate::new(pair, files));
             }
             let path = files.certificate.display();
-            tracing::warn!("{path} is not written: a certificate in memory is used instead");
+            let why = match self.is_writable {
+                true => "it or its key may be yours; move both away to have them generated",
+                false => "its directory is read-only",
+            };
+            tracing::warn!(
+                "{path} is not written: a certificate in memory is used instead ({why})"
+            );
         }
         Ok(IssuedCertificate::new(authority.issue(subject, now)?, PairFiles::default()))
     }
@@ -146,12 +161,25 @@ fn make_signing_key() -> Result<String, Error> {
 
 /// Whether the files can be overwritten without losing an operator's certificate or key.
 fn is_replaceable(files: &PairFiles) -> Result<bool, Error> {
-    Ok(match store::read_if_non_empty(&files.certificate)? {
-        Some(certificate) => inspect::is_generated(&certificate),
-        // An empty certificate file, as left by a power failure, may be replaced. A key without any
-        // certificate file may be the operator's.
-        None => files.certificate.exists() || store::read_if_non_empty(&files.key)?.is_none(),
-    })
+    // An empty certificate file, as left by a power failure, may be replaced. A key without any
+    // certificate file may be the operator's.
+    let is_lone_key =
+        !files.certificate.exists() && store::read_if_non_empty(&files.key)?.is_some();
+    Ok(!is_lone_key && are_generated(files)?)
+}
+
+/// Whether each of the two files is missing, empty or generated. Only its certificate proves that of
+/// a key. Without one, the key must at least be of the type that this server generates.
+fn are_generated(files: &PairFiles) -> Result<bool, Error> {
+    let certificate = store::read_if_non_empty(&files.certificate)?;
+    let is_generated_key = |text: String| {
+        KeyPair::from_pem(&text).is_ok_and(|key| match &certificate {
+            Some(certificate) => inspect::matches_key(certificate, &key),
+            None => key.algorithm() == &PKCS_ECDSA_P256_SHA256,
+        })
+    };
+    Ok(certificate.as_deref().is_none_or(inspect::is_generated)
+        && store::read_if_non_empty(&files.key)?.is_none_or(is_generated_key))
 }
 
 /// Looks for a user-provided file that has the same name as a file that the server would generate.

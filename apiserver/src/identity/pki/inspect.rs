@@ -4,7 +4,7 @@ use auth::pkix::{AltName, Certificate, Curve, Key};
 use rcgen::{KeyPair, PublicKeyData as _};
 
 use super::authority::{CA_NAME, SERVER_NAME};
-use super::{CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
+use super::{ADMINISTRATORS, CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 
 /// A certificate is renewed when its remaining lifetime is less than this.
 const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
@@ -53,6 +53,14 @@ pub(super) fn is_generated(certificate: &str) -> bool {
             && matches!(parsed.key_info.key, Key::Ecdsa(Curve::P256, _))
     };
     with_first_certificate(certificate, is_generated) == Some(true)
+}
+
+/// Whether the certificate is for the context `developer`, whoever issued it. Release 0.1.0 signed
+/// with any CA that it found in `--cert-dir`.
+pub(super) fn is_for_developer(certificate: &str) -> bool {
+    with_first_certificate(certificate, |parsed| {
+        parsed.subject.organizations().eq([ADMINISTRATORS])
+    }) == Some(true)
 }
 
 /// Whether `root` issued `leaf`. This compares key identifiers without verifying the signature,

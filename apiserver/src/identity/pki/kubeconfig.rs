@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::{Error, Pair, store};
+use super::{Error, Pair, inspect, store};
 
 /// A user's credential.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,9 +46,18 @@ impl Kubeconfig {
         store::write(path, self.to_yaml().as_bytes(), 0o600)
     }
 
-    /// Checks that [`Self::write`] would succeed, without writing the file.
-    pub(crate) fn check(path: &Path) -> Result<(), Error> {
-        Self::check_has_no_other_cluster(path).and_then(|()| store::check(path))
+    /// Checks that [`Self::write`] would succeed, without writing the file. Unless the user has
+    /// named the path, a file that is there must be a generated kubeconfig.
+    pub(crate) fn check(path: &Path, is_named: bool) -> Result<(), Error> {
+        Self::check_has_no_other_cluster(path)?;
+        if !is_named {
+            check_is_generated(path).map_err(|reason| {
+                let way_out = "move it away, or name another file with --kubeconfig-out";
+                let why = format!("{reason} and is not overwritten: {way_out}");
+                Error::Content { path: path.to_owned(), why }
+            })?;
+        }
+        store::check(path)
     }
 
     fn check_has_no_other_cluster(path: &Path) -> Result<(), Error> {
@@ -107,6 +116,43 @@ fn pkcs8_to_sec1(pkcs8: &str) -> Option<String> {
     let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &block.der).ok()?;
     let der: EcPrivateKeyRfc5915Der<'_> = key.private_key().as_der().ok()?;
     Some(auth::pem::encode("EC PRIVATE KEY", der.as_ref()))
+}
+
+/// Why an existing file may be the user's.
+#[derive(Debug, thiserror::Error)]
+enum NotGenerated {
+    #[error("cannot be read ({0})")]
+    Unreadable(#[from] std::io::Error),
+    #[error("is not a kubeconfig that this server generated")]
+    Content,
+}
+
+/// A generated kubeconfig is recognised by a client certificate, because kubectl keeps those when it
+/// edits the file, whereas names can change and anyone may choose ours.
+fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
+    if !path.is_file() {
+        return Ok(());
+    }
+    let text = api::text::read(path)?;
+    // A power failure can leave the file empty or full of zeros.
+    if text.trim_matches('\0').trim().is_empty() {
+        return Ok(());
+    }
+
+    // A second document or repeated keys mean that another file was appended.
+    let config = match codec::yaml::read_manifest(&text) {
+        Ok((tree, repeated_keys)) if repeated_keys.is_empty() => tree.into_value(),
+        _ => return Err(NotGenerated::Content),
+    };
+    let certificate = |user: &Value| {
+        let data = user["user"]["client-certificate-data"].as_str()?;
+        String::from_utf8(STANDARD.decode(data).ok()?).ok()
+    };
+    let mut certificates = config["users"].as_array().into_iter().flatten().filter_map(certificate);
+    match certificates.any(|it| inspect::is_generated(&it) || inspect::is_for_developer(&it)) {
+        true => Ok(()),
+        false => Err(NotGenerated::Content),
+    }
 }
 
 /// Returns the name of an unrelated cluster in the kubeconfig at `path`. Overwriting the file would

@@ -40,6 +40,8 @@ pub struct Settings {
     pub kubelet: Option<KubeletFlags>,
     /// `--watch-lag`
     pub watch_lag: Lags,
+    /// Whether the user has chosen the kubeconfig's path, and so allows a file there to be replaced.
+    pub names_kubeconfig: bool,
     /// `--log-creates`
     pub create_log: Option<PathBuf>,
     /// `--record-writes`

@@ -33,6 +33,7 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
         splits_required_claim,
         with_leading_zero,
         etcd_stub: etcd_flags::stub(reader),
+        names_kubeconfig: reader.path("kubeconfig-out").is_some(),
         ..read(reader, config)
     }
 }
@@ -41,6 +42,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
     let reloads = reader.boolean(RELOAD);
     let directives = reader.list("strict-transport-security-directives");
     Settings {
+        names_kubeconfig: config.kubeconfig_out != config.data_dir.join("kubeconfig"),
         config,
         beyond_config: Vec::new(),
         cluster_mode: None,

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::{fs, io};
 
-use features::Release;
+use features::{FlagError, Release};
 use system::exit::Exit;
 
 /// The name of the file.
@@ -13,6 +13,11 @@ const FLAG: &str = "--emulated-version";
 
 /// Writes the file, or removes that of an earlier call if no release is named.
 pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
+    if file.is_file() && !is_replaceable(&api::text::read(file)?) {
+        let why =
+            "holds no Kubernetes version and is not replaced: remove it, or name another folder";
+        return Err(io::Error::other(why));
+    }
     let Some(release) = release else {
         return if file.exists() { fs::remove_file(file) } else { Ok(()) };
     };
@@ -20,6 +25,12 @@ pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
     let draft = file.with_extension(format!("{}.draft", std::process::id()));
     fs::write(&draft, format!("{release}\n"))?;
     fs::rename(draft, file)
+}
+
+/// Another version of this program may have written a release that this one does not serve.
+fn is_replaceable(text: &str) -> bool {
+    text.trim().is_empty()
+        || matches!(Release::containing(text), Ok(_) | Err(FlagError::UnsupportedVersion(_)))
 }
 
 /// The release that the file beside the program names, if there is one.

@@ -1,0 +1,140 @@
+//! No file is replaced or deleted that the program did not write, unless a flag names it.
+//!
+//! Each row runs a command once, then puts a file in the way, and runs the command again.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use crate::support::server_binary;
+
+const START: &str = "run --data-dir=data --storage-backend=memory -- true";
+/// The new name needs a new serving certificate.
+const RENEW: &str =
+    "run --data-dir=data --storage-backend=memory --external-hostname=a.test -- true";
+const NAMED: &str = "run --data-dir=data --kubeconfig-out=data/kubeconfig -- true";
+const KUBECONFIG: &str = "data/kubeconfig";
+
+/// What becomes of the file.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Fate {
+    /// It stays, and the command fails with an error that names it.
+    Refused,
+    /// It stays, and the command succeeds.
+    Kept,
+    Replaced,
+}
+
+/// Makes the file's new content from the generated one. It may change other files of the folder.
+type Content = fn(&Path, &str) -> Vec<u8>;
+
+/// A name, a command, a file, its content, and its fate.
+type Row = (&'static str, &'static str, &'static str, Content, Fate);
+
+const ENCRYPTED: Content = |_, _| b"$ANSIBLE_VAULT;1.1;AES256\n6231336539\n".to_vec();
+const OWN_KEY: Content = |_, _| rcgen::KeyPair::generate().unwrap().serialize_pem().into();
+const OTHER_TYPE_OF_KEY: &str = include_str!("../../../crates/auth/tests/data/keys/ec-p521.pem");
+
+fn run(folder: &Path, arguments: &str) -> Output {
+    let mut command = Command::new(server_binary());
+    command.args(arguments.split(' ')).current_dir(folder).env("HOME", folder);
+    command.output().unwrap()
+}
+
+/// All rows use one folder, in which each file gets its generated content back.
+fn check(first: &str, rows: &[Row]) {
+    let folder = tempfile::tempdir().unwrap();
+    let mut failures = Vec::new();
+    for (name, command, file, content, expected) in rows {
+        let output = run(folder.path(), first);
+        assert!(output.status.success(), "{name}: {output:?}");
+        let path = folder.path().join(file);
+        let generated = fs::read_to_string(&path).unwrap();
+        let content = content(folder.path(), &generated);
+        fs::write(&path, &content).unwrap();
+
+        let output = run(folder.path(), command);
+        let is_named = String::from_utf8_lossy(&output.stderr).contains(file);
+        let fate = match (fs::read(&path).is_ok_and(|it| it == content), output.status.success()) {
+            (true, false) => is_named.then_some(Fate::Refused),
+            (true, true) => Some(Fate::Kept),
+            (false, has_succeeded) => has_succeeded.then_some(Fate::Replaced),
+        };
+        if fate != Some(*expected) {
+            failures.push(format!("{name}: {fate:?} instead of {expected:?}: {output:?}"));
+        }
+        if fate != Some(Fate::Replaced) {
+            fs::write(&path, generated).unwrap();
+        }
+    }
+    assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
+    let refused = |name, content: Content| (name, START, KUBECONFIG, content, Fate::Refused);
+    let replaced = |name, content: Content| (name, START, KUBECONFIG, content, Fate::Replaced);
+    let rows: &[Row] = &[
+        refused("encrypted", ENCRYPTED),
+        refused("binary", |_, _| b"\0GITCRYPT\0\xff\xfe".to_vec()),
+        refused("with a syntax error", |_, ours| format!("{ours}\n\t[").into()),
+        refused("only users", |_, _| b"users: [{name: admin, user: {token: a}}]".to_vec()),
+        refused("a namesake", |_, _| b"clusters: [{name: apiserver}]".to_vec()),
+        refused("a second document", |_, ours| format!("{ours}---\nusers: [{{name: a}}]").into()),
+        refused("appended to the user's", |_, ours| format!("users: [{{name: a}}]\n{ours}").into()),
+        replaced("empty", |_, _| Vec::new()),
+        replaced("zeros from a power failure", |_, ours| vec![0; ours.len()]),
+        replaced("edited", |_, ours| {
+            let renamed = ours.replace("name: admin", "name: mine");
+            format!("{renamed}preferences: {{}}\n").into()
+        }),
+        ("named by the flag", NAMED, KUBECONFIG, ENCRYPTED, Fate::Replaced),
+    ];
+    check(START, rows);
+}
+
+#[test]
+fn a_key_is_replaced_only_if_it_was_generated() {
+    let beside_empty_certificate: Content = |folder, _| {
+        fs::write(folder.join("data/pki/client-node.crt"), "").unwrap();
+        OTHER_TYPE_OF_KEY.into()
+    };
+    let without_certificate: Content = |folder, _| {
+        fs::remove_file(folder.join("data/pki/ca.crt")).unwrap();
+        OTHER_TYPE_OF_KEY.into()
+    };
+    let serving = "data/pki/apiserver.key";
+    let rows: &[Row] = &[
+        ("the user's", START, serving, OWN_KEY, Fate::Kept),
+        ("encrypted", START, "data/pki/client-admin.key", ENCRYPTED, Fate::Kept),
+        (
+            "an empty certificate",
+            START,
+            "data/pki/client-node.key",
+            beside_empty_certificate,
+            Fate::Kept,
+        ),
+        (
+            "a CA without a certificate",
+            START,
+            "data/pki/ca.key",
+            without_certificate,
+            Fate::Refused,
+        ),
+        ("empty", START, serving, |_, _| Vec::new(), Fate::Replaced),
+        ("generated", RENEW, serving, |_, ours| ours.into(), Fate::Replaced),
+    ];
+    check(START, rows);
+}
+
+#[test]
+fn the_version_file_of_an_assets_directory_is_replaced_only_if_it_holds_a_version() {
+    let (with, without) = ("envtest-assets a --emulated-version=1.34", "envtest-assets a");
+    let file = "a/emulated-version";
+    let rows: &[Row] = &[
+        ("overwritten", with, file, ENCRYPTED, Fate::Refused),
+        ("removed", without, file, ENCRYPTED, Fate::Refused),
+        ("from a later release", with, file, |_, _| b"1.99\n".to_vec(), Fate::Replaced),
+    ];
+    check(with, rows);
+}
