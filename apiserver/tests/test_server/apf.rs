@@ -45,7 +45,7 @@ fn level(version: &str, metadata: &str, shares: &str) -> String {
     format!(
         "apiVersion: flowcontrol.apiserver.k8s.io/{version}\nkind: PriorityLevelConfiguration\n\
          metadata: {metadata}\nspec:\n  type: Limited\n  limited:\n    {shares}\n    \
-         borrowingLimitPercent: 0\n    limitResponse: {{type: Reject}}\n"
+         borrowingLimitPercent: 0\n    limitResponse: {{type: Reject, queuing: null}}\n"
     )
 }
 

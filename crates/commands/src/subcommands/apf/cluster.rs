@@ -10,6 +10,7 @@ use insight::{Configuration, Metrics, MetricsError, Objects, Server};
 use system::manifests::files::{self, STDIN};
 
 use super::error::Error;
+use super::merge::StoredObjects;
 use super::source::{APF_IS_OFF, Base, Source, shows_apf_off};
 use super::{objects, vendor};
 use crate::remote::{self, Context, Kubectl};
@@ -129,13 +130,13 @@ impl Flags {
             seats: self.seats.or(metrics.seats()).unwrap_or(default.seats).min(SEATS_MAX),
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
         };
-        let mut load = |paths: &[PathBuf], allows_vendor_subjects| {
+        let mut load = |paths: &[PathBuf], stored, allows_vendor_subjects| {
             let inputs = Inputs { paths: paths.to_vec(), recursive: self.recursive };
             (!paths.is_empty())
-                .then(|| objects::load(&inputs, allows_vendor_subjects, stdin))
+                .then(|| objects::load(&inputs, stored, allows_vendor_subjects, stdin))
                 .transpose()
         };
-        let base = load(&self.base, true)?
+        let base = load(&self.base, StoredObjects::default(), true)?
             .or(remote)
             .map_or_else(|| Objects::bootstrap_in(release), Objects::into_cluster);
         if base.schemas.is_empty() || base.levels.is_empty() {
@@ -144,8 +145,9 @@ impl Flags {
             ));
         }
         let mut unknown_subjects: BTreeSet<_> = vendor::warnings(&base).collect();
+        let stored = StoredObjects::of(&base, release);
         // Only a cluster that has such subjects is known to accept them.
-        let manifests = load(&self.filename, !unknown_subjects.is_empty())?;
+        let manifests = load(&self.filename, stored, !unknown_subjects.is_empty())?;
         unknown_subjects.extend(manifests.iter().flat_map(vendor::warnings));
         let new = manifests.map(|it| Configuration::new(base.with(&it), server));
         let source =

@@ -6,6 +6,7 @@ mod error;
 mod explain;
 mod lint;
 mod logs;
+mod merge;
 mod objects;
 mod progress;
 mod simulate;

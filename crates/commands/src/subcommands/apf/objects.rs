@@ -14,24 +14,31 @@ use system::manifests::objects::{self, Object};
 use validation::text::go_quote;
 
 use super::error::{Error, Fault};
+use super::merge::StoredObjects;
 use super::vendor;
 use crate::subcommands::inputs::Inputs;
 use crate::subcommands::validate::report::Problem;
 use crate::subcommands::validate::{lines, object};
 
-const SCHEMA: &str = "FlowSchema";
-const LEVEL: &str = "PriorityLevelConfiguration";
+pub(super) const SCHEMA: &str = "FlowSchema";
+pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
+
+/// Follows an error about a field that the manifest does not have.
+const KEPT_FIELD: &str =
+    " (kubectl apply keeps this field of the stored object: give it a value, or null to remove it)";
 
 struct Loader {
     resources: Resources,
+    stored: StoredObjects,
     objects: Objects,
     faults: Vec<Fault>,
     allows_vendor_subjects: bool,
 }
 
-/// Ignores objects of other kinds. Of two objects with the same name, the later one wins.
+/// Ignores objects of other kinds. Of two objects with the same name, the later one is applied last.
 pub(super) fn load(
     inputs: &Inputs,
+    stored: StoredObjects,
     allows_vendor_subjects: bool,
     stdin: &mut dyn Read,
 ) -> Result<Objects, Error> {
@@ -39,6 +46,7 @@ pub(super) fn load(
     let resources = Resources::for_features(Features::default(), &every_version);
     let mut loader = Loader {
         resources,
+        stored,
         objects: Objects::default(),
         faults: Vec::new(),
         allows_vendor_subjects,
@@ -106,6 +114,9 @@ impl Loader {
         let resource = self.resources.of_kind(version, object.kind()).ok_or_else(|| {
             problem(&format!("no matches for this kind in version {}", go_quote(version)))
         })?;
+        let manifest = object.tree.clone();
+        let kept = self.stored.merge_into(&mut object.tree, resource);
+
         let subjects = match self.allows_vendor_subjects {
             true => vendor::Subjects::take(&mut object.tree),
             false => vendor::Subjects::default(),
@@ -113,11 +124,16 @@ impl Loader {
         let (valid, mut problems) =
             object::validate(resource, object.tree, self.resources.features());
         problems.retain(|problem| !subjects.excuse(&problem.field));
+        for problem in problems.iter_mut().filter(|problem| kept.contains(&problem.field)) {
+            problem.message.push_str(KEPT_FIELD);
+        }
         let mut stored = match valid {
             Some(object) if problems.is_empty() => resource.to_stored(object),
             _ => return Err(problems),
         };
         subjects.put_back(&mut stored);
+        self.stored.update(manifest, &stored);
+
         let added =
             match is_schema {
                 true => serde_json::from_value(stored)

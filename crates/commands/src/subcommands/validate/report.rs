@@ -53,7 +53,7 @@ pub(in crate::subcommands) struct Problem {
     /// The field's path; empty if it is the whole object.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(in crate::subcommands) field: String,
-    pub(super) message: String,
+    pub(in crate::subcommands) message: String,
     /// The 1-based line of the field, or of its nearest parent if the field is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) line: Option<usize>,
