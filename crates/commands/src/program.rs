@@ -81,7 +81,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
         Ok(Invocation::Command(Command::StandIn(etcd))) => ended(stand_in(&etcd, parent)),
         Ok(Invocation::Run(run)) => {
             server.start_logging(&run.settings.config);
-            run::run(run, server).unwrap_or_else(|error| {
+            run::run(run, server).map(run::end_as).unwrap_or_else(|error| {
                 fail(&format!("Error: {error}\n"));
                 error.exit_code()
             })
@@ -89,7 +89,7 @@ pub fn main(server: &dyn Server) -> ExitCode {
         Ok(Invocation::StaleCheck(arguments)) => stale_check::run(&arguments, server)
             .unwrap_or_else(|error| {
                 fail(&format!("Error: {error}\n"));
-                error.exit_code()
+                error.end()
             }),
         Ok(Invocation::Cluster(command)) => printed(clusters::run(&command)),
         Ok(Invocation::KindAssets(folder)) => offline(kind_assets::run(&folder), failure),

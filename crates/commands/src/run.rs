@@ -8,6 +8,7 @@ use std::process::{Child, Command, ExitCode, ExitStatus};
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
+use signal_hook::low_level::emulate_default_handler;
 use system::os;
 use system::output_file::private_directory;
 
@@ -44,15 +45,15 @@ impl RunError {
     }
 }
 
-/// Starts the server, runs the command, and returns the command's exit code.
+/// Starts the server, runs the command, cleans up, and returns how the command ended.
 pub(super) fn run(
     Run { settings, program, arguments, context }: Run,
     server: &dyn Server,
-) -> Result<ExitCode, RunError> {
+) -> Result<ExitStatus, RunError> {
     // Signals are caught only after the start, so that Ctrl-C can end a slow one.
     let mut server = server.start_temporary(*settings)?;
-    let mut signals = SignalsInfo::<WithOrigin>::new(FORWARDED.into_iter().chain([SIGCHLD]))
-        .map_err(RunError::Wait)?;
+    let caught = os::not_ignored(FORWARDED).chain([SIGCHLD]);
+    let mut signals = SignalsInfo::<WithOrigin>::new(caught).map_err(RunError::Wait)?;
     let directory = private_directory("apiserver-run-").map_err(RunError::Directory)?;
     let kubeconfig = directory.path().join("kubeconfig");
     if let Some(name) = context {
@@ -73,7 +74,7 @@ pub(super) fn run(
     if let Err(error) = environment.hand_back() {
         tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");
     }
-    Ok(exit_code(status).into())
+    Ok(status)
 }
 
 /// Waits for the command to end, and forwards signals to it meanwhile.
@@ -84,17 +85,28 @@ fn wait(mut child: Child, signals: &mut SignalsInfo<WithOrigin>) -> io::Result<E
         }
         for origin in signals.wait() {
             // The terminal sends Ctrl-C to the whole process group. A second copy would tell many
-            // programs to skip their cleanup.
-            let is_from_terminal =
-                matches!(origin.signal, SIGINT | SIGQUIT) && origin.process.is_none();
+            // programs to skip their cleanup. But some, such as `timeout`, leave the group.
+            let has_own_copy = matches!(origin.signal, SIGINT | SIGQUIT)
+                && os::is_from_keyboard(origin.process.map(|sender| sender.pid))
+                && !os::has_group(&child);
             if origin.signal != SIGCHLD
-                && !is_from_terminal
+                && !has_own_copy
                 && let Err(error) = os::send_signal(&child, origin.signal)
             {
                 tracing::warn!(%error, signal = origin.signal, "cannot forward a signal");
             }
         }
     }
+}
+
+/// Ends the program with a command's exit code, or dies of SIGINT if the command did. A shell script
+/// stops at Ctrl-C only if its child dies of that signal, and goes on after an exit with 130.
+pub(super) fn end_as(status: ExitStatus) -> ExitCode {
+    // The first process of a container cannot kill itself.
+    if status.signal() == Some(SIGINT) && std::process::id() != 1 {
+        drop(emulate_default_handler(SIGINT));
+    }
+    exit_code(status).into()
 }
 
 /// As a shell reports it: the command's own code, or 128 plus the signal that ended it.

@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _};
 use std::os::fd::{AsFd, RawFd};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
-use std::process::Child;
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -14,11 +14,11 @@ use rustix::fs::{
     fstat, getxattr, open, stat,
 };
 use rustix::process::{
-    FlockType, Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions, fcntl_getlk, geteuid,
-    getrlimit, kill_process, kill_process_group, setrlimit, setsid, test_kill_process_group,
-    waitid,
+    FlockType, Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions, fcntl_getlk, geteuid, getpgrp,
+    getrlimit, getsid, kill_process, kill_process_group, setrlimit, setsid,
+    test_kill_process_group, waitid,
 };
-use rustix::termios::{LocalModes, tcgetattr};
+use rustix::termios::{LocalModes, tcgetattr, tcgetpgrp};
 
 /// The signal for a write past the limit on file sizes.
 pub const SIGXFSZ: i32 = Signal::XFSZ.as_raw();
@@ -151,15 +151,34 @@ pub fn waits_for_terminal(child: &Child) -> bool {
     matches!(signal.and_then(Signal::from_named_raw), Some(Signal::TTIN | Signal::TTOU))
 }
 
-/// Whether [`is_ignored`] can tell on this system.
-pub const REPORTS_IGNORED_SIGNALS: bool = cfg!(target_os = "linux");
-
-/// Whether this process ignores a signal. Only Linux reports it.
-pub fn is_ignored(signal: i32) -> bool {
+/// Those of the signals that this process does not ignore. Catch no others: a handler would undo
+/// `nohup`, for this process and for the programs that it starts.
+pub fn not_ignored(signals: impl IntoIterator<Item = i32>) -> impl Iterator<Item = i32> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    mask.is_some_and(|mask| (mask >> (signal - 1)) & 1 == 1)
+    signals.into_iter().filter(move |signal| match mask {
+        Some(mask) => (mask >> (signal - 1)) & 1 == 0,
+        None => !is_ignored_by(&mut Command::new("/bin/sh"), *signal),
+    })
+}
+
+/// For systems without `/proc`. A shell inherits the ignored signals, and cannot trap them.
+fn is_ignored_by(shell: &mut Command, signal: i32) -> bool {
+    let script = format!("trap 'exit 1' {signal}; kill -{signal} $$; exit 0");
+    shell.args(["-c", &script]).env_clear().stdin(Stdio::null());
+    shell.status().is_ok_and(|status| status.success())
+}
+
+/// Whether a SIGINT or SIGQUIT with this sending process came from a key in the terminal.
+pub fn is_from_keyboard(sender: Option<i32>) -> bool {
+    let Some(sender) = sender else { return true };
+    // macOS names the program that passed the key on, such as Terminal or sshd, as the sender.
+    // Unlike a script that calls `kill`, that program is outside the terminal's session.
+    let is_outside = || getsid(Pid::from_raw(sender)).is_ok_and(|its| Ok(its) != getsid(None));
+    let is_in_foreground =
+        || File::open("/dev/tty").is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()));
+    cfg!(target_os = "macos") && is_outside() && is_in_foreground()
 }
 
 /// Whether a file belongs to this process's user.
@@ -327,6 +346,16 @@ pub fn thread_cpu_time() -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shell_tells_which_signals_it_has_inherited_as_ignored() {
+        let signal = Signal::USR1.as_raw();
+        for (action, is_ignored) in [("''", true), ("-", false)] {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(["-c", &format!(r#"trap {action} USR1; exec /bin/sh "$@""#), "sh"]);
+            assert_eq!(is_ignored_by(&mut shell, signal), is_ignored);
+        }
+    }
 
     #[test]
     fn memory_and_cpu_time_are_parsed() {

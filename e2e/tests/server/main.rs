@@ -38,6 +38,7 @@ mod retries;
 mod run;
 mod run_environment;
 mod sequences;
+mod shell_jobs;
 mod simulated_pods;
 mod stale_check;
 #[path = "../support/mod.rs"]

@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Output, Stdio};
 
 use e2e::binary;
 use e2e::case::Call;
@@ -11,7 +11,7 @@ use e2e::os::{self, Signal};
 use e2e::server::Backend;
 use tempfile::TempDir;
 
-use crate::support::{Requests as _, launch, server_binary};
+use crate::support::{Requests as _, launch, server_binary, with_default_signals};
 
 /// The working, home and temporary directory of a run, which must stay empty.
 struct Sandbox(TempDir);
@@ -27,7 +27,7 @@ impl Sandbox {
 
     /// Each of the `variables` has the value `own`.
     fn spawn_with(&self, arguments: &[&str], variables: &[&str]) -> Child {
-        let mut command = Command::new(server_binary());
+        let mut command = with_default_signals(server_binary());
         command.arg("run").args(arguments).current_dir(&self.0);
         command.envs(variables.iter().map(|name| (name, "own")));
         command.env("HOME", self.0.path()).env("TMPDIR", self.0.path()).env_remove("KUBECACHEDIR");

@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, Stdio};
 
 use e2e::os::{self, Signal};
 use eventually::wait_for;
 use tempfile::TempDir;
 
-use crate::support::server_binary;
+use crate::support::{server_binary, with_default_signals};
 use crate::wait_for_exit;
 
 /// Makes a server of its own, which receives one write.
@@ -28,20 +29,21 @@ impl Project {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(server_binary());
+        let mut command = with_default_signals(server_binary());
         command.arg("stale-check").args(arguments).current_dir(&self.root);
         command.env("HOME", self.home.path()).env("TMPDIR", self.home.path());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
 
-    /// The exit code, the report and the rest.
+    /// The exit code or the negated signal, the report and the rest.
     fn finish(&self, child: Child) -> (i32, String, String) {
         let output = child.wait_with_output().unwrap();
         let left: Vec<_> = self.home.path().read_dir().unwrap().collect();
         assert!(left.is_empty(), "{left:?}");
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        (output.status.code().unwrap(), text(output.stdout), text(output.stderr))
+        let code = output.status.code().unwrap_or_else(|| -output.status.signal().unwrap());
+        (code, text(output.stdout), text(output.stderr))
     }
 
     fn check(&self, arguments: &[&str]) -> (i32, String, String) {
@@ -126,7 +128,7 @@ fn a_makefile_gets_its_release_and_installs_nothing() {
 #[test]
 #[ignore = "slow: waits for the interrupted suite to end"]
 fn an_interruption_ends_all_of_the_suite_and_leaves_no_file() {
-    for (signal, expected) in [(Signal::INT, 130), (Signal::TERM, 143)] {
+    for (signal, expected) in [(Signal::INT, -2), (Signal::TERM, 143)] {
         let project = Project::new();
         let script = r#"touch "$TMPDIR/left"; sleep 600 & echo $!; wait"#;
         let mut child = project.command(&["--", "sh", "-c", script]).spawn().unwrap();

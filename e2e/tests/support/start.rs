@@ -15,6 +15,15 @@ pub(crate) fn server_binary() -> PathBuf {
     std::path::absolute(e2e::binary::server().unwrap_or_else(|why| panic!("{why}"))).unwrap()
 }
 
+/// A command whose program can be signalled even if the tests run under `nohup` or in the background,
+/// where some signals are ignored. Only GNU's `env` can undo that.
+pub(crate) fn with_default_signals(program: impl AsRef<std::ffi::OsStr>) -> Command {
+    let mut command = Command::new("env");
+    command.args(cfg!(target_os = "linux").then_some("--default-signal=HUP,INT,QUIT"));
+    command.arg(program);
+    command
+}
+
 /// The default settings of a server that keeps its files in `folder`.
 pub(crate) fn launch(folder: &Path, backend: Backend) -> Launch {
     // A shell often allows only 256 open files, and the tests share them for all their connections.

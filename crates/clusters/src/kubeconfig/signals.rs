@@ -16,13 +16,7 @@ struct Handlers {
 
 static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
     let handlers = Handlers { end_at_once: Arc::default(), received: Arc::default() };
-    // A handler would undo `nohup` where we cannot tell that the signal is ignored.
-    let hangup = os::REPORTS_IGNORED_SIGNALS.then_some(SIGHUP);
-    for signal in [SIGINT, SIGQUIT, SIGTERM]
-        .into_iter()
-        .chain(hangup)
-        .filter(|signal| !os::is_ignored(*signal))
-    {
+    for signal in os::not_ignored([SIGHUP, SIGINT, SIGQUIT, SIGTERM]) {
         let number = signal.unsigned_abs() as usize;
         // Without a handler the signal may leave a stale lock, which the next command removes.
         drop(flag::register_usize(signal, Arc::clone(&handlers.received), number));

@@ -3,7 +3,7 @@
 //! `runner` leaves each run in a `folder`. The `report` is a pure function of the two folders' contents.
 //!
 //! As under `run`, a command that cannot be run gives the exit code 126 or 127, and a signal 128
-//! plus its number.
+//! plus its number. After Ctrl-C, the process dies of SIGINT.
 
 mod environment;
 mod failures;
@@ -13,14 +13,15 @@ mod report;
 mod runner;
 
 use std::io::{self, Write as _};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{ExitCode, ExitStatus};
 
 use self::folder::Folder;
 use self::report::Report;
 use self::runner::Runner;
 use super::command_line::stale_check::{Arguments, Suite};
-use super::run::RunError;
+use super::run::{RunError, end_as};
 use super::server::Server;
 
 /// The exit code for an error, since 1 means a suspect.
@@ -51,10 +52,11 @@ impl Error {
         move |source| Self::File { path: path.to_owned(), source }
     }
 
-    pub(super) fn exit_code(&self) -> ExitCode {
+    /// Ends the program. Call it last, because it may not return.
+    pub(super) fn end(&self) -> ExitCode {
         match self {
             Self::Run(error @ RunError::Spawn { .. }) => error.exit_code(),
-            Self::Interrupted(signal) => u8::try_from(128 + signal).unwrap_or(FAILED).into(),
+            Self::Interrupted(signal) => end_as(ExitStatus::from_raw(*signal)),
             _ => FAILED.into(),
         }
     }

@@ -37,10 +37,8 @@ pub(super) struct Runner<'a> {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(suite: &'a Suite, server: &'a dyn Server) -> Result<Self, Error> {
-        // nohup ignores it.
-        let hangup = Some(SIGHUP).filter(|signal| !os::is_ignored(*signal));
-        let signals = Signals::new([SIGINT, SIGQUIT, SIGTERM, SIGCHLD].into_iter().chain(hangup));
-        let signals = signals.map_err(RunError::Wait)?;
+        let caught = os::not_ignored([SIGHUP, SIGINT, SIGQUIT, SIGTERM]).chain([SIGCHLD]);
+        let signals = Signals::new(caught).map_err(RunError::Wait)?;
         // The name is short, because the suite may put sockets below it.
         let temporary = output_file::private_directory("stale");
         let temporary = temporary.map_err(Error::at(&std::env::temp_dir()))?;
