@@ -80,6 +80,18 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
 }
 
 #[test]
+fn a_server_whose_store_was_deleted_acknowledges_no_write() {
+    let it = Faulty::start();
+    assert_eq!(create(&it.server, "before", 10).0, 201);
+    std::fs::remove_file(it.folder.path().join("data/objects/db")).unwrap();
+    let (status, response) = create(&it.server, "after", 10);
+    assert_eq!(status, 503, "{response}");
+    assert!(response.to_string().contains("objects/db was deleted"), "{response}");
+    assert_eq!(failing(&it.server, "/readyz"), [ETCD, READINESS]);
+    assert_eq!(names(&it.server), ["before"]);
+}
+
+#[test]
 fn a_full_disk_allows_deletes_and_returns_etcds_error() {
     let it = Faulty::start();
     assert_eq!(create(&it.server, "a", 10).0, 201);

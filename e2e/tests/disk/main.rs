@@ -6,9 +6,13 @@
 
 mod config_maps;
 mod failing;
+#[cfg(target_os = "linux")]
+mod file_systems;
 mod full;
 #[cfg(target_os = "linux")]
 mod power_loss;
+#[cfg(target_os = "linux")]
+mod preload;
 mod queued_creates;
 mod small_disk;
 mod starts;

@@ -11,18 +11,8 @@ use e2e::server::{Backend, Launch};
 use eventually::wait_for;
 
 use crate::config_maps::{create, delete, overwrite};
+use crate::preload::library;
 use crate::support::{launch, server_binary, start};
-
-/// Compiles the library that records the server's syncs.
-fn library(folder: &Path) -> PathBuf {
-    let (source, library) = (folder.join("synced_copy.c"), folder.join("synced_copy.so"));
-    fs::write(&source, include_str!("synced_copy.c")).unwrap();
-    let mut cc = Command::new("cc");
-    cc.args(["-shared", "-fPIC", "-Wall", "-Wextra", "-Werror", "-o"]).arg(&library).arg(source);
-    let output = cc.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    library
-}
 
 /// The events of `synced_copy.c`, and between them the responses that the test has got.
 struct Recording {
@@ -33,8 +23,8 @@ struct Recording {
 impl Recording {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let launch =
-            launch(folder.path(), Backend::Sled).variable("LD_PRELOAD", library(folder.path()));
+        let library = library(folder.path(), include_str!("synced_copy.c"));
+        let launch = launch(folder.path(), Backend::Sled).variable("LD_PRELOAD", library);
         Self { launch: launch.variable("SYNCED_COPIES", folder.path()), folder }
     }
 

@@ -11,7 +11,9 @@ use std::path::Path;
 use std::process::Output;
 
 use self::Action::{Check, Compact, Export, Mistake, Start};
-use self::machine::Room::{Ample, ForNoCopy, ForNoCopyInMemory, ForOneCopy, NotOneByte};
+use self::machine::Room::{
+    Ample, ForNoCopy, ForNoCopyInMemory, ForNoCopyWithoutProc, ForOneCopy, NotOneByte, OnlyInTmp,
+};
 use self::machine::{Machine, Room, can_mount, killing_library};
 use self::samples::Health::{Broken, Intact};
 use self::samples::{Sample, offsets, read_files};
@@ -71,6 +73,10 @@ fn no_command_makes_a_store_worse() {
         log[offset] ^= 1;
     });
     let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
+    let dead_rewrite =
+        unused_bit.with("damage and a dead rewrite", Intact, "db.rewrite/db", |log| {
+            log.resize(12 << 20, 1);
+        });
     let variants = [
         unused_bit.with("a flipped unused bit and an empty tip", Intact, "tip", Vec::clear),
         healthy.with("a damaged segment header", Intact, "db", |log| log[5] ^= 1),
@@ -81,7 +87,9 @@ fn no_command_makes_a_store_worse() {
             "snap.0000000000FFFFFF.generating",
             Vec::clear,
         ),
-        healthy.with("an unfinished swap", Intact, "db.rewritten", |log| log.push(1)),
+        healthy.with("an unfinished swap", Intact, "db.rewritten", |log| {
+            log.extend(&released.files[Path::new("db")]);
+        }),
         healthy.with("an unfinished blob", Intact, "blobs/99999999", |blob| blob.push(1)),
         healthy.with("a file of the user", Intact, "notes", |notes| notes.push(b'a')),
         healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20)),
@@ -121,10 +129,16 @@ fn no_command_makes_a_store_worse() {
     add(&with_blobs, &[ForOneCopy], &[Compact], false);
     add(&with_blobs, &[ForNoCopy], &[Start, Export], false);
     add(&zeroed, &[ForNoCopy], &[Start, Export, Check, Compact], false);
-    add(&zeroed, &[ForNoCopyInMemory], &[Start, Export], false);
+    for sample in [&healthy, &copied_over, &with_blobs, &zeroed, &used_bit] {
+        add(sample, &[ForNoCopyInMemory], &[Start, Export], false);
+    }
+    add(&dead_rewrite, &[ForNoCopyWithoutProc], &[Compact], false);
     // A start opens a store as a compaction does, but takes longer.
     for sample in &variants {
         add(sample, &[Ample, ForNoCopy], &[Compact], false);
+        if sample.health == Broken {
+            add(sample, &[ForNoCopyInMemory], &[Compact], false);
+        }
     }
     add(&healthy, &[Ample], &MISTAKES, false);
 
@@ -142,6 +156,31 @@ fn no_command_makes_a_store_worse() {
         [run(&others), killing.join().unwrap()].concat()
     });
     assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
+    let folder = tempfile::tempdir().unwrap();
+    if !can_mount(folder.path()) {
+        return eventually::skip("needs a small disk, and `unshare -rm` cannot mount one");
+    }
+    let sample = Sample::released("release-cc9a9dee");
+    if Machine::with(&sample).run(Ample, "stat -f -c %T tmp").stdout == b"tmpfs\n" {
+        return eventually::skip("needs a temporary directory that is not in memory");
+    }
+    let library = killing_library(folder.path());
+    let library = library.display();
+    for action in [Start, Export] {
+        let machine = Machine::with(&sample);
+        let command = action.command();
+        let script = format!(r#"LD_PRELOAD='{library}' KILL_BELOW="$TMPDIR" {command}"#);
+        let output = machine.run(OnlyInTmp, &script);
+        assert_eq!(output.status.code(), Some(137), "{output:?}");
+        let found = machine.run(Ample, "grep -rl /registry/ tmp");
+        assert_eq!(String::from_utf8_lossy(&found.stdout), "", "{action:?}");
+        let output = machine.run(OnlyInTmp, command);
+        assert!(output.status.success(), "{output:?}");
+    }
 }
 
 impl Row<'_> {
@@ -198,7 +237,8 @@ impl Row<'_> {
         if after != *before {
             require(self.sample.health != Broken, "the broken store was changed")?;
             self.check_whole(machine, Ample)?;
-            let reads_a_copy = matches!(self.action, Export | Check);
+            let reads_a_copy =
+                matches!(self.action, Export | Check) && self.room != ForNoCopyInMemory;
             require(!reads_a_copy && self.must_succeed() != Some(false), "its files were changed")?;
         }
         let has_succeeded = output.status.success();

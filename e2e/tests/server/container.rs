@@ -176,11 +176,12 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
     let assert_explained = |arguments: &[&str], in_the_way: &str| {
         let output = run(arguments);
         let expected = format!(
-            "data/objects cannot be used: Permission denied (os error 13); the server runs as user \
-             id {user}, and {} belongs to user id {owner}",
+            "Permission denied (os error 13); the server runs as user id {user}, and {} belongs to \
+             user id {owner}",
             container.0.path().canonicalize().unwrap().join(in_the_way).display()
         );
         let error = String::from_utf8_lossy(&output.stderr).replace("IO error: ", "");
+        assert!(error.contains("data/objects cannot be used: "), "{output:?}");
         assert!(error.contains(&expected), "{output:?}");
     };
     fs::create_dir(container.path("data")).unwrap();

@@ -11,7 +11,7 @@ use super::directory::StoreDirectory;
 use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{TestStore, copy_of, copy_over};
+use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial};
 use super::{opening, tools};
 
 #[test]
@@ -37,6 +37,7 @@ fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
         for copy in copies.iter().chain([source]) {
             copy_over(copy.path(), target.path());
         }
+        assert!(needs_no_trial(target.path()));
         assert!(tools::read(target.path()).unwrap() == expected);
         assert!(DiskJournal::open(target.path()).unwrap().1 == expected);
     }
@@ -75,6 +76,7 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let mut subject = TestStore::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);
+    assert!(needs_no_trial(copy.path()));
     // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
     // can be stale, so recovery must not rely on it to detect a truncated log.
     fs::write(copy.path().join("tip"), "").unwrap();
@@ -96,6 +98,7 @@ fn a_damaged_store_is_left_unchanged_and_the_error_names_its_path() {
             None => fs::remove_file(path.join("db")).unwrap(),
         }
         let before = files(path);
+        assert!(!needs_no_trial(path));
         assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()));
         for error in [tools::read(path).err(), DiskJournal::open(path).err()] {
             let error = error.unwrap().to_string();
@@ -122,9 +125,37 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
         let mut damaged = log.clone();
         damaged[offset] ^= 0xff;
         fs::write(path.join("db"), damaged).unwrap();
+        assert!(!needs_no_trial(path), "at {offset}");
         let passed = tools::check(path).ok().filter(|checked| checked.broken.is_empty());
         assert!(passed.is_none_or(|checked| checked.entries == expected), "at {offset}");
     }
+}
+
+#[test]
+fn a_lost_segment_is_told_from_one_that_sled_has_erased() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    // Between restarts, sled moves the pages out of segments that are mostly obsolete.
+    for _ in 0..3 {
+        let mut subject = TestStore::open(path);
+        (0..60).for_each(|key| subject.write(key, Some(26_000)));
+    }
+    let expected = DiskJournal::open(path).unwrap().1;
+    assert!(needs_no_trial(path));
+
+    let log = fs::read(path.join("db")).unwrap();
+    let mut rejected = 0;
+    for start in (0..log.len()).step_by(SEGMENT_BYTES) {
+        let mut damaged = log.clone();
+        damaged[start..log.len().min(start + SEGMENT_BYTES)].fill(0);
+        fs::write(path.join("db"), damaged).unwrap();
+        if needs_no_trial(path) {
+            assert!(tools::read(path).is_ok_and(|read| read == expected), "at {start}");
+        } else {
+            rejected += 1;
+        }
+    }
+    assert!(rejected > 2, "{rejected}");
 }
 
 #[test]
@@ -140,8 +171,10 @@ fn a_torn_write_counts_as_corruption_only_if_it_was_acknowledged() {
         let path = copy.path();
         let log = fs::read(path.join("db")).unwrap();
         fs::write(path.join("db"), &log[..log.len() - 10]).unwrap();
+        assert!(!needs_no_trial(path), "{bytes} bytes");
         assert!(DiskJournal::open(path).is_err(), "{bytes} bytes");
         fs::write(path.join("tip"), earlier_tip).unwrap();
+        assert!(needs_no_trial(path), "{bytes} bytes");
         assert_eq!(DiskJournal::open(path).unwrap().1.entries.len(), 1);
     }
 }

@@ -10,16 +10,24 @@ use std::os::unix::fs::{
     DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown,
 };
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::time::Duration;
 
-use super::errors::with_path_context;
+use rustix::fs::{AtFlags, fstat, statat};
+use rustix::io::Errno;
+
+use super::errors::cannot;
+use super::foreign;
 use super::journal::Durability;
+use super::scan::begins_with_segment;
 use super::source::RecoverySource;
-use crate::os::{DiskSpace, disk_space};
+use crate::os::{DiskSpace, disk_space, is_unsupported};
 
 pub(super) const LOG: &str = "db";
 pub(super) const BLOBS: &str = "blobs";
-const SETTINGS: &str = "conf";
+pub(super) const SETTINGS: &str = "conf";
+/// The hard link that [`StoreDirectory::check_replaceable`] tries to make.
+pub(super) const LINK: &str = "link";
 /// sled ignores a snapshot with this extension.
 const HIDDEN: &str = "in___motion";
 
@@ -61,26 +69,48 @@ impl StoreDirectory {
 
     pub(super) fn lock_with(name: &Path, durability: Durability) -> io::Result<Self> {
         create_private_directory(name, durability)?;
-        let path = name.canonicalize()?;
-        let handle = File::open(&path)?;
-        lock(&handle)?;
+        let path = name.canonicalize().map_err(cannot("open", name))?;
+        let handle = File::open(&path).map_err(cannot("open", name))?;
+        match lock(&handle, File::try_lock) {
+            // Where a directory cannot be locked, the lock on the log still keeps others out.
+            Err(error) if is_unsupported(&error) => {}
+            locked => locked.map_err(cannot("lock", name))?,
+        }
+
         let log = path.join(LOG);
         // Resolve a symbolic link by hand, because its target may not exist yet.
         let log = log.read_link().map_or(log, |target| path.join(target));
-        let log = ignore_not_found(log.canonicalize())?.unwrap_or(log);
-        let log_parent = File::open(log.parent().unwrap_or(&path))?;
+        let log =
+            ignore_not_found(log.canonicalize().map_err(cannot("open", &log)))?.unwrap_or(log);
+        let parent = log.parent().unwrap_or(&path);
+        let log_parent = File::open(parent).map_err(cannot("open", parent))?;
         Ok(Self { name: name.to_owned(), path, durability, log, handle, log_parent })
     }
 
-    /// Takes sled's lock on the log file. Versions of this server up to 0.1.6 use only that lock.
+    /// Takes sled's lock on the log file. Versions of this server up to 0.1.6 use only that lock,
+    /// and on NFS it is the only one that other machines see.
     pub(super) fn lock_log(&self) -> io::Result<Option<File>> {
-        let Some(log) =
-            ignore_not_found(File::open(&self.log)).map_err(with_path_context(&self.log))?
-        else {
-            return Ok(None);
-        };
-        lock(&log)?;
-        Ok(Some(log))
+        // NFS gives an exclusive lock only on a file that is open for writing. For a store that is
+        // read-only, a shared lock is enough to conflict with a server's.
+        let writable = File::options().read(true).write(true).open(&self.log);
+        let try_lock: TryLock =
+            if writable.is_ok() { File::try_lock } else { File::try_lock_shared };
+        let opened = writable.or_else(|_| File::open(&self.log)).map_err(cannot("open", &self.log));
+        let Some(log) = ignore_not_found(opened)? else { return Ok(None) };
+        lock(&log, try_lock).map_err(cannot("lock", &self.log))?;
+        // A server also gives up the lock of a log that it has replaced with a rewritten one.
+        if self.is_log(&log) { Ok(Some(log)) } else { Err(io::ErrorKind::WouldBlock.into()) }
+    }
+
+    /// Returns false if an open file is known not to be the store's log any more. It still is if
+    /// the whole directory was renamed.
+    pub(super) fn is_log(&self, file: &File) -> bool {
+        let name = self.log.file_name().unwrap_or_default();
+        match (statat(&self.log_parent, name, AtFlags::empty()), fstat(file)) {
+            (Ok(named), Ok(open)) => named.st_ino == open.st_ino,
+            (Err(Errno::NOENT | Errno::STALE), _) => false,
+            _ => true,
+        }
     }
 
     /// Prepares the directory so that sled recovers from `source`: all other snapshots get an
@@ -92,7 +122,7 @@ impl StoreDirectory {
         // Free disk space first, because even a rename can fail on a full disk.
         for workspace in [Workspace::Rewrite, Workspace::Trial] {
             if let Err(error) = self.remove_workspace(workspace) {
-                tracing::warn!(%error, "a leftover copy of the store wastes space; remove it as its owner");
+                tracing::warn!(%error, "this may be a leftover copy of the store, which wastes space; if so, remove it as its owner");
             }
         }
         if self.is_log_empty() {
@@ -103,21 +133,21 @@ impl StoreDirectory {
             // Create the log with mode 0600, because a directory that the user made may be readable
             // by others.
             let created = File::options().append(true).create(true).mode(0o600).open(&self.log);
-            created.map_err(with_path_context(&self.log))?;
+            created.map_err(cannot("create", &self.log))?;
         }
         if *source == RecoverySource::Rewritten {
             fs::rename(self.legacy_rewritten_log_path(), &self.log)
-                .map_err(with_path_context(&self.log))?;
+                .map_err(cannot("replace", &self.log))?;
         }
         for snapshot in self.snapshots()? {
             let is_needed =
                 matches!(source, RecoverySource::LogWithSnapshot(needed) if *needed == snapshot);
             if !is_needed && !is_hidden(&snapshot) {
                 fs::rename(&snapshot, snapshot.with_added_extension(HIDDEN))
-                    .map_err(with_path_context(&snapshot))?;
+                    .map_err(cannot("rename", &snapshot))?;
             }
         }
-        log.map_or(Ok(()), |log| log.unlock())
+        log.map_or(Ok(()), |log| log.unlock()).map_err(cannot("unlock", &self.log))
     }
 
     /// Undoes the renaming of snapshots by `prepare_opening`, after the store failed to open.
@@ -139,7 +169,7 @@ impl StoreDirectory {
         for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
             remove(snapshot)?;
         }
-        remove(&self.legacy_rewritten_log_path())?;
+        self.legacy_rewritten_log().map_or(Ok(()), |log| remove(&log))?;
         self.sync()
     }
 
@@ -152,7 +182,7 @@ impl StoreDirectory {
         let paths = self.workspace_paths(workspace);
         let path = paths.iter().find(|path| !path.exists()).unwrap_or(&paths[0]);
         for folder in [path, &path.join(BLOBS)] {
-            DirBuilder::new().mode(0o700).create(folder).map_err(with_path_context(folder))?;
+            DirBuilder::new().mode(0o700).create(folder).map_err(cannot("create", folder))?;
             // Make the log's owner the owner of the directory, so that they can remove it if a
             // command run with `sudo` is interrupted.
             drop(self.chown_to_log_owner(folder));
@@ -160,12 +190,13 @@ impl StoreDirectory {
         Ok(path.clone())
     }
 
-    /// Removes the temporary directory under each of its possible names. Carries on after an error,
-    /// and returns the first.
+    /// Removes the temporary directory under each of its possible names, unless it has foreign
+    /// files. Carries on after an error, and returns the first.
     pub(super) fn remove_workspace(&self, workspace: Workspace) -> io::Result<()> {
         self.check_directory_not_moved()?;
         let remove = |path: PathBuf| {
-            ignore_not_found(fs::remove_dir_all(&path)).map(drop).map_err(with_path_context(&path))
+            let removed = foreign::check_workspace(&path).and_then(|()| fs::remove_dir_all(&path));
+            ignore_not_found(removed).map(drop).map_err(cannot("remove", &path))
         };
         self.workspace_paths(workspace).map(remove).into_iter().collect()
     }
@@ -173,7 +204,7 @@ impl StoreDirectory {
     /// Fails if the log is itself a mount point, which a rename cannot replace. Trying to hard-link
     /// the log reveals that.
     pub(super) fn check_replaceable(&self, workspace: &Path) -> io::Result<()> {
-        let link = workspace.join("link");
+        let link = workspace.join(LINK);
         match fs::hard_link(&self.log, &link) {
             Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
                 Err(io::Error::other("`db` is a mount point; mount its directory instead"))
@@ -187,8 +218,14 @@ impl StoreDirectory {
     pub(super) fn install_first_log(&self, workspace: &Path) -> io::Result<()> {
         // Restrict the log to its owner, because a directory that the user made may be readable by
         // others.
-        fs::set_permissions(workspace.join(LOG), fs::Permissions::from_mode(0o600))?;
-        fs::rename(workspace.join(LOG), &self.log).map_err(with_path_context(&self.log))?;
+        let new = workspace.join(LOG);
+        match fs::set_permissions(&new, fs::Permissions::from_mode(0o600)) {
+            // The file is our own, so this means that its file system has no modes.
+            Err(error)
+                if is_unsupported(&error) || error.kind() == io::ErrorKind::PermissionDenied => {}
+            restricted => restricted.map_err(cannot("set the mode of", &new))?,
+        }
+        fs::rename(&new, &self.log).map_err(cannot("create", &self.log))?;
         // Ignore failed renames: opening the store creates these files if they are missing.
         for name in [SETTINGS, super::tip::NAME] {
             drop(fs::rename(workspace.join(name), self.path.join(name)));
@@ -201,17 +238,18 @@ impl StoreDirectory {
     /// must precede any write.
     pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
         self.check_directory_not_moved()?;
-        let old = self.log.metadata().map_err(with_path_context(&self.log))?;
+        let old = self.log.metadata().map_err(cannot("find", &self.log))?;
         let new = workspace.join(LOG);
         drop(self.chown_to_log_owner(&new));
-        let made = new.metadata().map_err(with_path_context(&new))?;
+        let made = new.metadata().map_err(cannot("find", &new))?;
         if made.permissions() != old.permissions() {
-            fs::set_permissions(&new, old.permissions()).map_err(with_path_context(&new))?;
+            fs::set_permissions(&new, old.permissions())
+                .map_err(cannot("set the mode of", &new))?;
         }
         match fs::rename(&new, &self.log) {
             // On NFS, a rename can return an error even though it succeeded, so check the inode.
             Err(_) if self.log.metadata().is_ok_and(|log| log.ino() == made.ino()) => Ok(()),
-            renamed => renamed.map_err(with_path_context(&self.log)),
+            renamed => renamed.map_err(cannot("replace", &self.log)),
         }
     }
 
@@ -240,10 +278,8 @@ impl StoreDirectory {
     /// Lists the files that belong to the store, ignoring anything else in its directory.
     pub(super) fn files(&self) -> io::Result<Vec<PathBuf>> {
         let named = [LOG, SETTINGS, super::tip::NAME].map(|name| self.path.join(name));
-        let named = named
-            .into_iter()
-            .chain([self.legacy_rewritten_log_path()])
-            .filter(|file| file.exists());
+        let named =
+            named.into_iter().filter(|file| file.exists()).chain(self.legacy_rewritten_log());
         Ok(named.chain(self.snapshots()?).chain(blob_files(&self.path)?).collect())
     }
 
@@ -251,7 +287,7 @@ impl StoreDirectory {
     pub(super) fn bytes(&self) -> io::Result<u64> {
         self.files()?
             .iter()
-            .map(|file| Ok(file.metadata().map_err(with_path_context(file))?.len()))
+            .map(|file| Ok(file.metadata().map_err(cannot("find", file))?.len()))
             .sum()
     }
 
@@ -290,15 +326,15 @@ impl StoreDirectory {
             .unwrap_or(DiskSpace { free_bytes: u64::MAX, total_bytes: u64::MAX })
     }
 
-    fn is_log_empty(&self) -> bool {
+    pub(super) fn is_log_empty(&self) -> bool {
         ignore_not_found(self.log.metadata()).is_ok_and(|log| log.is_none_or(|log| log.len() == 0))
     }
 
     /// Fails if `path` no longer leads to the locked directory. If the user has moved the
     /// directory, another store may be at that path now.
-    fn check_directory_not_moved(&self) -> io::Result<()> {
-        let locked = self.handle.metadata()?;
-        let found = self.path.metadata()?;
+    pub(super) fn check_directory_not_moved(&self) -> io::Result<()> {
+        let locked = self.handle.metadata().map_err(cannot("find", &self.path))?;
+        let found = self.path.metadata().map_err(cannot("find", &self.path))?;
         if (locked.dev(), locked.ino()) != (found.dev(), found.ino()) {
             return Err(io::Error::other("the directory was replaced while the store was open"));
         }
@@ -309,19 +345,15 @@ impl StoreDirectory {
         if self.durability == Durability::Unsynced {
             return Ok(());
         }
-        if self.log.parent() != Some(&self.path) {
-            self.log_parent.sync_all()?;
+        if let Some(parent) = self.log.parent().filter(|parent| *parent != self.path) {
+            sync_directory(&self.log_parent, parent)?;
         }
-        self.handle.sync_all()
+        sync_directory(&self.handle, &self.name)
     }
 
-    /// Lists sled's snapshot files (`snap.*`), sorted by the log position in their names. Includes
-    /// unfinished snapshots, those renamed by `prepare_opening`, and backups made by `cp -b`.
+    /// Lists sled's snapshot files, sorted by the log position in their names.
     pub(super) fn snapshots(&self) -> io::Result<Vec<PathBuf>> {
-        files_in(&self.path, |name| {
-            let position = name.strip_prefix(b"snap.").and_then(|rest| rest.get(..16));
-            position.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
-        })
+        files_in(&self.path, is_snapshot_name)
     }
 
     /// The candidate paths for a temporary directory. There are several, because another user may
@@ -334,8 +366,12 @@ impl StoreDirectory {
         ["", "-2", "-3"].map(|number| self.log.with_added_extension(format!("{name}{number}")))
     }
 
-    /// The path at which version 0.1.7 staged a rewritten log. See [`RecoverySource::Rewritten`].
-    pub(super) fn legacy_rewritten_log_path(&self) -> PathBuf {
+    /// The complete log that version 0.1.7 has staged, if any. See [`RecoverySource::Rewritten`].
+    pub(super) fn legacy_rewritten_log(&self) -> Option<PathBuf> {
+        Some(self.legacy_rewritten_log_path()).filter(|path| begins_with_segment(path))
+    }
+
+    fn legacy_rewritten_log_path(&self) -> PathBuf {
         self.log.with_added_extension("rewritten")
     }
 }
@@ -347,20 +383,33 @@ pub(super) fn snapshot_position(snapshot: &Path) -> Option<u64> {
     u64::from_str_radix(digits, 16).ok()
 }
 
+/// Includes unfinished snapshots, those renamed by `prepare_opening`, and backups made by `cp -b`.
+pub(super) fn is_snapshot_name(name: &[u8]) -> bool {
+    let Some(rest) = name.strip_prefix(b"snap.") else { return false };
+    let Some((position, ending)) = rest.split_at_checked(16) else { return false };
+    let hidden = ending.strip_suffix(HIDDEN.as_bytes()).and_then(|rest| rest.strip_suffix(b"."));
+    position.iter().all(u8::is_ascii_hexdigit)
+        && matches!(hidden.unwrap_or(ending), [] | b".generating" | [.., b'~'])
+}
+
 fn is_hidden(snapshot: &Path) -> bool {
     snapshot.extension().is_some_and(|extension| extension == HIDDEN)
 }
 
 /// The files into which sled has put pages that are too large for its log.
 pub(super) fn blob_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let found = files_in(&directory.join(BLOBS), |name| name.iter().all(u8::is_ascii_digit));
+    let found = files_in(&directory.join(BLOBS), is_blob_name);
     Ok(ignore_not_found(found)?.unwrap_or_default())
 }
 
-fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<PathBuf>> {
+pub(super) fn is_blob_name(name: &[u8]) -> bool {
+    name.iter().all(u8::is_ascii_digit)
+}
+
+pub(super) fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(directory).map_err(with_path_context(directory))? {
-        let entry = entry?;
+    for entry in fs::read_dir(directory).map_err(cannot("list", directory))? {
+        let entry = entry.map_err(cannot("list", directory))?;
         if has_name(entry.file_name().as_encoded_bytes()) {
             files.push(entry.path());
         }
@@ -373,23 +422,53 @@ fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<Pat
 fn create_private_directory(directory: &Path, durability: Durability) -> io::Result<()> {
     let directory = std::path::absolute(directory)?;
     let missing = directory.ancestors().take_while(|path| !path.exists()).count();
-    DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(&directory)
+        .map_err(cannot("create", &directory))?;
     if durability == Durability::Unsynced {
         return Ok(());
     }
     // Sync the parents of the new directories. Skip any that cannot be opened, as when it is
     // writable but not readable.
-    let parents = directory.ancestors().skip(1).take(missing);
-    parents.flat_map(File::open).try_for_each(|parent| parent.sync_all())
+    for parent in directory.ancestors().skip(1).take(missing) {
+        if let Ok(handle) = File::open(parent) {
+            sync_directory(&handle, parent)?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes the names in a directory durable, if its file system can. The shared folders of some
+/// virtual machines cannot.
+pub(super) fn sync_directory(handle: &File, path: &Path) -> io::Result<()> {
+    static WARNING: Once = Once::new();
+    match handle.sync_all() {
+        Err(error) if is_unsupported(&error) => {
+            WARNING.call_once(|| {
+                tracing::warn!(
+                    %error,
+                    directory = %path.display(),
+                    "this file system cannot sync a directory, so a power failure may lose \
+                     acknowledged writes; to avoid that, choose another --data-dir"
+                );
+            });
+            Ok(())
+        }
+        synced => synced.map_err(cannot("sync", path)),
+    }
 }
 
 fn remove(file: &Path) -> io::Result<()> {
-    ignore_not_found(fs::remove_file(file)).map(drop).map_err(with_path_context(file))
+    ignore_not_found(fs::remove_file(file)).map(drop).map_err(cannot("remove", file))
 }
 
-fn lock(file: &File) -> io::Result<()> {
+type TryLock = fn(&File) -> Result<(), TryLockError>;
+
+fn lock(file: &File, try_lock: TryLock) -> io::Result<()> {
     for _ in 0..LOCK_TRIES {
-        match file.try_lock() {
+        match try_lock(file) {
             Err(TryLockError::WouldBlock) => {
                 #[cfg(test)]
                 drop(super::tests::CLOSED_WHEN_FOUND_LOCKED.take());
@@ -398,7 +477,7 @@ fn lock(file: &File) -> io::Result<()> {
             locked => return Ok(locked?),
         }
     }
-    Ok(file.try_lock()?)
+    Ok(try_lock(file)?)
 }
 
 pub(super) fn ignore_not_found<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {

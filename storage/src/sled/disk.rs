@@ -8,9 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::directory::{StoreDirectory, Workspace};
-use super::errors::{
-    catch_panic, catch_panic_as_corruption, unusable_store_error, with_path_context,
-};
+use super::errors::{cannot, catch_panic, catch_panic_as_corruption, unusable_store_error};
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
 use super::live::LiveRecords;
@@ -18,7 +16,7 @@ use super::log::SledLog;
 use super::opening;
 use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
-use super::tools::Contents;
+use super::tools::{Contents, require_store};
 use crate::backend::Error;
 use crate::engine::SpaceClass;
 
@@ -90,6 +88,16 @@ impl DiskJournal {
         self.log.as_mut().ok_or_else(|| io::Error::other("the log is not open"))
     }
 
+    /// Writes to a deleted file succeed, but the next start would not find them.
+    fn check_log_is_in_place(&self) -> io::Result<()> {
+        match &self.log {
+            Some(log) if !self.directory.is_log(&log.file) => {
+                Err(io::Error::other(format!("{} was deleted or replaced", log.path.display())))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn is_rewrite_due(&self, cause: MaintenanceCause) -> bool {
         let Some(log) = &self.log else { return false };
         if self.failed.is_some_and(|(at, pause)| at.elapsed() < pause) {
@@ -133,12 +141,15 @@ impl DiskJournal {
         if self.rewrite.is_none() {
             self.clear_rewrite();
         }
-        stepped.map_err(with_path_context(&self.directory.name))
+        stepped.map_err(cannot("rewrite the store in", &self.directory.name))
     }
 
     fn swap(&mut self, mut new: SledLog, workspace: &Path) -> io::Result<()> {
+        self.check_log_is_in_place()?;
         self.directory.swap(workspace)?;
-        std::mem::swap(&mut new.tip, &mut self.log()?.tip);
+        let old = self.log()?;
+        std::mem::swap(&mut new.tip, &mut old.tip);
+        std::mem::swap(&mut new.path, &mut old.path);
         let old = self.log.take();
         self.directory.finish_swap()?;
         tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
@@ -189,9 +200,10 @@ impl DiskJournal {
 
 impl Journal for DiskJournal {
     fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
-        if let Err(error) = self.log().and_then(|log| log.append(records)) {
+        let appended = self.log().and_then(|log| log.append(records));
+        if let Err(error) = appended.and_then(|()| self.check_log_is_in_place()) {
             self.clear_rewrite();
-            return Err(with_path_context(&self.directory.name)(error));
+            return Err(error);
         }
         for record in records {
             if let Some(rewrite) = &mut self.rewrite {
@@ -240,6 +252,7 @@ impl Journal for DiskJournal {
         let (log, live) = catch_panic_as_corruption(&self.directory.name, || {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
+            require_store(&self.directory.path)?;
             let (mut log, live) = opening::open(&self.directory)?;
             log.check_writable()
                 .map_err(|error| unusable_store_error(&self.directory.name, &error))?;

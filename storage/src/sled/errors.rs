@@ -7,6 +7,7 @@ use std::path::Path;
 
 use super::ownership::ownership_hint;
 use crate::backend::Error;
+use crate::os::is_unsupported;
 
 thread_local! {
     static IS_CATCHING_DAMAGE: Cell<bool> = const { Cell::new(false) };
@@ -19,10 +20,19 @@ pub fn is_catching_damage() -> bool {
     IS_CATCHING_DAMAGE.get()
 }
 
-/// Returns a function for `map_err` that prefixes an I/O error's message with `path`, keeping its
-/// kind.
-pub(super) fn with_path_context(path: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+/// Returns a function for `map_err` that names the operation and its path in an I/O error, keeping
+/// its kind.
+pub(super) fn cannot<E: Into<io::Error>>(operation: &str, path: &Path) -> impl Fn(E) -> io::Error {
+    move |error| {
+        let error: io::Error = error.into();
+        let hint = if is_unsupported(&error) {
+            "; if its file system does not support that, choose another --data-dir"
+        } else {
+            ""
+        };
+        let message = format!("cannot {operation} {}: {error}{hint}", path.display());
+        io::Error::new(error.kind(), message)
+    }
 }
 
 pub(super) fn unusable_store_error(directory: &Path, error: &io::Error) -> Error {

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::ffi::CString;
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
 
-use super::directory::{BLOBS, LOG, ignore_not_found};
-use super::errors::{unusable_store_error, with_path_context};
+use super::directory::{BLOBS, LOG, ignore_not_found, sync_directory};
+use super::errors::{cannot, unusable_store_error};
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
 use super::live::LiveRecords;
@@ -48,7 +48,9 @@ pub(super) struct SledLog {
     records: sled::Tree,
     pub(super) meta: sled::Tree,
     /// A second handle on the log file, used to sync it, which sled's flush does not do.
-    file: File,
+    pub(super) file: File,
+    /// The file's path as shown in error messages.
+    pub(super) path: PathBuf,
     durability: Durability,
     pub(super) tip: TipFile,
     /// A lower bound for the store's revision. It is stored separately, because a rewrite drops the
@@ -65,6 +67,7 @@ pub(super) struct SledLog {
 /// them. Only stores written by this server up to version 0.1.6 get such files. Those versions
 /// removed records, which makes sled merge leaves into larger ones, even during a read.
 struct BlobFiles {
+    path: PathBuf,
     directory: File,
     /// The handle for listing the directory. It stays open, because client connections may have
     /// used up all file descriptors by the time of a commit.
@@ -74,26 +77,29 @@ struct BlobFiles {
 
 impl BlobFiles {
     fn open(path: &Path) -> io::Result<Self> {
-        let directory = File::open(path).map_err(with_path_context(path))?;
-        Ok(Self { listing: Dir::read_from(&directory)?, directory, synced: BTreeSet::new() })
+        let directory = File::open(path).map_err(cannot("open", path))?;
+        let listing = Dir::read_from(&directory).map_err(cannot("list", path))?;
+        Ok(Self { path: path.to_owned(), directory, listing, synced: BTreeSet::new() })
     }
 
     fn sync(&mut self) -> io::Result<()> {
         let synced_before = self.synced.len();
         self.listing.rewind();
         for entry in &mut self.listing {
-            let name = entry?.file_name().to_owned();
+            let name = entry.map_err(cannot("list", &self.path))?.file_name().to_owned();
             if name.as_bytes().iter().all(u8::is_ascii_digit) && !self.synced.contains(&name) {
                 let flags = OFlags::RDONLY | OFlags::CLOEXEC;
                 let opened = openat(&self.directory, &name, flags, Mode::empty());
-                if let Some(file) = ignore_not_found(opened.map_err(io::Error::from))? {
-                    File::from(file).sync_all()?;
+                if let Some(file) =
+                    ignore_not_found(opened.map_err(cannot("open a file in", &self.path)))?
+                {
+                    File::from(file).sync_all().map_err(cannot("sync a file in", &self.path))?;
                 }
                 self.synced.insert(name);
             }
         }
         if self.synced.len() > synced_before {
-            self.directory.sync_all()?;
+            sync_directory(&self.directory, &self.path)?;
         }
         Ok(())
     }
@@ -143,19 +149,22 @@ impl SledLog {
     /// A new log in an empty directory, for [`Self::bulk_load`].
     pub(super) fn create(directory: &Path, durability: Durability) -> io::Result<Self> {
         let log = Self::open_files(directory, directory, durability)?;
-        log.meta.insert(FORMAT_KEY, FORMAT)?;
+        log.meta.insert(FORMAT_KEY, FORMAT).map_err(cannot("write", &log.path))?;
         Ok(log)
     }
 
     fn open_files(directory: &Path, name: &Path, durability: Durability) -> io::Result<Self> {
+        let path = name.join(LOG);
         let db = match durability {
-            Durability::Synced => open_db(directory)?,
-            Durability::Unsynced => open_unsynced_db(directory)?,
+            Durability::Synced => open_db(directory),
+            Durability::Unsynced => open_unsynced_db(directory),
         };
+        let db = db.map_err(cannot("open", &path))?;
         Ok(Self {
-            records: db.open_tree(RECORDS_TREE)?,
-            meta: db.open_tree(META_TREE)?,
-            file: File::open(directory.join(LOG))?,
+            records: db.open_tree(RECORDS_TREE).map_err(cannot("open", &path))?,
+            meta: db.open_tree(META_TREE).map_err(cannot("open", &path))?,
+            file: File::open(directory.join(LOG)).map_err(cannot("open", &path))?,
+            path,
             durability,
             tip: TipFile::open(directory, name)?,
             floor: Revision::FIRST,
@@ -267,43 +276,43 @@ impl SledLog {
     pub(super) fn bulk_load(&mut self, records: &[LogRecord]) -> io::Result<()> {
         for (key, chunk) in records.iter().flat_map(LogRecord::chunks) {
             self.record_bytes += chunk.len() as u64;
-            self.records.insert(key, chunk)?;
+            self.records.insert(key, chunk).map_err(cannot("write", &self.path))?;
         }
         // Flush now, or sled's buffers would pile up in memory.
-        self.db.flush()?;
-        Ok(())
+        self.db.flush().map(drop).map_err(cannot("write", &self.path))
     }
 
     /// Saves the store's revision in the metadata tree, and syncs the log. The revision cannot
     /// always be derived from the records, because a rewrite drops deletions.
     pub(super) fn store_revision_and_sync(&mut self, revision: Revision) -> io::Result<()> {
-        self.meta.insert(REVISION_KEY, revision.0.to_be_bytes().as_slice())?;
+        let stored = self.meta.insert(REVISION_KEY, revision.0.to_be_bytes().as_slice());
+        stored.map_err(cannot("write", &self.path))?;
         self.floor = revision;
         self.sync()
     }
 
     /// Verifies that the log is writable, by writing more than a segment and removing it again.
     pub(super) fn check_writable(&mut self) -> io::Result<()> {
-        let probe = self.db.open_tree(PROBE_TREE)?;
+        let probe = self.db.open_tree(PROBE_TREE).map_err(cannot("write", &self.path))?;
         let mut batch = sled::Batch::default();
         for number in 0..=SEGMENT_BYTES / CHUNK_BYTES_MAX {
             batch.insert(&number.to_be_bytes(), vec![0; CHUNK_BYTES_MAX]);
         }
-        probe.apply_batch(batch)?;
+        probe.apply_batch(batch).map_err(cannot("write", &self.path))?;
         self.sync()?;
-        self.db.drop_tree(PROBE_TREE)?;
+        self.db.drop_tree(PROBE_TREE).map_err(cannot("write", &self.path))?;
         self.sync()
     }
 
     pub(super) fn sync(&mut self) -> io::Result<()> {
-        self.db.flush()?;
+        self.db.flush().map_err(cannot("write", &self.path))?;
         if self.durability == Durability::Unsynced {
             return Ok(());
         }
         if let Some(blobs) = &mut self.blobs {
             blobs.sync()?;
         }
-        self.file.sync_data()
+        self.file.sync_data().map_err(cannot("sync", &self.path))
     }
 
     /// See [`super::journal::Journal::append`].
@@ -316,12 +325,12 @@ impl SledLog {
         let is_small = records.len() <= UNBATCHED_RECORDS_MAX.get() && bytes <= UNBATCHED_BYTES_MAX;
         if is_small && chunks.len() == records.len() {
             for (key, chunk) in chunks {
-                self.records.insert(key, chunk)?;
+                self.records.insert(key, chunk).map_err(cannot("write", &self.path))?;
             }
         } else {
             let mut batch = sled::Batch::default();
             chunks.into_iter().for_each(|(key, chunk)| batch.insert(&key, chunk));
-            self.records.apply_batch(batch)?;
+            self.records.apply_batch(batch).map_err(cannot("write", &self.path))?;
         }
         self.sync()?;
         if let Some(newest) = records.last() {

@@ -16,6 +16,7 @@ mod directory;
 mod disk;
 pub(crate) mod errors;
 mod faulty;
+mod foreign;
 mod grouping;
 mod healing;
 mod inspection;
@@ -25,6 +26,7 @@ mod live;
 mod log;
 mod opening;
 pub(crate) mod ownership;
+mod replay;
 mod rewrite;
 mod scan;
 mod source;
@@ -248,6 +250,8 @@ impl Backend for Sled {
 mod copy_tests;
 #[cfg(test)]
 mod fault_tests;
+#[cfg(test)]
+mod foreign_tests;
 #[cfg(test)]
 mod grouping_tests;
 #[cfg(test)]

@@ -64,6 +64,8 @@ impl TestStore {
     #[track_caller]
     pub(super) fn assert_stored_in(&self, path: &Path) {
         let copy = copy_of(path);
+        let has_two_logs = path.join("db.rewritten").exists();
+        assert!(has_two_logs || needs_no_trial(copy.path()), "it opens only with room for a copy");
         let checked = tools::check(copy.path()).unwrap();
         assert_eq!((checked.broken, checked.revision), (Vec::new(), self.revision));
         assert!(checked.entries.iter().eq(self.entries.values()), "other keys or values");
@@ -80,6 +82,14 @@ impl TestStore {
             assert!(!path.join(leftover).exists(), "{leftover}");
         }
     }
+}
+
+/// Whether the store would be opened if there were no room for a copy of it.
+pub(super) fn needs_no_trial(path: &Path) -> bool {
+    let directory = directory::StoreDirectory::lock(path).unwrap();
+    let log = directory.lock_log().unwrap();
+    source::RecoverySources::find(&directory, log.as_ref())
+        .is_ok_and(|sources| sources.needs_no_trial(&directory, log.as_ref()).unwrap())
 }
 
 pub(super) fn copy_of(path: &Path) -> TempDir {
@@ -156,7 +166,9 @@ fn a_legacy_rewritten_log_is_used_only_if_the_main_log_is_unusable() {
     let folder = tempdir().unwrap();
     let mut subject = TestStore::filled(folder.path());
     let with_snapshot = copy_of(folder.path());
-    fs::write(with_snapshot.path().join("db.rewritten"), "must not be used").unwrap();
+    let other = tempdir().unwrap();
+    drop(TestStore::open(other.path()));
+    fs::copy(other.path().join("db"), with_snapshot.path().join("db.rewritten")).unwrap();
     subject.assert_opens_in(with_snapshot.path());
 
     subject.rewrite();
@@ -263,6 +275,28 @@ fn a_log_rewrite_does_not_modify_a_store_that_replaced_its_directory() {
 }
 
 #[test]
+fn no_write_is_acknowledged_once_the_log_is_gone() {
+    for script in
+        ["rm -r store", "rm -r store/*", "mv store/db old", "mv store/db old; cp old store/db"]
+    {
+        let folder = tempdir().unwrap();
+        let mut subject = TestStore::open(&folder.path().join("store"));
+        subject.write(0, Some(100));
+        let mut shell = std::process::Command::new("sh");
+        assert!(shell.args(["-ec", script]).current_dir(&folder).status().unwrap().success());
+        let has_log = || folder.path().join("store/db").exists();
+        let had_log = has_log();
+
+        let record = LogRecord::new(Revision(3), Revision(3), Key::new("/a"), Some(b"a"));
+        let error = subject.disk.append(&[record]).expect_err(script).to_string();
+        assert!(error.ends_with("store/db was deleted or replaced"), "{error}");
+        assert!(subject.disk.rewrite_step().is_err(), "{script}");
+        assert!(subject.disk.reopen().is_err(), "{script}");
+        assert_eq!(has_log(), had_log, "{script}");
+    }
+}
+
+#[test]
 fn a_store_with_blob_files_is_rewritten_at_once() {
     let folder = tempdir().unwrap();
     drop(TestStore::open(folder.path()));
@@ -273,10 +307,12 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
     tip::TipFile::open(folder.path(), folder.path()).unwrap().write(Revision(2)).unwrap();
+    assert!(needs_no_trial(folder.path()), "the tip's record is in the blob file");
     let without_blob = copy_of(folder.path());
     fs::remove_file(&blob_files(without_blob.path()).unwrap()[0]).unwrap();
     let read_log = || fs::read(without_blob.path().join("db")).unwrap();
     let before = read_log();
+    assert!(!needs_no_trial(without_blob.path()));
     assert!(DiskJournal::open(without_blob.path()).is_err());
     assert!(read_log() == before, "a store that lacks a needed blob file was changed");
 

@@ -1,6 +1,6 @@
 //! Finds damage and gaps in sled 0.34's log file, to decide whether recovery needs a snapshot. The
-//! scan cannot prove that a store is intact, because sled also erases segments and removes blob
-//! files that it no longer needs.
+//! scan alone cannot show that a store is intact, because sled also erases segments and removes
+//! blob files that it no longer needs. `replay` goes further.
 //!
 //! The file consists of fixed-size segments, each holding a header and a sequence of checksummed
 //! messages.
@@ -18,7 +18,7 @@ use super::directory::ignore_not_found;
 use super::log::SEGMENT_BYTES;
 
 const SEGMENT: u64 = SEGMENT_BYTES as u64;
-const SEGMENT_HEADER_BYTES: usize = 20;
+pub(super) const SEGMENT_HEADER_BYTES: usize = 20;
 /// The maximum number of unused bytes at the end of a completed segment. sled fills larger gaps
 /// with padding.
 const UNUSED_BYTES_MAX: u64 = 32;
@@ -29,13 +29,15 @@ const BLOB_KINDS: [u8; 3] = [7, 9, 11];
 #[derive(Default)]
 pub(super) struct LogScan {
     /// The segments with a valid header, keyed by their position in the log.
-    segments: BTreeMap<u64, LogSegment>,
+    pub(super) segments: BTreeMap<u64, LogSegment>,
     /// The position of the first segment that sled does not know to be durable.
     tail: u64,
     has_damaged_header: bool,
 }
 
-struct LogSegment {
+pub(super) struct LogSegment {
+    /// Where the segment begins in the file.
+    offset: u64,
     /// The length up to the first message that is missing or damaged.
     valid_bytes: u64,
 }
@@ -52,27 +54,33 @@ impl LogScan {
             let bytes = &mut buffer[..SEGMENT.min(log_bytes - offset) as usize];
             log.read_exact_at(bytes, offset)?;
             match SegmentHeader::parse(bytes) {
-                Some(header) => scan.add_segment(&header, bytes, blobs),
+                Some(header) => scan.add_segment(&header, offset, bytes, blobs),
                 None => scan.has_damaged_header |= !erased.starts_with(bytes),
             }
         }
         Ok(scan)
     }
 
-    fn add_segment(&mut self, header: &SegmentHeader, bytes: &[u8], blobs: &Path) {
+    fn add_segment(&mut self, header: &SegmentHeader, offset: u64, bytes: &[u8], blobs: &Path) {
         let mut valid_bytes = SEGMENT_HEADER_BYTES;
         while let Some(message) = LogMessage::parse(&bytes[valid_bytes..], header.position) {
             // Stop at a corrupt blob file, because sled truncates the log there, as it does at a
             // corrupt message.
             if let Some(name) = message.blob_name()
-                && ignore_not_found(check_blob(&blobs.join(name))).is_err()
+                && ignore_not_found(read_blob(&blobs.join(name))).is_err()
             {
                 break;
             }
             valid_bytes += message.bytes;
         }
         self.tail = self.tail.max(segment_start(header.durable));
-        self.segments.insert(header.position, LogSegment { valid_bytes: valid_bytes as u64 });
+        let segment = LogSegment { offset, valid_bytes: valid_bytes as u64 };
+        self.segments.insert(header.position, segment);
+    }
+
+    /// Whether the file has data, but not one segment. sled would take it for an empty log.
+    pub(super) fn has_only_unknown_data(&self) -> bool {
+        self.segments.is_empty() && self.has_damaged_header
     }
 
     /// The position after the last segment.
@@ -95,21 +103,45 @@ impl LogScan {
         let mut expected = (self.tail..position).step_by(SEGMENT_BYTES);
         expected.any(|start| !self.segments.contains_key(&start))
     }
+
+    /// The position at which sled stops reading, given a snapshot up to `covered`. That is the
+    /// first missing or corrupt message after the part that it knows to be durable.
+    pub(super) fn recovered_end(&self, covered: u64) -> u64 {
+        let mut end = self.tail.max(segment_start(covered));
+        while self.segments.get(&end).is_some_and(LogSegment::is_finished) {
+            end += SEGMENT;
+        }
+        end + self.segments.get(&end).map_or(0, |segment| segment.valid_bytes)
+    }
 }
 
 impl LogSegment {
     fn is_finished(&self) -> bool {
         SEGMENT - self.valid_bytes <= UNUSED_BYTES_MAX
     }
+
+    /// Reads the bytes of the segment's valid messages.
+    pub(super) fn read_messages(&self, log: &File) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.valid_bytes as usize - SEGMENT_HEADER_BYTES];
+        log.read_exact_at(&mut bytes, self.offset + SEGMENT_HEADER_BYTES as u64)?;
+        Ok(bytes)
+    }
 }
 
-/// Verifies the checksum of a blob file.
-fn check_blob(path: &Path) -> io::Result<()> {
+/// Whether a file begins as a log of sled does.
+pub(super) fn begins_with_segment(path: &Path) -> bool {
+    let mut header = [0; SEGMENT_HEADER_BYTES];
+    File::open(path).and_then(|file| file.read_exact_at(&mut header, 0)).is_ok()
+        && SegmentHeader::parse(&header).is_some()
+}
+
+/// Verifies the checksum of a blob file, and returns the body of the message that it stands for.
+pub(super) fn read_blob(path: &Path) -> io::Result<Vec<u8>> {
     match fs::read(path)?.split_first_chunk() {
-        Some((checksum, checked @ [_kind, ..]))
+        Some((checksum, checked @ [_kind, body @ ..]))
             if crc32fast::hash(checked) == u32::from_le_bytes(*checksum) =>
         {
-            Ok(())
+            Ok(body.to_vec())
         }
         _ => Err(io::ErrorKind::InvalidData.into()),
     }
@@ -139,21 +171,23 @@ impl SegmentHeader {
     }
 }
 
-struct LogMessage<'a> {
-    kind: u8,
-    body: &'a [u8],
+pub(super) struct LogMessage<'a> {
+    pub(super) kind: u8,
+    /// The number of the page that it replaces or changes.
+    pub(super) page: u64,
+    pub(super) body: &'a [u8],
     /// The message's length, including its header.
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl<'a> LogMessage<'a> {
     /// `None` if the message is damaged, or is left from an earlier use of its segment.
-    fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
+    pub(super) fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
         let (checksum, checked) = bytes.split_first_chunk()?;
         let (kind, mut rest) = checked.split_first()?;
         let length = usize::try_from(take_varint(&mut rest)?).ok()?;
         let segment_number = take_varint(&mut rest)?;
-        let _page = take_varint(&mut rest)?;
+        let page = take_varint(&mut rest)?;
         let header = &checked[..checked.len() - rest.len()];
         let body = rest.get(..length)?;
         let mut hasher = crc32fast::Hasher::new();
@@ -164,17 +198,17 @@ impl<'a> LogMessage<'a> {
         {
             return None;
         }
-        Some(Self { kind: *kind, body, bytes: checksum.len() + header.len() + length })
+        Some(Self { kind: *kind, page, body, bytes: checksum.len() + header.len() + length })
     }
 
-    fn blob_name(&self) -> Option<String> {
+    pub(super) fn blob_name(&self) -> Option<String> {
         let number = u64::from_le_bytes(*self.body.first_chunk()?);
         BLOB_KINDS.contains(&self.kind).then(|| number.to_string())
     }
 }
 
 /// Consumes one of sled's variable-length integers, whose first byte says how many bytes follow.
-fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
+pub(super) fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut next = || bytes.split_off_first().copied().map(u64::from);
     match next()? {
         small @ ..=240 => Some(small),

@@ -17,6 +17,9 @@ pub(super) const RESERVE_BYTES: u64 = 64 << 20;
 /// the disk.
 const LAST_RESERVE_BYTES: u64 = 8 << 20;
 
+/// Roughly how many bytes sled writes when it opens a log.
+pub(super) const OPENING_BYTES: u64 = 4 << 20;
+
 /// The worst-case write amplification: a write can grow the log file by this multiple of its size.
 /// sled writes a record again whenever it splits the record's B-tree leaf, and reuses some of that
 /// space only later.
@@ -63,10 +66,12 @@ impl DiskUsage {
         self.log_bytes > self.live_bytes * 9 / 2 + slack.get() as u64
     }
 
-    /// Whether disk space is so low that a log rewrite must start now in order to finish before
-    /// writes are rejected.
+    /// Whether disk space is so low that a log rewrite must start now. It has to finish before
+    /// writes are rejected, and while the next start still has room to try a copy of the log.
     pub(super) fn is_low_on_space(self, disk: DiskSpace) -> bool {
-        room(SpaceClass::Usual, disk, self.live_bytes, 0) <= self.live_bytes / 2
+        let for_writes = room(SpaceClass::Usual, disk, self.live_bytes, 0);
+        let beside_a_copy = disk.free_bytes.saturating_sub(self.log_bytes + OPENING_BYTES);
+        for_writes <= self.live_bytes / 2 || beside_a_copy <= self.live_bytes
     }
 }
 
@@ -109,6 +114,21 @@ mod tests {
         ] {
             let disk = DiskSpace { free_bytes: free << 20, total_bytes: total << 20 };
             assert_eq!(room(kind, disk, live << 20, copied << 20) >> 20, expected, "{disk:?}");
+        }
+    }
+
+    #[test]
+    fn a_rewrite_begins_while_the_disk_has_room_for_a_copy_of_the_log() {
+        // All sizes are in MiB. The disk has the size that the manual asks for.
+        for (log, expected) in [(80, false), (140, false), (150, true), (175, true)] {
+            let usage = DiskUsage {
+                live_bytes: 40 << 20,
+                dead_bytes: 20 << 20,
+                log_bytes: log << 20,
+                may_have_gaps: false,
+            };
+            let disk = DiskSpace { free_bytes: (340 - log) << 20, total_bytes: 340 << 20 };
+            assert_eq!(usage.is_low_on_space(disk), expected, "{usage:?}");
         }
     }
 

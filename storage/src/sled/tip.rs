@@ -9,7 +9,8 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::errors::with_path_context;
+use super::directory::ignore_not_found;
+use super::errors::cannot;
 use crate::backend::{Error, Revision};
 
 /// The name of the file in the store's directory.
@@ -28,8 +29,17 @@ impl TipFile {
         let path = name.join(NAME);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
-        let file = options.open(directory.join(NAME)).map_err(with_path_context(&path))?;
+        let file = options.open(directory.join(NAME)).map_err(cannot("open", &path))?;
         Ok(Self { file, path })
+    }
+
+    /// Reads the tip file in `directory` without creating it. Returns `None` if it cannot be used.
+    pub(super) fn read_revision_in(directory: &Path) -> Option<Revision> {
+        let path = directory.join(NAME);
+        match ignore_not_found(File::open(&path)).ok()? {
+            Some(file) => Self { file, path }.read().ok(),
+            None => Some(Revision::FIRST),
+        }
     }
 
     /// Records that a revision was reached.
@@ -38,13 +48,16 @@ impl TipFile {
         bytes[..8].copy_from_slice(&revision.0.to_be_bytes());
         let checksum = crc32fast::hash(&bytes[..8]);
         bytes[8..].copy_from_slice(&checksum.to_be_bytes());
-        self.file.write_all_at(&bytes, 0)
+        self.file.write_all_at(&bytes, 0).map_err(cannot("write", &self.path))
     }
 
     /// The recorded revision; [`Revision::FIRST`] if the file is empty.
     fn read(&self) -> Result<Revision, Error> {
         let damaged = |why: &dyn std::fmt::Display| {
-            Error::Corrupt(format!("{} cannot be used: {why}", self.path.display()))
+            let path = self.path.display();
+            Error::Corrupt(format!(
+                "{path} cannot be used: {why}; move it away to go on without it"
+            ))
         };
         if self.file.metadata().map_err(|error| damaged(&error))?.len() == 0 {
             return Ok(Revision::FIRST);

@@ -38,7 +38,8 @@ pub struct Compacted {
     pub after_bytes: u64,
 }
 
-/// Reads a store. Its files stay as they are.
+/// Reads a store. Its files stay as they are, unless there is no room for a temporary copy. An
+/// intact store is then opened as a server would open it.
 ///
 /// # Errors
 ///

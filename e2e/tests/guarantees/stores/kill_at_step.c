@@ -1,5 +1,6 @@
 // Preloaded into the program. Kills it before a step that renames, removes or syncs one of the
-// store's own files. KILL_AT_STEP has the number of that step, from 1.
+// store's own files. KILL_AT_STEP has the number of that step, from 1. With KILL_BELOW instead, it
+// is killed before the first such step below that directory.
 
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -15,7 +16,8 @@ static _Atomic int steps;
 
 static void step(const char *path) {
     int is_of_store = strstr(path, "/data/objects") && !strstr(path, "/objects/db.");
-    if (is_of_store && ++steps == atoi(getenv("KILL_AT_STEP"))) {
+    const char *below = getenv("KILL_BELOW");
+    if (below ? !!strstr(path, below) : is_of_store && ++steps == atoi(getenv("KILL_AT_STEP"))) {
         raise(SIGKILL);
     }
 }

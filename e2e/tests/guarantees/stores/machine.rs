@@ -21,6 +21,10 @@ pub(super) enum Room {
     ForNoCopy,
     /// Like `ForNoCopy`, and there is no memory for a copy either.
     ForNoCopyInMemory,
+    /// Like `ForNoCopyInMemory`, but `tmp` has room.
+    OnlyInTmp,
+    /// Like `ForNoCopy`, and without `/proc`, which a copy in memory needs.
+    ForNoCopyWithoutProc,
     NotOneByte,
 }
 
@@ -46,10 +50,15 @@ impl Machine {
         let free_kilobytes = match room {
             Room::Ample => return self.output(Command::new("sh").args(["-c", command])),
             Room::ForOneCopy => 40 << 10,
-            Room::ForNoCopy | Room::ForNoCopyInMemory => 5 << 10,
             Room::NotOneByte => 0,
+            _ => 5 << 10,
         };
-        let limit_memory = if room == Room::ForNoCopyInMemory { REPORT_NO_FREE_MEMORY } else { "" };
+        let limit_memory = match room {
+            Room::ForNoCopyInMemory | Room::OnlyInTmp => REPORT_NO_FREE_MEMORY,
+            Room::ForNoCopyWithoutProc => "mount -t tmpfs none /proc",
+            _ => "",
+        };
+        let small_tmp = if room == Room::OnlyInTmp { "" } else { "tmp" };
         // The mounts exist only in the script's own namespace.
         let script = format!(
             r#"mv data/objects saved; mkdir data/objects
@@ -57,7 +66,7 @@ impl Machine {
             cp -a --sparse=never saved/. data/objects; rm -r saved
             used=$(du -sk data/objects | cut -f1)
             mount --options-mode=ignore -o remount,size=$((used + {free_kilobytes}))k data/objects
-            for other in tmp /var/tmp /dev/shm; do
+            for other in {small_tmp} /var/tmp /dev/shm; do
                 case "$PWD/ $SERVER" in "$other"/*|*" $other"/*) continue; esac
                 [ ! -d $other ] || mount -t tmpfs -o size=1m none $other
             done

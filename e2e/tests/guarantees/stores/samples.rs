@@ -99,7 +99,9 @@ impl Sample {
     pub(super) fn write_to(&self, directory: &Path) {
         fs::create_dir_all(directory.join("blobs")).unwrap();
         for (file, content) in &self.files {
-            fs::write(directory.join(file), content).unwrap();
+            let path = directory.join(file);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, content).unwrap();
         }
     }
 

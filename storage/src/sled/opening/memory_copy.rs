@@ -1,28 +1,19 @@
-//! Copies a log into memory on Linux, if the machine and the container have enough of it.
+//! Finds room for a log's copy in memory on Linux, within the limits of machine and container.
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use rustix::fs::{FsWord, MemfdFlags, memfd_create, statfs};
 
 const TMPFS_MAGIC: FsWord = 0x0102_1994;
 
-/// Copies a file into memory, and makes `to` a link to that copy. The link works only in this
-/// process, and only while the returned file is open.
-pub(super) fn copy_without_disk_space(from: &Path, to: &Path) -> io::Result<File> {
-    let mut original = File::open(from)?;
-    if !fits_in_memory(original.metadata()?.len()) {
+/// Creates an empty file in memory, if there is enough for a copy of this size.
+pub(super) fn create_memory_file(bytes: u64) -> io::Result<File> {
+    if !fits_in_memory(bytes) {
         return Err(io::ErrorKind::OutOfMemory.into());
     }
-    let mut copy = File::from(memfd_create("apiserver-store", MemfdFlags::CLOEXEC)?);
-    symlink(format!("/proc/self/fd/{}", copy.as_raw_fd()), to)?;
-    // The link leads nowhere if `/proc` is not mounted.
-    File::open(to)?;
-    io::copy(&mut original, &mut copy)?;
-    Ok(copy)
+    Ok(File::from(memfd_create("apiserver-store", MemfdFlags::CLOEXEC)?))
 }
 
 /// Whether `directory` keeps its files in memory, and a copy of this size would take too much of it.

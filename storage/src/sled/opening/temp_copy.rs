@@ -1,41 +1,45 @@
 //! Makes a temporary copy of a store, even if its disk is full.
+//!
+//! Outside the store's directory, the copy of the log is a file without a name. So a killed process
+//! leaves no Secrets there.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::slice;
 
 #[cfg(target_os = "linux")]
-use super::memory_copy::{copy_without_disk_space, would_exhaust_memory};
-use crate::os::disk_space;
+use super::memory_copy::{create_memory_file, would_exhaust_memory};
+use crate::os::{DESCRIPTORS, disk_space};
 use crate::sled::directory::{BLOBS, LOG, StoreDirectory, Workspace};
-use crate::sled::errors::with_path_context;
+use crate::sled::errors::cannot;
 use crate::sled::source::RecoverySource;
-use crate::sled::space::RESERVE_BYTES;
+use crate::sled::space::{OPENING_BYTES, RESERVE_BYTES};
 
-/// Roughly how many bytes sled writes when it opens a log.
-pub(super) const OPENING_BYTES: u64 = 4 << 20;
 /// A log is at least this many times as large as its snapshot.
 const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum CopyMethod {
+#[derive(Clone, Copy)]
+enum CopyMethod<'a> {
     /// Copies every file, if that leaves `spare_bytes` free on the disk.
     Full { spare_bytes: u64 },
     /// Needs disk space only for the small files. See [`copy_without_disk_space`].
     SpaceSaving,
+    /// Copies the log to a file without a name on the disk of this directory.
+    LogOnDiskOf(&'a Path),
 }
 
 /// A temporary copy of the store's files. Its directory is removed on drop.
 pub(super) struct TempStoreCopy {
     pub(super) path: PathBuf,
-    /// A log that was copied into memory exists only while this file is open.
+    /// A log without a name exists only while this file is open.
     log: Option<File>,
 }
 
 impl TempStoreCopy {
-    /// Returns `None` if no place has room. The log is copied to another disk only as a last
-    /// resort, because a killed process would leave Secrets there.
+    /// Returns `None` if no place has room.
     pub(super) fn create(
         directory: &StoreDirectory,
         source: &RecoverySource,
@@ -43,13 +47,20 @@ impl TempStoreCopy {
         use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
         let files = directory.files_to_copy(source)?;
         let store_bytes = directory.bytes()?;
+
+        // Each method comes with the places for its folder, if that cannot be beside the log.
         let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
-        let attempts: [(CopyMethod, &[PathBuf]); 3] = [
+        // A clone has a name, unlike a file in memory, so it must stay beside the log.
+        let space_saving_places = if cfg!(target_os = "linux") { &elsewhere[..] } else { &[] };
+        let first_attempts: [(CopyMethod<'_>, &[PathBuf]); 3] = [
             (CopyMethod::Full { spare_bytes: RESERVE_BYTES }, &[]),
-            (CopyMethod::SpaceSaving, &elsewhere),
-            (CopyMethod::Full { spare_bytes: OPENING_BYTES }, &elsewhere),
+            (CopyMethod::SpaceSaving, space_saving_places),
+            (CopyMethod::Full { spare_bytes: OPENING_BYTES }, &[]),
         ];
-        for (method, places) in attempts {
+        let on_other_disks =
+            elsewhere.iter().map(|place| (CopyMethod::LogOnDiskOf(place), slice::from_ref(place)));
+
+        for (method, places) in first_attempts.into_iter().chain(on_other_disks) {
             let beside = std::iter::once(directory.create_workspace(Workspace::Trial));
             let folders = beside.chain(places.iter().map(|place| create_private_temp_dir(place)));
             for path in folders.flatten() {
@@ -57,9 +68,9 @@ impl TempStoreCopy {
                 let Err(error) = copy.fill(&files, store_bytes, method) else {
                     return Ok(Some(copy));
                 };
-                // A space-saving copy can also fail because the system does not support it.
+                // The other methods can also fail because the system does not support them.
                 let lacks_room = matches!(error.kind(), FileTooLarge | QuotaExceeded | StorageFull);
-                if !lacks_room && method != CopyMethod::SpaceSaving {
+                if !lacks_room && matches!(method, CopyMethod::Full { .. }) {
                     return Err(error);
                 }
             }
@@ -71,46 +82,73 @@ impl TempStoreCopy {
         &mut self,
         files: &[(PathBuf, PathBuf)],
         store_bytes: u64,
-        method: CopyMethod,
+        method: CopyMethod<'_>,
     ) -> io::Result<()> {
-        let needed_bytes = match method {
-            CopyMethod::Full { spare_bytes } => store_bytes + spare_bytes,
-            CopyMethod::SpaceSaving => store_bytes / LOG_TO_SNAPSHOT_RATIO,
+        let (copied_bytes, spare_bytes) = match method {
+            CopyMethod::Full { spare_bytes } => (store_bytes, spare_bytes),
+            _ => (0, store_bytes / LOG_TO_SNAPSHOT_RATIO),
         };
-        if disk_space(&File::open(&self.path)?).is_ok_and(|disk| disk.free_bytes < needed_bytes) {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
-        #[cfg(target_os = "linux")]
-        if method != CopyMethod::SpaceSaving && would_exhaust_memory(&self.path, store_bytes) {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
-        fs::create_dir_all(self.path.join(BLOBS)).map_err(with_path_context(&self.path))?;
+        require_room(&self.path, copied_bytes, spare_bytes)?;
+        let blobs = self.path.join(BLOBS);
+        fs::create_dir_all(&blobs).map_err(cannot("create", &blobs))?;
+
         for (original, name) in files {
             let target = self.path.join(name);
+            let is_log = name == Path::new(LOG);
             match method {
-                CopyMethod::SpaceSaving if name == Path::new(LOG) => {
+                CopyMethod::Full { .. } => copy_file(original, &target)?,
+                CopyMethod::SpaceSaving if is_log => {
                     self.log = Some(copy_without_disk_space(original, &target)?);
                 }
+                CopyMethod::LogOnDiskOf(place) if is_log => {
+                    require_room(place, store_bytes, OPENING_BYTES)?;
+                    let unnamed = tempfile::tempfile_in(place)?;
+                    self.log = Some(copy_and_link(original, unnamed, &target)?);
+                    try_writing(place, OPENING_BYTES)?;
+                }
                 // A link is safe, because sled never writes to an existing blob file.
-                CopyMethod::SpaceSaving if name.starts_with(BLOBS) => symlink(original, target)?,
+                _ if name.starts_with(BLOBS) => symlink(original, target)?,
                 _ => copy_file(original, &target)?,
             }
         }
-        // Make a test write, because the reported free space ignores user quotas and a lack of
-        // inodes.
-        let test_bytes = needed_bytes.min(OPENING_BYTES) as usize;
-        tempfile::tempfile_in(&self.path)?.write_all(&vec![0; test_bytes])
+        try_writing(&self.path, spare_bytes.min(OPENING_BYTES))
     }
 }
 
 impl Drop for TempStoreCopy {
     fn drop(&mut self) {
         drop(fs::remove_dir_all(&self.path));
-        // Free the memory now, even if one of sled's threads still has the log open.
+        // Free its room now, even if one of sled's threads still has the log open.
         if let Some(log) = &self.log {
             drop(log.set_len(0));
         }
     }
+}
+
+/// Fails with `StorageFull` unless `folder` can take `copied_bytes`, and then has `spare_bytes` free.
+fn require_room(folder: &Path, copied_bytes: u64, spare_bytes: u64) -> io::Result<()> {
+    let disk = disk_space(&File::open(folder).map_err(cannot("open", folder))?);
+    if disk.is_ok_and(|disk| disk.free_bytes < copied_bytes + spare_bytes) {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
+    #[cfg(target_os = "linux")]
+    if would_exhaust_memory(folder, copied_bytes) {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
+    Ok(())
+}
+
+/// Makes a test write, because the reported free space ignores user quotas and a lack of inodes.
+fn try_writing(folder: &Path, bytes: u64) -> io::Result<()> {
+    tempfile::tempfile_in(folder)
+        .and_then(|mut file| file.write_all(&vec![0; bytes as usize]))
+        .map_err(cannot("write a file in", folder))
+}
+
+/// Copies a file into memory.
+#[cfg(target_os = "linux")]
+fn copy_without_disk_space(from: &Path, to: &Path) -> io::Result<File> {
+    copy_and_link(from, create_memory_file(from.metadata()?.len())?, to)
 }
 
 /// Copies a file. On APFS, `fs::copy` makes a clone that shares the blocks of the original.
@@ -121,10 +159,20 @@ fn copy_without_disk_space(from: &Path, to: &Path) -> io::Result<File> {
     File::open(to)
 }
 
+/// Copies a file into one without a name, and makes `link` lead to that copy. The link works only
+/// in this process, and only while the returned file is open.
+fn copy_and_link(from: &Path, mut unnamed: File, link: &Path) -> io::Result<File> {
+    symlink(format!("{DESCRIPTORS}/{}", unnamed.as_raw_fd()), link)?;
+    // The link leads nowhere if `/proc` is not mounted.
+    File::options().read(true).write(true).open(link)?;
+    io::copy(&mut File::open(from)?, &mut unnamed)?;
+    Ok(unnamed)
+}
+
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
-    let mut original = File::open(from).map_err(with_path_context(from))?;
-    let mut copy = File::create_new(to).map_err(with_path_context(to))?;
-    io::copy(&mut original, &mut copy).map(drop).map_err(with_path_context(from))
+    let mut original = File::open(from).map_err(cannot("open", from))?;
+    let mut copy = File::create_new(to).map_err(cannot("create", to))?;
+    io::copy(&mut original, &mut copy).map(drop).map_err(cannot("copy", from))
 }
 
 fn create_private_temp_dir(place: &Path) -> io::Result<PathBuf> {
