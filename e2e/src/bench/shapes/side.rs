@@ -1,14 +1,13 @@
 //! The servers that are compared, and the flags that they all get.
 
 use std::path::Path;
-use std::process::Command;
+
+use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
 
 use super::Shapes;
 use crate::bench::Baseline;
 use crate::error::Error;
-use crate::harness::{
-    Folder, Program, Running, certificate_flags, path_flag, stdout_of, write_file,
-};
+use crate::harness::{Folder, Program, Running, certificate_flags, path_flag, write_file};
 
 /// How this server is started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -92,7 +91,9 @@ fn common_flags(folder: &Path) -> Result<Vec<String>, Error> {
     let mut flags = certificate_flags(folder, ["tls-cert-file", "tls-private-key-file"])?;
     let key = folder.join("tokens.key");
     // kubeadm generates an RSA key of this size.
-    write_file(&key, stdout_of(Command::new("openssl").args(["genrsa", "2048"]))?)?;
+    let pair = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048)
+        .map_err(|why| Error::program("making a key", why.to_string()))?;
+    write_file(&key, pair.serialize_pem())?;
     flags.push(path_flag("service-account-key-file", &key));
     flags.push(path_flag("service-account-signing-key-file", &key));
     Ok(flags)
