@@ -20,7 +20,7 @@ use e2e::case::Call;
 use e2e::http::Address;
 use e2e::os::{self, Signal};
 use e2e::target::{TOKENS, Target};
-use eventually::wait_for;
+use eventually::{skip_without, wait_for};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -238,6 +238,10 @@ fn shell(assets: &Path, command: &str) -> String {
 
 #[test]
 fn the_documented_line_switches_a_makefile_with_either_variable_to_the_folders_release() {
+    if skip_without("make") {
+        return;
+    }
+
     let page = include_str!("../../../docs/guide/envtest.md");
     let line = page.lines().find(|line| line.contains("make test ENVTEST=")).unwrap();
     let home = tempfile::tempdir().unwrap();

@@ -6,7 +6,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, Stdio};
 
 use e2e::os::{self, Signal};
-use eventually::wait_for;
+use eventually::{skip_without, wait_for};
 use tempfile::TempDir;
 
 use crate::support::{server_binary, with_default_signals};
@@ -108,6 +108,10 @@ fn a_failure_with_lag_alone_has_its_own_code_and_the_users_cluster_is_out_of_rea
 
 #[test]
 fn a_makefile_gets_its_release_and_installs_nothing() {
+    if skip_without("make") {
+        return;
+    }
+
     let project = Project::new();
     let makefile = "ENVTEST = bin/setup-envtest\n\
         outer:\n\t@$(MAKE) -s test\n\
