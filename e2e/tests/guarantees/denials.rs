@@ -35,7 +35,9 @@ struct DenialTable {
 
 impl DenialTable {
     fn new(server: Running) -> Self {
-        let client = Client::connect(server.target()).unwrap();
+        let mut client = Client::connect(server.target()).unwrap();
+        // The server soon closes a connection that was never used, and a set-up can take long.
+        client.call(&Call::of("GET", "/livez/ping")).unwrap();
         Self { server, client, failures: Vec::new() }
     }
 

@@ -26,6 +26,19 @@ fn silent_webhook() -> (TcpListener, NamedTempFile) {
     (listener, file)
 }
 
+/// A connection after its first request. The server lets that be idle for much longer than a new one,
+/// which a busy machine needs to open the others.
+fn used_connection(victim: &Victim) -> Connection {
+    let target = victim.server.target();
+    let request = target.message(&Call::of("GET", "/livez/ping")).unwrap();
+    let mut connection = target.address.connect(Timeouts::of_seconds(120)).unwrap();
+    connection.write_all(&request.to_bytes(&target.address)).unwrap();
+    connection.flush().unwrap();
+    let response = read_response(&mut BufReader::new(&mut connection), "GET").unwrap();
+    assert_eq!(response.head.status, 200);
+    connection
+}
+
 /// Sends requests that each need their own webhook review. Asserts that `WAITING_MAX` of them wait
 /// and the rest get 429.
 fn assert_waiting_is_limited(flags: &[&str], config_flag: &str, head: fn(usize) -> String) {
@@ -38,7 +51,7 @@ fn assert_waiting_is_limited(flags: &[&str], config_flag: &str, head: fn(usize) 
     let victim = Victim::start_with(&[flags, &[&config]].concat());
     let before = victim.memory_kib();
     // Connect first, so that no review times out while others are still in their TLS handshake.
-    let connections: Vec<_> = (0..CLIENTS).map(|_| victim.connect()).collect();
+    let connections: Vec<_> = (0..CLIENTS).map(|_| used_connection(&victim)).collect();
     let (sender, statuses) = mpsc::sync_channel(CLIENTS);
     for (number, mut connection) in connections.into_iter().enumerate() {
         write!(connection, "{}\r\nHost: a\r\n\r\n", head(number)).unwrap();

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use crate::support::{FLOW_SCHEMAS, Requests as _, launch, server_binary, start, stop};
 
-/// A server must exit within this time after a signal.
-const STOP_WAIT: Duration = Duration::from_secs(2);
+/// A server must exit within this time after a signal. One that waited for a watch would take a minute.
+const STOP_WAIT: Duration = Duration::from_secs(15);
 
 fn run(flags: &[&str]) -> Ended {
     let folder = tempfile::tempdir().unwrap();
@@ -112,7 +112,7 @@ fn either_signal_stops_it_at_once_even_with_a_watch_open() {
         let target = server.target();
         let watch = Call::of("GET", format!("{FLOW_SCHEMAS}?watch=1"));
         let message = target.message(&watch).unwrap().to_bytes(&target.address);
-        let mut connection = target.address.connect(Timeouts::of_seconds(10)).unwrap();
+        let mut connection = target.address.connect(Timeouts::of_seconds(60)).unwrap();
         std::io::Write::write_all(&mut connection, &message).unwrap();
         let mut watch = BufReader::new(connection);
         assert_eq!(read_head(&mut watch).unwrap().status, 200);

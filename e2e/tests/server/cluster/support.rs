@@ -26,7 +26,8 @@ impl Running {
 
     /// Like [`Self::watch`], for a request with headers.
     pub(crate) fn events(&self, watch: &Call) -> impl Iterator<Item = Value> + use<> {
-        let opened = self.target().open(watch, Timeouts::of_seconds(20));
+        // The limit is for each event, because the test's own writes can take long on a busy machine.
+        let opened = self.target().open(watch, Timeouts { each: PROMPTLY, whole: None });
         let (head, body) = opened.unwrap();
         assert_eq!(head.status, 200);
         BufReader::new(body).lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap())

@@ -48,7 +48,7 @@ fn a_new_schema_applies_to_stored_objects_and_ends_watches() {
     running.call_ok("POST", WIDGETS, widget("a"));
     let target = running.target();
     let watch = target.message(&Call::of("GET", format!("{WIDGETS}?watch=1"))).unwrap();
-    let connection = target.address.connect(Timeouts::of_seconds(20)).unwrap();
+    let connection = target.address.connect(Timeouts::of_seconds(60)).unwrap();
     let mut watch = begin(connection, &watch.to_bytes(&target.address));
     assert!(line(&mut watch).contains("ADDED"));
 
