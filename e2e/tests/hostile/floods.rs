@@ -68,7 +68,8 @@ fn series(victim: &Victim) -> BTreeSet<String> {
 
 #[test]
 fn anonymous_requests_cannot_create_metric_series() {
-    let victim = Victim::start();
+    // The first renewal of the server's Lease would add series at a time of its own.
+    let victim = Victim::start_with(&["--feature-gates=APIServerIdentity=false"]);
     let send_unknown = |word: &str| {
         for (method, path) in [
             ("GET", format!("/{word}")),

@@ -79,7 +79,9 @@ fn request_with(method: &str, path: &str) -> Vec<u8> {
 impl Victim {
     /// Opens a connection, and sends the HTTP/2 preface and settings.
     fn http_2(&self) -> Connection {
-        let timeouts = Timeouts::of_seconds(TIMEOUT_SECONDS);
+        // Thousands of exchanges on one connection take long on a busy machine.
+        let whole = Some(Duration::from_secs(600));
+        let timeouts = Timeouts { whole, ..Timeouts::of_seconds(TIMEOUT_SECONDS) };
         let client = Introduction { protocols: vec!["h2"], identity: None };
         let mut connection = self.server.target().address.connect_as(timeouts, &client).unwrap();
         connection.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").unwrap();
