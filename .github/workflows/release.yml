@@ -17,7 +17,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     # A binary needs the glibc that it was built with, so Linux builds use this image's 2.35.
     container: ${{ startsWith(matrix.runner, 'ubuntu') && 'ubuntu:22.04' || '' }}
-    timeout-minutes: 60
+    # On Linux there are two `dist` builds, and each ends on one core.
+    timeout-minutes: 240
     steps:
       - if: runner.os == 'Linux'
         env:
