@@ -3,7 +3,7 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --locked --profile dist
+RUN cargo build --locked --profile dist && packaging/notices LICENSES-OF-DEPENDENCIES
 
 FROM debian:bookworm-slim
 # System roots are for token issuers. OpenShift runs an image under any user id, in group 0.
@@ -12,7 +12,7 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && install -d -o 65532 -g 0 -m 775 /data
 COPY --from=build /src/target/dist/apiserver /usr/local/bin/apiserver
-COPY LICENSE /usr/share/doc/apiserver/LICENSE
+COPY --from=build /src/LICENSE /src/LICENSES-OF-DEPENDENCIES /usr/share/doc/apiserver/
 USER 65532:65532
 VOLUME /data
 EXPOSE 6443
