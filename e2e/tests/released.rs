@@ -36,7 +36,7 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 7] = [
+const SIMULATED: [Released; 8] = [
     Released::new("release-7004da05/simulated", 367, 39),
     Released::new("release-9e75e8b7/simulated", 422, 42),
     Released::new("release-9bd0ca07/simulated", 420, 42),
@@ -44,8 +44,9 @@ const SIMULATED: [Released; 7] = [
     Released::new("release-0eaf7a06/simulated", 426, 42),
     Released::new("release-8c74bc6f/simulated", 421, 42),
     Released::new("release-cc9a9dee/simulated", 424, 42),
+    Released::new("release-dfc6ca98/simulated", 420, 42),
 ];
-const ON_SLED: [Released; 23] = [
+const ON_SLED: [Released; 26] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-49d33b7", 255, 17),
     Released::new("release-7004da05", 254, 17),
@@ -62,6 +63,8 @@ const ON_SLED: [Released; 23] = [
     Released::new("release-8c74bc6f/encrypted", 256, 17).encrypted(),
     Released::new("release-cc9a9dee", 256, 17),
     Released::new("release-cc9a9dee/encrypted", 256, 17).encrypted(),
+    Released::new("release-dfc6ca98", 256, 17),
+    Released::new("release-dfc6ca98/encrypted", 256, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
@@ -69,6 +72,7 @@ const ON_SLED: [Released; 23] = [
     SIMULATED[4],
     SIMULATED[5],
     SIMULATED[6],
+    SIMULATED[7],
 ];
 
 impl Released {
@@ -300,6 +304,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-0eaf7a06/flags.txt"),
         include_str!("../data/release-8c74bc6f/flags.txt"),
         include_str!("../data/release-cc9a9dee/flags.txt"),
+        include_str!("../data/release-dfc6ca98/flags.txt"),
     ];
     let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
     for line in releases.into_iter().flat_map(str::lines) {
@@ -328,7 +333,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 15] = [
+    const ON_ETCD: [Released; 17] = [
         Released::new("release-49d33b7/etcd", 259, 17),
         Released::new("release-7004da05/etcd", 260, 17),
         Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
@@ -344,13 +349,17 @@ mod etcd {
         Released::new("release-8c74bc6f/etcd-encrypted", 267, 17).encrypted(),
         Released::new("release-cc9a9dee/etcd", 266, 17),
         Released::new("release-cc9a9dee/etcd-encrypted", 266, 17).encrypted(),
+        // These two also have a compressed value.
+        Released::new("release-dfc6ca98/etcd", 272, 18),
+        Released::new("release-dfc6ca98/etcd-encrypted", 270, 18).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 5] = [
+    const IN_CLUSTER_MODE: [Released; 6] = [
         Released::new("release-9bd0ca07/etcd-cluster", 270, 26),
         Released::new("release-34c2afb7/etcd-cluster", 280, 26),
         Released::new("release-0eaf7a06/etcd-cluster", 278, 26),
         Released::new("release-8c74bc6f/etcd-cluster", 271, 26),
         Released::new("release-cc9a9dee/etcd-cluster", 279, 26),
+        Released::new("release-dfc6ca98/etcd-cluster", 274, 26),
     ];
 
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.

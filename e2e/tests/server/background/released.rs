@@ -15,8 +15,8 @@ use serde_json::Value;
 
 use super::{CONFIG, Home, STATE};
 
-const RELEASES: [&str; 6] =
-    ["9e75e8b7", "9bd0ca07", "34c2afb7", "0eaf7a06", "8c74bc6f", "cc9a9dee"];
+const RELEASES: [&str; 7] =
+    ["9e75e8b7", "9bd0ca07", "34c2afb7", "0eaf7a06", "8c74bc6f", "cc9a9dee", "dfc6ca98"];
 const CLUSTERS: [&str; 2] = ["dev", "plain"];
 const LOCK_VARIABLE: &str = "E2E_HELD_LOCK";
 
