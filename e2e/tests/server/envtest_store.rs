@@ -3,12 +3,14 @@
 #![cfg(target_os = "linux")]
 
 use std::fs::{self, File};
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
 use e2e::os::{self, Signal};
 use e2e::target::Target;
+use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -110,6 +112,24 @@ fn objects_and_revisions_outlast_a_stop_and_a_kill() {
     assert!(log.contains("data/apiserver-stores") && !log.contains("--etcd-servers"), "{log}");
     let stores = etcd.path("data/apiserver-stores").metadata().unwrap();
     assert_eq!(stores.permissions().mode() & 0o077, 0);
+}
+
+/// The path is where version 0.1.9 keeps the store.
+#[test]
+fn a_released_store_is_found_in_the_data_directory() {
+    let folder = tempfile::tempdir().unwrap();
+    let objects = folder.path().join("apiserver-stores/prefix-registry/objects");
+    fs::create_dir_all(&objects).unwrap();
+    for name in ["conf", "db", "tip"] {
+        let packed = format!("data/release-dfc6ca98/data/objects/{name}.gz");
+        let mut unpacked = GzDecoder::new(File::open(e2e::binary::home().join(packed)).unwrap());
+        io::copy(&mut unpacked, &mut File::create(objects.join(name)).unwrap()).unwrap();
+    }
+
+    let etcd = EtcdStub::start(folder.path().to_str().unwrap());
+    let server = etcd.start_server(&[]);
+    let (_, list) = send(&server.target, "GET", "/api/v1/namespaces/shop/services", &Value::Null);
+    assert_eq!(names(&list), ["exposed", "web"]);
 }
 
 #[test]
