@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use api::time::{Clock as _, SystemClock};
 use parking_lot::Mutex;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -14,7 +15,24 @@ use tokio::time::Instant;
 const ENTRIES_MAX: usize = 8192;
 
 /// A result with its expiry; empty during the call.
-type Entry<T> = Arc<OnceCell<(Instant, Result<T, String>)>>;
+type Entry<T> = Arc<OnceCell<(Expiry, Result<T, String>)>>;
+
+/// The end of an entry by both clocks, of which the earlier counts. The wall clock can step back,
+/// and the monotonic clock stands still while the machine sleeps.
+struct Expiry {
+    monotonic: Instant,
+    wall: SystemTime,
+}
+
+impl Expiry {
+    fn after(ttl: Duration) -> Self {
+        Self { monotonic: Instant::now() + ttl, wall: SystemClock.now() + ttl }
+    }
+
+    fn is_ahead(&self) -> bool {
+        Instant::now() < self.monotonic && SystemClock.now() < self.wall
+    }
+}
 
 /// Responses by the hash of the request, since the request may contain a token.
 pub(crate) struct Cache<T> {
@@ -54,19 +72,19 @@ impl<T: Clone> Cache<T> {
             if lasts.is_none() {
                 self.entries.lock().remove(&key);
             }
-            (Instant::now() + lasts.unwrap_or_default(), called.map(|(value, _)| value))
+            (Expiry::after(lasts.unwrap_or_default()), called.map(|(value, _)| value))
         };
         let (end, result) = entry.get_or_init(|| first).await;
-        if has_called || self.sharing == Sharing::All || Instant::now() < *end {
+        if has_called || self.sharing == Sharing::All || end.is_ahead() {
             return result.clone();
         }
         call.await.map(|(value, _)| value)
     }
 
     fn entry(&self, key: [u8; 32]) -> Entry<T> {
-        let (mut entries, now) = (self.entries.lock(), Instant::now());
+        let mut entries = self.entries.lock();
         if let Some(entry) =
-            entries.get(&key).filter(|entry| entry.get().is_none_or(|(end, _)| now < *end))
+            entries.get(&key).filter(|entry| entry.get().is_none_or(|(end, _)| end.is_ahead()))
         {
             return Arc::clone(entry);
         }
@@ -121,5 +139,19 @@ mod tests {
         assert_eq!(get().await, Ok(1));
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(get().await, Ok(2));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_response_also_expires_while_the_machine_sleeps() {
+        let (cache, hour) = (Cache::new(Sharing::All), Duration::from_secs(3600));
+        let get = async |value| {
+            cache.get(&Value::Null, std::future::ready(Ok((value, Some(hour))))).await
+        };
+        assert_eq!([get(1).await, get(2).await], [Ok(1), Ok(1)]);
+
+        for entry in cache.entries.lock().values_mut() {
+            Arc::get_mut(entry).unwrap().get_mut().unwrap().0.wall -= 2 * hour;
+        }
+        assert_eq!(get(3).await, Ok(3));
     }
 }

@@ -92,16 +92,29 @@ impl ReplicaStall {
 #[derive(Debug)]
 struct PollResult {
     stall: Option<ReplicaStall>,
-    /// When the poll ran. This is wall-clock time, because the monotonic clock stops while the
-    /// machine is suspended.
-    at: SystemTime,
+    at: PollTime,
+}
+
+/// A time by both clocks. The monotonic clock stops while the machine is suspended, and the wall
+/// clock can step back.
+#[derive(Debug, Clone, Copy)]
+struct PollTime {
+    monotonic: Instant,
+    wall: SystemTime,
+}
+
+impl PollTime {
+    fn now() -> Self {
+        Self { monotonic: Instant::now(), wall: SystemClock.now() }
+    }
 }
 
 impl PollResult {
     /// Reports the replica as out of sync if the last poll was more than `LAG_MAX` ago. The process
     /// was then probably suspended, and may have missed changes without seeing an error.
-    fn stall_if_paused(&self, now: SystemTime) -> Option<ReplicaStall> {
-        let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
+    fn stall_if_paused(&self, now: PollTime) -> Option<ReplicaStall> {
+        let was_paused = now.monotonic - self.at.monotonic > LAG_MAX
+            || now.wall.duration_since(self.at.wall).is_ok_and(|gap| gap > LAG_MAX);
         was_paused
             .then(|| ReplicaStall::Behind(format!("it was paused for about {LAG_MAX:?} or longer")))
     }
@@ -122,7 +135,7 @@ impl ReplicaSync {
         backend: &Arc<dyn Backend>,
         sample_store: Weak<ObjectStore>,
     ) {
-        let (sender, receiver) = watch::channel(PollResult { stall: None, at: SystemClock.now() });
+        let (sender, receiver) = watch::channel(PollResult { stall: None, at: PollTime::now() });
         if !backend.is_shared() || self.0.set(receiver).is_err() {
             return;
         }
@@ -140,7 +153,7 @@ impl ReplicaSync {
         tokio::spawn(async move {
             let mut detector = StallDetector::new(Instant::now());
             while let Some((failure, stored, cached, raw, failing)) = look() {
-                let now = SystemClock.now();
+                let now = PollTime::now();
                 let pause = sender.borrow().stall_if_paused(now);
                 let has_caught_up = pause.is_none() || raw.catch_up().await.is_ok();
                 drop(raw);
@@ -165,7 +178,7 @@ impl ReplicaSync {
 
     fn stall(&self) -> Option<ReplicaStall> {
         let polled = self.0.get()?.borrow();
-        polled.stall.clone().or_else(|| polled.stall_if_paused(SystemClock.now()))
+        polled.stall.clone().or_else(|| polled.stall_if_paused(PollTime::now()))
     }
 
     /// The reason why the replica is out of sync with etcd, or `None` if it is in sync.
@@ -254,7 +267,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_out_of_sync_replica_ends_watches_only_after_the_grace_period() {
         let stall = Some(ReplicaStall::Behind("a".into()));
-        let (_sender, polled) = watch::channel(PollResult { stall, at: SystemClock.now() });
+        let (_sender, polled) = watch::channel(PollResult { stall, at: PollTime::now() });
         let begin = Instant::now();
         ReplicaSync(polled.into()).until_watch_must_end(&User::new("a")).await;
         assert_eq!(begin.elapsed(), WATCH_GRACE);
@@ -283,6 +296,20 @@ mod tests {
             let now = start + Duration::from_secs(second);
             detector.add_sample(failure.cloned(), Revision(stored), Revision(cached), now);
             assert_eq!(detector.stall.as_ref(), expected, "{second} {stored} {cached}");
+        }
+    }
+
+    #[test]
+    fn a_pause_is_noticed_by_either_clock() {
+        let (at, long) = (PollTime::now(), 2 * LAG_MAX);
+        for (monotonic, wall, is_stalled) in [
+            (at.monotonic, at.wall - long, false),
+            (at.monotonic, at.wall + long, true),
+            (at.monotonic + long, at.wall - long, true),
+        ] {
+            let stall =
+                PollResult { stall: None, at }.stall_if_paused(PollTime { monotonic, wall });
+            assert_eq!(stall.is_some(), is_stalled, "{monotonic:?} {wall:?}");
         }
     }
 }

@@ -11,6 +11,7 @@ mod csv;
 mod front_proxy;
 mod jws;
 pub mod jwt;
+mod recent;
 pub mod service_account;
 mod token;
 mod token_cache;

@@ -6,49 +6,24 @@
 //! Contention: a cache of tokens, JWT claims or webhook decisions is locked for a lookup, or a
 //! sweep of at most a few thousand entries.
 
-use std::collections::BTreeMap;
-
-use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
+use super::recent::{Key, Recent};
 use super::token::Known;
-
-const TTL_SECONDS: i64 = 10;
-const ENTRIES_MAX: usize = 4096;
-
-type Key = [u8; 32];
 
 /// A cache of authenticated tokens, keyed by hash.
 #[derive(Debug, Default)]
 pub struct TokenCache {
-    entries: Mutex<BTreeMap<Key, Entry>>,
-}
-
-#[derive(Debug)]
-struct Entry {
-    found: Known,
-    expires_unix_seconds: i64,
+    entries: Recent<Known>,
 }
 
 impl TokenCache {
     pub(super) fn get(&self, token: &str, audiences: &[String], now: i64) -> Option<Known> {
-        let key = key(token, audiences);
-        let entries = self.entries.lock();
-        let entry = entries.get(&key)?;
-        (now < entry.expires_unix_seconds).then(|| entry.found.clone())
+        self.entries.get(&key(token, audiences), now)
     }
 
     pub(super) fn put(&self, token: &str, audiences: &[String], found: &Known, now: i64) {
-        let mut entries = self.entries.lock();
-        if entries.len() >= ENTRIES_MAX {
-            entries.retain(|_, entry| now < entry.expires_unix_seconds);
-        }
-        if entries.len() >= ENTRIES_MAX {
-            // Keys are hashes, so this evicts an arbitrary entry.
-            entries.pop_first();
-        }
-        let entry = Entry { found: found.clone(), expires_unix_seconds: now + TTL_SECONDS };
-        entries.insert(key(token, audiences), entry);
+        self.entries.put(key(token, audiences), found.clone(), now);
     }
 }
 
@@ -88,16 +63,5 @@ mod tests {
         cache.put("t", &ab, &alice(), 100);
         assert_eq!(cache.get("t", &a_b, 100), None);
         assert_eq!(cache.get("t", &ab, 100), Some(alice()));
-    }
-
-    #[test]
-    fn the_cache_is_bounded() {
-        let cache = TokenCache::default();
-        for index in 0..ENTRIES_MAX + 10 {
-            cache.put(&index.to_string(), &[], &alice(), 100);
-        }
-        assert_eq!(cache.entries.lock().len(), ENTRIES_MAX);
-        cache.put("later", &[], &alice(), 200);
-        assert_eq!(cache.entries.lock().len(), 1);
     }
 }

@@ -4,16 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::claims::Claims;
-
-/// How long a fetched claim is used: as long as an authenticated token is cached.
-const TTL_SECONDS: i64 = 10;
-const ENTRIES_MAX: usize = 4096;
+use crate::authenticate::recent::Recent;
 
 /// Where the value of a claim is to be fetched.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,30 +50,14 @@ impl ClaimSource {
 
 /// The results of recent fetches, by the hash of the token.
 #[derive(Debug, Default)]
-pub(super) struct Fetched(Mutex<BTreeMap<[u8; 32], Entry>>);
-
-#[derive(Debug)]
-struct Entry {
-    value: Result<Value, String>,
-    expires_unix_seconds: i64,
-}
+pub(super) struct Fetched(Recent<Result<Value, String>>);
 
 impl Fetched {
     pub(super) fn get(&self, token: &str, now: i64) -> Option<Result<Value, String>> {
-        let entries = self.0.lock();
-        let entry = entries.get(&<[u8; 32]>::from(Sha256::digest(token)))?;
-        (now < entry.expires_unix_seconds).then(|| entry.value.clone())
+        self.0.get(&Sha256::digest(token).into(), now)
     }
 
     pub(super) fn put(&self, token: &str, value: Result<Value, String>, now: i64) {
-        let mut entries = self.0.lock();
-        if entries.len() >= ENTRIES_MAX {
-            entries.retain(|_, entry| now < entry.expires_unix_seconds);
-        }
-        if entries.len() >= ENTRIES_MAX {
-            entries.pop_first();
-        }
-        let entry = Entry { value, expires_unix_seconds: now + TTL_SECONDS };
-        entries.insert(Sha256::digest(token).into(), entry);
+        self.0.put(Sha256::digest(token).into(), value, now);
     }
 }

@@ -1,0 +1,95 @@
+//! Keeps what is known about a token for ten seconds.
+//!
+//! An entry ends as soon as either clock says so. The wall clock can step back, and the monotonic
+//! clock stands still while the machine sleeps.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+const TTL: Duration = Duration::from_secs(10);
+const ENTRIES_MAX: usize = 4096;
+
+/// The hash of a token.
+pub(super) type Key = [u8; 32];
+
+/// The values of the last ten seconds. Each `now` is in Unix seconds.
+#[derive(Debug)]
+pub(super) struct Recent<T>(Mutex<BTreeMap<Key, Entry<T>>>);
+
+#[derive(Debug)]
+struct Entry<T> {
+    value: T,
+    stored: Instant,
+    expires_unix_seconds: i64,
+}
+
+impl<T> Entry<T> {
+    fn is_current(&self, now: i64) -> bool {
+        now < self.expires_unix_seconds && self.stored.elapsed() < TTL
+    }
+}
+
+impl<T> Default for Recent<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Clone> Recent<T> {
+    pub(super) fn get(&self, key: &Key, now: i64) -> Option<T> {
+        let entries = self.0.lock();
+        entries.get(key).filter(|entry| entry.is_current(now)).map(|entry| entry.value.clone())
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the released callers pass only the wall time")]
+    pub(super) fn put(&self, key: Key, value: T, now: i64) {
+        let mut entries = self.0.lock();
+        if entries.len() >= ENTRIES_MAX {
+            entries.retain(|_, entry| entry.is_current(now));
+        }
+        if entries.len() >= ENTRIES_MAX {
+            // Keys are hashes, so this evicts an arbitrary entry.
+            entries.pop_first();
+        }
+
+        let expires_unix_seconds = now + TTL.as_secs().cast_signed();
+        entries.insert(key, Entry { value, stored: Instant::now(), expires_unix_seconds });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sha2::{Digest as _, Sha256};
+
+    use super::*;
+
+    const KEY: Key = [0; 32];
+
+    #[test]
+    fn an_entry_ends_when_either_clock_says_so() {
+        for (passed, now, expected) in [
+            (Duration::ZERO, 10_009, Some(())),
+            (Duration::ZERO, 10_010, None),
+            (TTL, 10_000, None),
+            (TTL, 10_000 - 3600, None),
+        ] {
+            let recent = Recent::default();
+            recent.put(KEY, (), 10_000);
+            recent.0.lock().get_mut(&KEY).unwrap().stored -= passed;
+            assert_eq!(recent.get(&KEY, now), expected, "{passed:?} {now}");
+        }
+    }
+
+    #[test]
+    fn the_number_of_entries_is_bounded() {
+        let recent = Recent::default();
+        for index in 0..ENTRIES_MAX + 10 {
+            recent.put(Sha256::digest(index.to_string()).into(), (), 100);
+        }
+        assert_eq!(recent.0.lock().len(), ENTRIES_MAX);
+        recent.put(KEY, (), 200);
+        assert_eq!(recent.0.lock().len(), 1);
+    }
+}
