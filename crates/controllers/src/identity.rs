@@ -22,6 +22,7 @@ const NAMESPACE: &str = "kube-system";
 const IDENTITY: &str = "kube-apiserver";
 const IDENTITY_LABEL: &str = "apiserver.kubernetes.io/identity";
 const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+const LABEL_BYTES_MAX: usize = 63;
 const ADDRESS: &str = "kubernetes.io/peer-advertise-address";
 
 /// The Lease's `leaseDurationSeconds`.
@@ -63,6 +64,14 @@ pub(crate) fn name_of(hostname: &str) -> String {
     }
     let hash = digest(&SHA256, &text);
     format!("apiserver-{}", base32(hash.as_ref().get(..16).unwrap_or_default()))
+}
+
+/// A host name as a label's value; a valid one is unchanged. kube-apiserver has no Lease on a machine
+/// with any other name.
+fn label_value(hostname: &str) -> String {
+    let allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    let letters = hostname.chars().map(|letter| if allowed(letter) { letter } else { '-' });
+    String::from_iter(letters.take(LABEL_BYTES_MAX)).trim_matches(['-', '_', '.']).to_owned()
 }
 
 fn base32(bytes: &[u8]) -> String {
@@ -115,7 +124,7 @@ impl LeaseHolder {
         metadata::set(&mut lease, "namespace", json!(NAMESPACE));
         let metadata = &mut lease["metadata"];
         metadata["labels"][IDENTITY_LABEL] = json!(IDENTITY);
-        metadata["labels"][HOSTNAME_LABEL] = json!(self.hostname);
+        metadata["labels"][HOSTNAME_LABEL] = json!(label_value(&self.hostname));
         if let Some(address) = self.address {
             metadata["annotations"][ADDRESS] = json!(address.to_string());
         }
@@ -163,12 +172,39 @@ fn is_expired(lease: &Value, now: i64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use registry::testing::TestCluster;
+    use tokio_util::sync::CancellationToken;
+
     use super::*;
 
     /// The expected name is kube-apiserver's for this hostname.
     #[test]
     fn lease_name_is_stable() {
         assert_eq!(name_of("vm"), "apiserver-wlv32tlttr4jl3gtroqexyxapa");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_machine_with_any_name_gets_its_lease() {
+        let registry = TestCluster::start().await.registry;
+        let client = Client::new(registry.into(), CancellationToken::new());
+        let longest = "a".repeat(63);
+        for (hostname, label) in [
+            ("My_Mac-2.local", "My_Mac-2.local"),
+            (longest.as_str(), longest.as_str()),
+            (format!("{longest}b").as_str(), longest.as_str()),
+            (format!("{}.local", &longest[1..]).as_str(), &longest[1..]),
+            ("vm.example.com.", "vm.example.com"),
+            ("büro 1", "b-ro-1"),
+            ("(none)", "none"),
+            ("电脑", ""),
+        ] {
+            start(&client, hostname.to_owned(), None).unwrap();
+            tokio::time::sleep(2 * BEGINS_AFTER).await;
+            let name = name_of(hostname);
+            let lease = client.served().object("coordination.k8s.io", "leases", NAMESPACE, &name);
+            let lease = lease.unwrap_or_default();
+            assert_eq!(lease["metadata"]["labels"][HOSTNAME_LABEL], label, "{hostname}");
+        }
     }
 
     #[test]

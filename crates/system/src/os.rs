@@ -107,7 +107,7 @@ pub fn container_socket(name: &str) -> io::Result<std::os::unix::net::SocketAddr
 /// This machine's name.
 pub fn hostname() -> Option<String> {
     let system = rustix::system::uname();
-    system.nodename().to_str().ok().filter(|name| !name.is_empty()).map(str::to_owned)
+    Some(system.nodename().to_string_lossy().into_owned()).filter(|name| !name.is_empty())
 }
 
 /// The soft limit on open files; `None` if there is none.

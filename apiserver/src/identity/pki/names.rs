@@ -39,7 +39,12 @@ pub(super) fn server(config: &Config, hosts: &[&str]) -> Subject<'static> {
     let given = [config.service_address, config.advertise_address, Some(config.bind_address)];
     let given = given.into_iter().flatten().filter(|address| !address.is_unspecified());
     given.for_each(|address| push_if_absent(&mut addresses, address));
-    for name in hosts.iter().copied().chain(config.external_hostname.as_deref()) {
+
+    // A machine's name can end in a dot. Clients expect none in a certificate.
+    let hosts = hosts.iter().map(|host| host.trim_end_matches('.'));
+    let hosts = hosts.chain(config.external_hostname.as_deref());
+    // A certificate cannot hold other names, and would be replaced at each start for lacking them.
+    for name in hosts.filter(|name| !name.is_empty() && name.is_ascii()) {
         match name.parse() {
             Ok(address) => push_if_absent(&mut addresses, address),
             Err(_) => push_if_absent(&mut names, name.to_ascii_lowercase()),
