@@ -110,6 +110,12 @@ impl Server {
         self.catalog.now()
     }
 
+    /// Whether kube-controller-manager holds its Lease. The controllers observe that Lease, and tell
+    /// the quota locks.
+    pub(crate) fn has_controller_manager(&self) -> bool {
+        self.quota_locks.is_left_to_others()
+    }
+
     /// The status of the storage backend.
     #[must_use]
     pub fn storage_status(&self) -> storage::Status {

@@ -71,13 +71,6 @@ pub fn has_any_controller(enabled: &Controllers) -> bool {
     !enabled.built_in.is_empty()
 }
 
-/// Whether kube-controller-manager holds its Lease.
-#[must_use]
-pub fn has_controller_manager(registry: &registry::Registry) -> bool {
-    let now = registry.clock.timestamp().unix_seconds();
-    crate::leadership::has_controller_manager(&registry.served(), now)
-}
-
 /// The name of the identity Lease of a server on this host.
 #[must_use]
 pub fn identity_name(hostname: &str) -> String {

@@ -2,20 +2,19 @@
 //! holds its Lease, and among replicas only in the one that holds ours.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use admission::QuotaLocks;
-use api::json::Fields as _;
 use api::status::Status;
 use api::time::MicroTime;
-use jiff::Timestamp;
 use registry::Subresource;
-use registry::catalog::Served;
 use serde_json::{Value, json};
-use tokio_util::sync::DropGuard;
+use tokio::time::Instant;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::client::ResourceClient;
 use crate::error::Error;
+use crate::observed_lease::{ObservedLease, holder};
 use crate::write::Write;
 use crate::{Client, Controllers, start_enabled};
 
@@ -27,7 +26,7 @@ const OURS: &str = "apiserver-controllers";
 const SHARES_ENDPOINTS: &str = "_shares-endpoints";
 const FIELD_MANAGER: &str = "kube-apiserver";
 const LEASE_SECONDS: i64 = 15;
-const RENEWED_AFTER_SECONDS: i64 = 4;
+const RENEWED_AFTER: Duration = Duration::from_secs(4);
 /// With the age of the last renewal, less than the Lease lasts.
 const RENEWAL_MAX: Duration = Duration::from_secs(8);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,8 +53,7 @@ pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error
         client.leads.store(true, Ordering::Relaxed);
         return start_enabled(client, &needs.enabled, &needs.root_ca, &needs.quota_locks).await;
     };
-    let holder = format!("{}{SHARES_ENDPOINTS}", uuid::Uuid::new_v4());
-    let mut leadership = Leadership { leases, needs, holder, running: None };
+    let mut leadership = Leadership::new(leases, needs);
     leadership.decide().await?;
     let client = client.clone();
     tokio::spawn(async move {
@@ -70,38 +68,57 @@ pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error
 /// Stops the controllers, and returns once this replica has freed the Lease.
 pub(crate) async fn hand_over(client: &Client) {
     client.resign.cancel();
-    while client.leads.load(Ordering::Relaxed) && leader(client).is_some() {
+    while client.leads.load(Ordering::Relaxed) && holder(&peek(client, OURS)).is_some() {
         tokio::time::sleep(HAND_OVER_POLL).await;
     }
 }
 
+/// Whether the Lease has run out does not matter, because this replica then takes it.
 pub(crate) fn is_led_by_earlier_version(client: &Client) -> bool {
-    leader(client).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
+    holder(&peek(client, OURS)).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
 }
 
-fn leader(client: &Client) -> Option<String> {
-    let lease = client.served().object("coordination.k8s.io", "leases", NAMESPACE, OURS)?;
-    live_holder(&lease, client.clock.timestamp().unix_seconds()).map(str::to_owned)
-}
-
-/// Whether kube-controller-manager holds its Lease at the Unix second `now`.
-pub(crate) fn has_controller_manager(served: &Served, now: i64) -> bool {
-    let lease = served.object("coordination.k8s.io", "leases", NAMESPACE, THEIRS);
-    lease.is_some_and(|lease| live_holder(&lease, now).is_some())
+/// The cached Lease; null if there is none.
+fn peek(client: &Client, name: &str) -> Value {
+    client.served().object("coordination.k8s.io", "leases", NAMESPACE, name).unwrap_or_default()
 }
 
 struct Leadership {
     leases: ResourceClient,
     needs: Needs,
     holder: String,
+    ours: ObservedLease,
+    theirs: ObservedLease,
+    /// When the last successful write of our Lease began, by the monotonic and the wall clock.
+    renewed: Option<(Instant, SystemTime)>,
+    /// Set until the start has applied its manifests, which cancels it.
+    loading: Option<CancellationToken>,
     /// Stops the controllers.
     running: Option<DropGuard>,
 }
 
 impl Leadership {
+    fn new(leases: ResourceClient, needs: Needs) -> Self {
+        Self {
+            loading: leases.client.rules.loaded.clone(),
+            leases,
+            needs,
+            holder: format!("{}{SHARES_ENDPOINTS}", uuid::Uuid::new_v4()),
+            ours: ObservedLease::default(),
+            theirs: ObservedLease::default(),
+            renewed: None,
+            running: None,
+        }
+    }
+
     async fn keep_deciding(&mut self) {
         loop {
-            tasks::next_tick(CHECK_INTERVAL).await;
+            let tick = tasks::next_tick(CHECK_INTERVAL);
+            if let Some(loaded) = &self.loading {
+                loaded.run_until_cancelled(tick).await;
+            } else {
+                tick.await;
+            }
             let was_running = self.running.is_some();
             match self.decide().await {
                 Err(error) => tracing::error!(%error, "the controllers cannot start"),
@@ -114,9 +131,9 @@ impl Leadership {
 
     async fn decide(&mut self) -> Result<(), Error> {
         let leads = !self.leases.store.is_shared() || self.hold().await;
+        let has_controller_manager = self.has_controller_manager();
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
-        let has_controller_manager = has_controller_manager(&client.served(), self.now());
         self.needs.quota_locks.leave_to_others(has_controller_manager);
         if !leads || has_controller_manager {
             self.running = None;
@@ -129,35 +146,46 @@ impl Leadership {
         Ok(())
     }
 
-    fn now(&self) -> i64 {
-        self.leases.client.clock.timestamp().unix_seconds()
-    }
-
-    fn peek(&self, name: &str) -> Value {
-        let served = self.leases.client.served();
-        served.object("coordination.k8s.io", "leases", NAMESPACE, name).unwrap_or_default()
+    fn has_controller_manager(&mut self) -> bool {
+        self.loading.take_if(|loaded| loaded.is_cancelled());
+        let client = &self.leases.client;
+        let lease = peek(client, THEIRS);
+        // A manifest may still bring an old Lease, as in a dump of a cluster. That is no renewal.
+        if self.loading.is_some() && lease.is_null() {
+            return false;
+        }
+        self.theirs.live_holder(&lease, &*client.clock).is_some()
     }
 
     /// Takes or renews our Lease, and returns whether this replica has it.
-    async fn hold(&self) -> bool {
-        let (lease, now) = (self.peek(OURS), self.now());
-        match live_holder(&lease, now) {
-            Some(holder) if holder != self.holder => false,
-            Some(_) if renewed(&lease).is_some_and(|time| now < time + RENEWED_AFTER_SECONDS) => {
-                true
-            }
-            _ => matches!(
-                tokio::time::timeout(RENEWAL_MAX, self.write(lease, &self.holder)).await,
-                Ok(Ok(()))
-            ),
+    async fn hold(&mut self) -> bool {
+        let client = &self.leases.client;
+        let lease = peek(client, OURS);
+        match self.ours.live_holder(&lease, &*client.clock) {
+            Some(holder) if holder != self.holder => return false,
+            Some(_) if !self.is_renewal_due() => return true,
+            _ => {}
         }
+
+        let begun = (Instant::now(), client.clock.now());
+        let written = tokio::time::timeout(RENEWAL_MAX, self.write(lease, &self.holder)).await;
+        self.renewed = matches!(written, Ok(Ok(()))).then_some(begun);
+        self.renewed.is_some()
+    }
+
+    /// The wall clock counts too, because the other replicas go on while this machine sleeps.
+    fn is_renewal_due(&self) -> bool {
+        self.renewed.is_none_or(|(monotonic, wall)| {
+            monotonic.elapsed() >= RENEWED_AFTER
+                || self.leases.client.clock.now() >= wall + RENEWED_AFTER
+        })
     }
 
     /// Frees the Lease, so that another replica need not wait for it to run out.
     async fn resign(&mut self) {
         self.running = None;
-        let lease = self.peek(OURS);
-        if live_holder(&lease, self.now()) == Some(&self.holder) {
+        let lease = peek(&self.leases.client, OURS);
+        if holder(&lease) == Some(&self.holder) {
             drop(self.write(lease, "").await);
         }
     }
@@ -176,27 +204,77 @@ impl Leadership {
     }
 }
 
-fn renewed(lease: &Value) -> Option<i64> {
-    lease.member("spec").text("renewTime").parse().ok().map(Timestamp::as_second)
-}
-
-/// Who holds a Lease that has not run out at the Unix second `now`.
-pub(crate) fn live_holder(lease: &Value, now: i64) -> Option<&str> {
-    let spec = lease.member("spec");
-    let is_live = now < renewed(lease)? + spec.int("leaseDurationSeconds")?;
-    Some(spec.text("holderIdentity")).filter(|holder| is_live && !holder.is_empty())
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::AtomicI64;
+    use std::time::UNIX_EPOCH;
+
+    use api::time::Clock;
+    use registry::testing::TestCluster;
+    use tokio::time::advance;
+
     use super::*;
 
-    #[test]
-    fn a_lease_is_live_until_it_runs_out_or_is_released() {
-        let lease = |holder| json!({"spec": {"holderIdentity": holder, "leaseDurationSeconds": 15, "renewTime": "1970-01-01T00:01:40.000000Z"}});
-        assert_eq!(live_holder(&lease("a"), 114), Some("a"));
-        assert_eq!(live_holder(&lease("a"), 115), None);
-        assert_eq!(live_holder(&lease(""), 100), None);
-        assert_eq!(live_holder(&Value::Null, 100), None);
+    /// A wall clock that runs with tokio's, and is so many seconds ahead.
+    struct SkewedClock {
+        start: Instant,
+        ahead: AtomicI64,
+    }
+
+    impl Clock for SkewedClock {
+        fn now(&self) -> SystemTime {
+            let seconds = 1_800_000_000 + self.ahead.load(Ordering::Relaxed);
+            UNIX_EPOCH + Duration::from_secs(seconds.unsigned_abs()) + self.start.elapsed()
+        }
+    }
+
+    async fn replica_of(cluster: &TestCluster) -> (Leadership, Arc<SkewedClock>) {
+        let clock = Arc::new(SkewedClock { start: Instant::now(), ahead: AtomicI64::new(0) });
+        let mut registry = TestCluster::start().await.registry;
+        registry.catalog = Arc::clone(&cluster.registry.catalog);
+        registry.clock = Arc::clone(&clock) as _;
+
+        let client = Client::new(registry.into(), CancellationToken::new());
+        let leases = ResourceClient::find(&client, "coordination.k8s.io", "leases").unwrap();
+        let needs = Needs {
+            enabled: Controllers::usual(true),
+            root_ca: String::new(),
+            quota_locks: QuotaLocks::default(),
+        };
+        (Leadership::new(leases, needs), clock)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_replica_leads_until_it_dies_however_its_clock_steps() {
+        for step in [-3600, -60, 0, 60, 3600] {
+            let cluster = TestCluster::start().await;
+            let (mut leader, clock) = replica_of(&cluster).await;
+            let (mut other, _) = replica_of(&cluster).await;
+            for second in 0..40 {
+                assert_eq!(
+                    (leader.hold().await, other.hold().await),
+                    (true, false),
+                    "{step} {second}"
+                );
+                clock.ahead.store(step, Ordering::Relaxed);
+                advance(CHECK_INTERVAL).await;
+            }
+
+            let died = Instant::now();
+            while !other.hold().await {
+                assert!(died.elapsed().as_secs() < LEASE_SECONDS.unsigned_abs(), "{step}");
+                advance(CHECK_INTERVAL).await;
+            }
+            assert!(!leader.hold().await, "{step}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_renews_its_lease_at_once_after_the_machine_has_slept() {
+        let (mut leader, clock) = replica_of(&TestCluster::start().await).await;
+        assert!(leader.hold().await && !leader.is_renewal_due());
+        clock.ahead.store(3600, Ordering::Relaxed);
+        assert!(leader.is_renewal_due());
     }
 }

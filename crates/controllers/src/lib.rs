@@ -25,6 +25,7 @@ pub mod leadership;
 mod namespace_defaults;
 mod namespaces;
 pub mod node_graph;
+mod observed_lease;
 mod pause;
 mod policy_status;
 mod postponed;

@@ -16,7 +16,6 @@ use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use self::uncollected::GarbageCollectorCheck;
 use super::changed_crd::should_retry_write;
 use super::options::{ListOptions, delete_options_of_query};
 use super::{ResourceRequest, body_type};
@@ -45,7 +44,7 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     if let Some(write_recorder) = write_recorder {
         write_recorder.record_deletion();
     }
-    uncollected::warn(&call, &deleted, &options, &mut GarbageCollectorCheck::default());
+    uncollected::warn(&call, &deleted, &options);
     match deleted {
         // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver.
         // It is returned for every kind, and never sent to a conversion webhook.
@@ -103,7 +102,6 @@ pub(super) async fn delete_collection(
     call.warn_of_orphans(&options);
     let listed_as = Arc::clone(&call.resource);
     let mut pauses = PauseBudget::new(call.request.remaining().unwrap_or_default());
-    let mut has_collector = GarbageCollectorCheck::default();
     for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
         // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the
@@ -122,8 +120,7 @@ pub(super) async fn delete_collection(
             pauses.sum += before.elapsed();
         }
         work::announce(CpuCost::parsing(entry.bytes)).await;
-        delete_listed(&mut call, entry, &listed_as, &list_options, &options, &mut has_collector)
-            .await?;
+        delete_listed(&mut call, entry, &listed_as, &list_options, &options).await?;
     }
     call.resource = listed_as;
     Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
@@ -138,7 +135,6 @@ async fn delete_listed(
     listed_as: &Arc<Resource>,
     list_options: &ListOptions,
     options: &DeleteOptions,
-    has_collector: &mut GarbageCollectorCheck,
 ) -> Result<(), RequestFailure> {
     let key = entry.key.as_str();
     let listed = &entry.object.metadata;
@@ -152,7 +148,7 @@ async fn delete_listed(
             call.deletion().delete_for(key, &listed.name, options, call.deleter(true)).await;
         match deleted {
             Ok(deleted) => {
-                uncollected::warn(call, &deleted, options, has_collector);
+                uncollected::warn(call, &deleted, options);
                 if let Some(write_recorder) = write_recorder {
                     write_recorder.record_deletion();
                 }

@@ -3,7 +3,7 @@
 
 use std::sync::Once;
 
-use controllers::internal::{has_any_controller, has_controller_manager};
+use controllers::internal::has_any_controller;
 
 use super::ResourceRequest;
 
@@ -26,7 +26,7 @@ pub(super) fn warn(call: &ResourceRequest<'_>) {
     let enabled = &settings.config.controllers;
     let gets_pods = enabled.simulates()
         || settings.cluster_mode.is_some()
-        || has_controller_manager(&call.server.registry);
+        || call.server.has_controller_manager();
     // Do not warn if all controllers are disabled, as under envtest: nobody expects pods then.
     if !gets_pods && has_any_controller(enabled) {
         LOGGED.call_once(|| {

@@ -112,6 +112,13 @@ impl QuotaLocks {
         self.namespaces.lock().is_left_to_others = is_left;
     }
 
+    /// Whether a kube-controller-manager has taken over.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_left_to_others(&self) -> bool {
+        self.namespaces.lock().is_left_to_others
+    }
+
     /// Whether this server's controller has yet to put the quota's limits into its status, which is
     /// what writes are charged against.
     fn awaits_recount(&self, quota: &Value) -> bool {

@@ -24,7 +24,7 @@ use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
 use super::{client_for, devices, now, references};
 use crate::informer::{Informer, InformerEvent};
-use crate::leadership::live_holder;
+use crate::observed_lease::ObservedLease;
 use crate::pause::{let_watchers_catch_up, pause_after};
 use crate::{Client, hot_loops};
 
@@ -63,6 +63,9 @@ pub(super) struct Runner {
     has_heartbeats: bool,
     /// The enabled controllers that do not stand down for a real program or another replica.
     active: Vec<usize>,
+    /// The Leases of those programs.
+    manager_lease: ObservedLease,
+    scheduler_lease: ObservedLease,
     memories: BTreeMap<Key, Memory>,
     /// When to drop the memories that no longer matter.
     next_sweep: Instant,
@@ -102,6 +105,8 @@ impl Runner {
             pauses: JoinSet::new(),
             enabled,
             active: Vec::new(),
+            manager_lease: ObservedLease::default(),
+            scheduler_lease: ObservedLease::default(),
             memories: BTreeMap::new(),
             next_sweep: Instant::now(),
             logged_hot_loops: BTreeSet::new(),
@@ -283,10 +288,12 @@ impl Runner {
     }
 
     fn choose_active(&mut self) {
-        let [manager, scheduler] = ["kube-controller-manager", "kube-scheduler"].map(|name| {
+        let is_held = |observed: &mut ObservedLease, name| {
             let lease = self.cluster.value(&Resource::Lease.id("kube-system", name));
-            lease.and_then(|lease| live_holder(lease, now(&self.client) / 1000)).is_some()
-        });
+            observed.live_holder(lease.unwrap_or_default(), &*self.client.clock).is_some()
+        };
+        let manager = is_held(&mut self.manager_lease, "kube-controller-manager");
+        let scheduler = is_held(&mut self.scheduler_lease, "kube-scheduler");
         let leads = self.client.leads.load(Ordering::Relaxed);
         let active = self.enabled.iter().copied().filter(|index| {
             leads

@@ -4,6 +4,7 @@ mod admission;
 mod controllers;
 mod crds;
 mod job_labels;
+mod leases;
 mod metrics;
 mod pod_certificates;
 mod races;

@@ -1,7 +1,7 @@
 //! Warns when a deletion cannot finish because no garbage collector is running.
 
 use controllers::Controller;
-use controllers::internal::{has_any_controller, has_controller_manager};
+use controllers::internal::has_any_controller;
 use https::internal::LogLimit;
 use registry::options::DeleteOptions;
 use registry::write::Deleted;
@@ -12,17 +12,7 @@ const COLLECTOR_FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 
 static LOGGED: LogLimit = LogLimit::new();
 
-/// Caches for one request whether a garbage collector runs, because finding out can require parsing
-/// a Lease.
-#[derive(Default)]
-pub(super) struct GarbageCollectorCheck(Option<bool>);
-
-pub(super) fn warn(
-    call: &ResourceRequest<'_>,
-    deleted: &Deleted,
-    options: &DeleteOptions,
-    known: &mut GarbageCollectorCheck,
-) {
+pub(super) fn warn(call: &ResourceRequest<'_>, deleted: &Deleted, options: &DeleteOptions) {
     let Deleted::Waiting(object) = deleted else { return };
     let mut finalizers = object.metadata.finalizers.iter();
     let Some(finalizer) = finalizers.find(|name| COLLECTOR_FINALIZERS.contains(&name.as_str()))
@@ -32,11 +22,9 @@ pub(super) fn warn(
     let settings = &call.server.settings;
     let enabled = &settings.config.controllers;
     // In cluster mode, assume that a kube-controller-manager runs, even if it holds no Lease.
-    let has_collector = *known.0.get_or_insert_with(|| {
-        (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
-            || settings.cluster_mode.is_some()
-            || has_controller_manager(&call.server.registry)
-    });
+    let has_collector = (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
+        || settings.cluster_mode.is_some()
+        || call.server.has_controller_manager();
     if has_collector || options.dry_run {
         return;
     }

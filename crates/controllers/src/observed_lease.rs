@@ -1,0 +1,122 @@
+//! Decides whether the holder of a leader election Lease is alive.
+//!
+//! As in client-go, a Lease lasts for its duration from when it was last seen to change, so the
+//! holder's clock need not agree with ours. Unlike there, the date can shorten the first period.
+//! Otherwise each start would wait for a holder that is long gone.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use api::json::Fields as _;
+use api::time::Clock;
+use serde_json::Value;
+use tokio::time::Instant;
+
+/// What one observer has seen of one Lease.
+#[derive(Default)]
+pub(crate) struct ObservedLease {
+    /// The latest `spec`, which is null for a missing Lease, and when it runs out.
+    latest: Option<(Value, Instant)>,
+}
+
+impl ObservedLease {
+    /// Who holds the Lease, unless it has run out. Call this often, also while the Lease is missing:
+    /// a renewal counts from the call that first sees it.
+    pub(crate) fn live_holder<'a>(
+        &mut self,
+        lease: &'a Value,
+        clock: &dyn Clock,
+    ) -> Option<&'a str> {
+        let (spec, now) = (lease.member("spec"), Instant::now());
+        let end = match &self.latest {
+            Some((seen, end)) if seen == spec => *end,
+            earlier => {
+                let lasts =
+                    if earlier.is_some() { duration(spec) } else { left_by_date(spec, clock) };
+                self.latest.insert((spec.clone(), now + lasts)).1
+            }
+        };
+        holder(lease).filter(|_| now < end)
+    }
+}
+
+/// Whom the Lease names as its holder, whether or not it has run out.
+pub(crate) fn holder(lease: &Value) -> Option<&str> {
+    Some(lease.member("spec").text("holderIdentity")).filter(|holder| !holder.is_empty())
+}
+
+fn duration(spec: &Value) -> Duration {
+    let seconds = spec.int("leaseDurationSeconds").and_then(|it| u32::try_from(it).ok());
+    Duration::from_secs(seconds.unwrap_or(0).into())
+}
+
+/// How long a Lease has left by its own date, but at most its duration.
+fn left_by_date(spec: &Value, clock: &dyn Clock) -> Duration {
+    let end = renew_time(spec).map(|renewed| renewed + duration(spec));
+    let left = end.and_then(|end| end.duration_since(clock.now()).ok());
+    left.unwrap_or_default().min(duration(spec))
+}
+
+fn renew_time(spec: &Value) -> Option<SystemTime> {
+    let renewed: jiff::Timestamp = spec.text("renewTime").parse().ok()?;
+    Some(UNIX_EPOCH + Duration::from_secs(renewed.as_second().try_into().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use tokio::time::advance;
+
+    use super::*;
+
+    const NOW: i64 = 1_800_000_000;
+    const SECOND: Duration = Duration::from_secs(1);
+
+    struct Standing;
+
+    impl Clock for Standing {
+        fn now(&self) -> SystemTime {
+            UNIX_EPOCH + Duration::from_secs(NOW.unsigned_abs())
+        }
+    }
+
+    /// A Lease for 15 s, whose date is so many seconds ahead of the observer's clock.
+    fn lease(holder: &str, ahead: i64) -> Value {
+        let renewed = jiff::Timestamp::from_second(NOW + ahead).unwrap().to_string();
+        json!({"spec": {"holderIdentity": holder, "leaseDurationSeconds": 15, "renewTime": renewed}})
+    }
+
+    async fn seconds_until_it_runs_out(observed: &mut ObservedLease, lease: &Value) -> u32 {
+        let mut seconds = 0;
+        while seconds < 100 && observed.live_holder(lease, &Standing).is_some() {
+            advance(SECOND).await;
+            seconds += 1;
+        }
+        seconds
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_lasts_for_its_duration_after_each_renewal_whatever_its_date() {
+        for ahead in [-3600, -60, 0, 3600] {
+            let mut observed = ObservedLease::default();
+            assert_eq!(observed.live_holder(&Value::Null, &Standing), None);
+            for renewal in 0..2 {
+                let mut lease = lease("a", ahead + renewal);
+                assert_eq!(seconds_until_it_runs_out(&mut observed, &lease).await, 15, "{ahead}");
+
+                lease["metadata"] = json!({"labels": {"edited": ""}});
+                assert_eq!(observed.live_holder(&lease, &Standing), None, "{ahead}");
+            }
+            assert_eq!(observed.live_holder(&lease("", ahead), &Standing), None, "released");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn at_a_start_the_date_can_only_shorten_the_wait() {
+        for (ahead, expected) in [(-3600, 0), (-15, 0), (-10, 5), (0, 15), (3600, 15)] {
+            let mut observed = ObservedLease::default();
+            let seconds = seconds_until_it_runs_out(&mut observed, &lease("a", ahead)).await;
+            assert_eq!(seconds, expected, "{ahead}");
+            assert_eq!(observed.live_holder(&lease("a", ahead + 1), &Standing), Some("a"));
+        }
+    }
+}
