@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::time::{Clock as _, SystemClock};
 use controllers::system_objects::TrustedCas;
 use settings::config::Settings;
 use tokio::sync::watch;
 
 use crate::connections::{ClientAuthorities, ServerTls, TlsError, TlsReloader};
-use crate::identity::pki::{self, CaBundle, Pki, PkiFileGroup};
+use crate::identity::pki::{self, CaBundle, Pki, PkiFileGroup, RenewalDue};
 use crate::identity::reloading::{self, ReloadedFiles};
 use https::crypto;
 
@@ -50,7 +51,8 @@ pub(crate) async fn keep_reloading(
     reloader: TlsReloader,
     published: watch::Sender<TrustedCas>,
 ) {
-    let files = CertificateFiles { settings, pki, withheld: Arc::default(), reloader, published };
+    let withheld = Arc::default();
+    let files = CertificateFiles { settings, pki, withheld, reloader, published, warned: None };
     reloading::keep_reloading(files, None).await;
 }
 
@@ -60,6 +62,25 @@ struct CertificateFiles {
     withheld: Arc<CaBundle>,
     reloader: TlsReloader,
     published: watch::Sender<TrustedCas>,
+    /// The last warning about a generated certificate, which is not repeated.
+    warned: Option<RenewalDue>,
+}
+
+impl CertificateFiles {
+    fn warn_if_renewal_is_due(&mut self) {
+        // TLS uses the machine's clock, even if the server was given another.
+        let now = SystemClock.timestamp().unix_seconds();
+        let due = self.pki.renewal_due(&self.settings.config, now);
+        if due != self.warned
+            && let Some(due) = due
+        {
+            tracing::warn!(
+                "a generated certificate {due}: restart the server to renew it, and then use the \
+                 new kubeconfig"
+            );
+        }
+        self.warned = due;
+    }
 }
 
 impl ReloadedFiles for CertificateFiles {
@@ -86,6 +107,7 @@ impl ReloadedFiles for CertificateFiles {
             self.pki = new;
             self.withheld = left_out;
         }
+        self.warn_if_renewal_is_due();
         failure.map_or(Ok(is_changed), Err)
     }
 }

@@ -104,3 +104,22 @@ fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
         "the old authority signs nobody any more"
     );
 }
+
+#[test]
+#[ignore = "slow: waits for a reload of the certificates"]
+fn a_running_server_asks_for_a_restart_if_a_generated_certificate_has_expired() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = launch_in_new(folder.path()).start().unwrap();
+
+    // The server takes a certificate with this issuer and subject for one of its own.
+    let key = rcgen::KeyPair::generate().unwrap();
+    let mut expired = rcgen::CertificateParams::default();
+    expired.distinguished_name.push(rcgen::DnType::CommonName, "apiserver-ca");
+    expired.not_after = rcgen::date_time_ymd(2001, 1, 1);
+    let pki = folder.path().join("data/pki");
+    fs::write(pki.join("apiserver.crt"), expired.self_signed(&key).unwrap().pem()).unwrap();
+    fs::write(pki.join("apiserver.key"), key.serialize_pem()).unwrap();
+
+    let warning = "a generated certificate has expired at 2001-01-01T00:00:00Z: restart the server";
+    wait_for("the warning").until(|| server.log_tail(), |log| log.contains(warning));
+}

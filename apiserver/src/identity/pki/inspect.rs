@@ -6,8 +6,8 @@ use rcgen::{KeyPair, PublicKeyData as _};
 use super::authority::{CA_NAME, SERVER_NAME};
 use super::{ADMINISTRATORS, CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
 
-/// A certificate is renewed when its remaining lifetime is less than this.
-const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
+/// A start renews a certificate whose remaining lifetime is less than this.
+pub(super) const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
 
 /// Calls `read` on the first PEM certificate; `None` if there is none or it is malformed.
 pub(super) fn with_first_certificate<T>(

@@ -1,4 +1,4 @@
-//! Certificates and keys: generated on first startup, saved, and renewed when no longer usable.
+//! Certificates and keys: generated on first startup, saved, and renewed by a later start.
 //!
 //! [`Pki::prepare`] loads or generates them; [`Kubeconfig`] passes credentials to users. The
 //! operator's files are never written. Generated ones are `<name>.crt` and `.key`, in the directory
@@ -7,6 +7,7 @@
 mod authority;
 mod cluster_keys;
 mod contents;
+mod expiry;
 mod home;
 mod identities;
 mod inspect;
@@ -21,6 +22,7 @@ use std::path::PathBuf;
 
 pub use authority::{Authority, Subject};
 pub(crate) use cluster_keys::ClusterKeys;
+pub(crate) use expiry::RenewalDue;
 pub(crate) use https::x509::{CaBundle, Certificate, ChainError, Usage, certificates, signature};
 pub use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,

@@ -74,6 +74,59 @@ fn the_serving_certificate_covers_every_name_of_the_server() {
 }
 
 #[test]
+fn any_host_name_gives_a_serving_certificate_that_is_reused() {
+    for (hostname, last_name) in [
+        ("VM.example.com.", "vm.example.com"),
+        ("büro", "kubernetes.default.svc.cluster.local"),
+        (".", "kubernetes.default.svc.cluster.local"),
+    ] {
+        let data = tempfile::tempdir().unwrap();
+        let prepare = || Pki::prepare(&config(data.path(), &[]), Some(hostname), NOW).unwrap();
+        let first = prepare();
+        let mut names = names(&first.certificate.text);
+        names.retain(|name| name.parse::<std::net::IpAddr>().is_err());
+        assert_eq!(names.last().unwrap(), last_name);
+        assert_eq!(prepare().certificate, first.certificate, "{hostname}");
+    }
+}
+
+#[test]
+fn a_renewal_is_due_exactly_when_a_restart_would_renew() {
+    const DAY: i64 = 86_400;
+    for (days, expected) in [
+        (-2, Some("is not valid until 2026-11-29T00:53:20Z, so the clock may be wrong")),
+        (-1, None),
+        (334, None),
+        (335, Some("expires at 2027-11-30T00:53:20Z")),
+        (366, Some("has expired at 2027-11-30T00:53:20Z")),
+    ] {
+        let data = tempfile::tempdir().unwrap();
+        let (config, now) = (config(data.path(), &[]), NOW + days * DAY);
+        let running = Pki::prepare(&config, None, NOW).unwrap();
+        let due = running.renewal_due(&config, now).map(|due| due.to_string());
+        assert_eq!(due.as_deref(), expected, "{days}");
+
+        let restarted = Pki::prepare(&config, None, now).unwrap();
+        assert_eq!(restarted != running, expected.is_some(), "{days}");
+        assert_eq!(restarted.renewal_due(&config, now), None, "{days}");
+    }
+}
+
+#[test]
+fn with_the_operators_serving_certificate_only_the_client_certificates_become_due() {
+    const YEAR: i64 = 365 * 86_400;
+    let [theirs, ours] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let old = Pki::prepare(&config(theirs.path(), &[]), None, NOW - YEAR).unwrap();
+    let flags = [
+        format!("--tls-cert-file={}", old.certificate.path.display()),
+        format!("--tls-private-key-file={}", old.key.path.display()),
+    ];
+    let (pki, config) = (prepare(ours.path(), &flags), config(ours.path(), &flags));
+    assert_eq!(pki.renewal_due(&config, NOW), None);
+    assert!(pki.renewal_due(&config, NOW + YEAR).is_some());
+}
+
+#[test]
 fn user_provided_files_are_used_instead_of_generating_new_ones() {
     let theirs = tempfile::tempdir().unwrap();
     let ours = tempfile::tempdir().unwrap();
