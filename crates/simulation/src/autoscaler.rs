@@ -89,9 +89,11 @@ fn clamp_replicas(
 ) -> Option<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     let desired = current.max(number(spec, "minReplicas")).min(number(spec, "maxReplicas"));
-    let repeats_at = time::after(&status["lastScaleTime"], Some(REPEAT_SECONDS))
+    let scaled = time::parse(&status["lastScaleTime"])
         .filter(|_| number(status, "desiredReplicas") == desired);
-    if desired == current || repeats_at.is_some_and(|time| !pass.has_reached(time)) {
+    if desired == current
+        || scaled.is_some_and(|since| !pass.has_waited(since, REPEAT_SECONDS * 1000))
+    {
         return None;
     }
     // If the previous reconcile failed to scale the target, it also skipped its status update.

@@ -78,6 +78,5 @@ fn is_back_off_due(pass: &mut ReconcilePass<'_>, outcome: Option<PodOutcome>) ->
         _ => ERR_IMAGE_PULL_DURATION,
     };
     let unready = conditions::find(pass.object.status(), "ContainersReady");
-    time::parse(&unready["lastTransitionTime"])
-        .is_none_or(|since| pass.has_reached(since + duration))
+    time::parse(&unready["lastTransitionTime"]).is_none_or(|since| pass.has_waited(since, duration))
 }

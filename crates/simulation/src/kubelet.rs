@@ -19,7 +19,7 @@ use crate::{
 const KILLED: u8 = 137;
 /// A DELETE request first sets `deletionTimestamp`, and then removes the pod. The kubelet waits
 /// this long for the second step before it removes the pod itself.
-const REMOVAL_SECONDS: i64 = 2;
+const REMOVAL_WAIT: Millis = 2000;
 /// Each list of containers in a pod's spec, with the matching list in its status.
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
     [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")];
@@ -105,8 +105,8 @@ fn is_deletion_half_done(pass: &mut ReconcilePass<'_>) -> bool {
     let pod = pass.object;
     pod.is_deleted
         && pod.summary.finalizers.is_empty()
-        && time::after(&pod.metadata()["deletionTimestamp"], Some(REMOVAL_SECONDS))
-            .is_none_or(|end| pass.has_reached(end))
+        && time::parse(&pod.metadata()["deletionTimestamp"])
+            .is_none_or(|since| pass.has_waited(since, REMOVAL_WAIT))
 }
 
 /// The exit code of a deleted pod's containers, once they have stopped.
@@ -119,8 +119,8 @@ fn exit_code_once_stopped(pass: &mut ReconcilePass<'_>) -> Option<u8> {
     let grace = number(pod.metadata(), "deletionGracePeriodSeconds").saturating_mul(1000);
     if takes.min(grace) > 0 {
         // `deletionTimestamp` is the end of the grace period, rounded down to a second.
-        let killed = time::after(&pod.metadata()["deletionTimestamp"], Some(1)).unwrap_or(0);
-        if !pass.has_reached(killed.saturating_sub((grace - takes).max(0))) {
+        let killed = time::parse(&pod.metadata()["deletionTimestamp"]).unwrap_or(0);
+        if !pass.has_waited(killed.saturating_sub(grace), takes.min(grace) + 1000) {
             return None;
         }
     }
@@ -144,8 +144,9 @@ fn set_ephemeral_statuses(pass: &ReconcilePass<'_>, status: &mut Value) {
         if !old.is_null() && !has_ended {
             return old.clone();
         }
-        let mut status = container_status(container, old, stage, &pass.timestamp());
-        status.set("containerID", container_id(pod, container, ""));
+        let id = container_id(pod, container, "");
+        let mut status = container_status(container, &id, old, stage, &pass.timestamp());
+        status.set("containerID", id);
         status
     });
     if pod.spec().has("ephemeralContainers") {
@@ -198,22 +199,23 @@ fn current_state(pass: &mut ReconcilePass<'_>, outcome: PodOutcome) -> State {
     // For an outcome such as `ready for 5s then exit 1`, the timer starts again with each container
     // restart.
     if let (State::Ready | State::Unready, State::Exit(_)) = (outcome.first, next) {
-        if restart_time(pod).is_some_and(|time| !pass.has_reached(time)) {
+        if is_backing_off(pass) {
             return next;
         }
         since = &first_container_status(pod)["state"]["running"]["startedAt"];
     }
     // Add a second, because timestamps are rounded down and the state must not end early.
-    let is_over = time::after(since, Some(1)).is_some_and(|start| pass.has_reached(start + lasts));
+    let is_over = time::parse(since).is_some_and(|since| pass.has_waited(since, lasts + 1000));
     if is_over { next } else { outcome.first }
 }
 
-/// When the back-off ends, if the containers have crashed.
-fn restart_time(pod: &Object) -> Option<Millis> {
-    let container =
-        Some(first_container_status(pod)).filter(|container| container["state"].has("waiting"))?;
-    let crashed = time::parse(&container["lastState"]["terminated"]["finishedAt"])?;
-    Some(crashed + time::backoff(number(container, "restartCount")))
+/// Whether the containers have crashed, and must still wait for their restart.
+fn is_backing_off(pass: &mut ReconcilePass<'_>) -> bool {
+    let container = first_container_status(pass.object);
+    let backoff = time::backoff(number(container, "restartCount"));
+    container["state"].has("waiting")
+        && time::parse(&container["lastState"]["terminated"]["finishedAt"])
+            .is_some_and(|crashed| !pass.has_waited(crashed, backoff))
 }
 
 fn next_stage(pass: &mut ReconcilePass<'_>, state: State) -> ContainerStage {
@@ -238,7 +240,7 @@ fn next_stage(pass: &mut ReconcilePass<'_>, state: State) -> ContainerStage {
     match (pod.spec().text("restartPolicy"), code) {
         ("Always", _) | ("OnFailure", 1..) => {
             let restarts = number(first_container_status(pod), "restartCount");
-            let is_due = restart_time(pod).is_none_or(|time| pass.has_reached(time));
+            let is_due = !is_backing_off(pass);
             pass.warn("BackOff", "Back-off restarting failed container");
             ContainerStage::Crashing { code, restarts: restarts + i64::from(is_due) }
         }
@@ -282,12 +284,13 @@ fn apply_stage(
             let runs_once =
                 containers == "initContainers" && container["restartPolicy"] != "Always";
             let old = old.get(container.text("name")).copied().unwrap_or_default();
-            let mut status = container_status(
-                container,
-                old,
-                if runs_once { ContainerStage::Ended(0) } else { stage },
-                &now,
-            );
+            let own_stage = if runs_once { ContainerStage::Ended(0) } else { stage };
+            // An ended container keeps its ID, whatever suffix the others get.
+            let id = match (own_stage, old["containerID"].as_str()) {
+                (ContainerStage::Ended(_), Some(id)) => id.to_owned(),
+                _ => container_id(pod, container, &suffix),
+            };
+            let mut status = container_status(container, &id, old, own_stage, &now);
             status.set("ready", runs_once || stage == ContainerStage::Running { ready: true });
             if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
                 resize::set_allocated_resources(
@@ -296,7 +299,7 @@ fn apply_stage(
                 );
             }
             if runs_once || stage != ContainerStage::Pulling || !suffix.is_empty() {
-                status.set("containerID", container_id(pod, container, &suffix));
+                status.set("containerID", id);
             }
             status
         });
@@ -308,13 +311,20 @@ fn apply_stage(
     set_conditions(pod, node, status, stage, &now);
 }
 
-fn container_status(container: &Value, old: &Value, stage: ContainerStage, now: &Value) -> Value {
+fn container_status(
+    container: &Value,
+    id: &str,
+    old: &Value,
+    stage: ContainerStage,
+    now: &Value,
+) -> Value {
     let (image, state) = (container.text("image"), old.member("state"));
     let started = state["running"].get("startedAt").unwrap_or(now);
     let terminated = |code: u8| {
         let reason = if code == 0 { "Completed" } else { "Error" };
         json!({ "terminated": {
             "exitCode": code, "reason": reason, "startedAt": started, "finishedAt": now,
+            "containerID": id,
         } })
     };
     let waiting = |reason: &str, message: &str| json!({ "waiting": { "reason": reason, "message": message } });

@@ -136,7 +136,8 @@ pub(crate) fn create_lease(pass: &mut ReconcilePass<'_>) {
 /// Upstream: `retryUpdateLease`.
 pub(crate) fn renew_lease(pass: &mut ReconcilePass<'_>) {
     let Some(lease) = pass.cluster.get(Resource::Lease, LEASES, pass.object.name()) else { return };
-    if time::after(&lease.spec()["renewTime"], Some(10)).is_none_or(|due| pass.has_reached(due)) {
+    let renewed = time::parse(&lease.spec()["renewTime"]);
+    if renewed.is_none_or(|since| pass.has_waited(since, 10_000)) {
         let spec = lease_spec(pass);
         pass.update(lease, |lease| lease.set("spec", spec));
         pass.plan.wake = Some(pass.now + 10_000);

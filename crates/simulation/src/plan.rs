@@ -143,13 +143,21 @@ impl<'a> ReconcilePass<'a> {
         time <= self.now
     }
 
+    /// Like [`Self::has_reached`], for a wait that began at the stored time `since`. If the clock has
+    /// stepped back to long before that, the wait counts as over. So it never has more than twice its
+    /// length left. A deadline in a spec must not use this, because it could end early.
+    pub(crate) fn has_waited(&mut self, since: Millis, duration: Millis) -> bool {
+        since.saturating_sub(duration) > self.now
+            || self.has_reached(since.saturating_add(duration))
+    }
+
     /// Whether a pod has been ready for the `minReadySeconds` of its owner.
     pub(crate) fn is_available(&mut self, pod: &Object, owner: &Object) -> bool {
         let seconds = owner.spec().int("minReadySeconds").unwrap_or(0);
         pod.is_active()
             && pod
                 .ready_since
-                .is_some_and(|since| seconds == 0 || self.has_reached(since + seconds * 1000))
+                .is_some_and(|since| seconds == 0 || self.has_waited(since, seconds * 1000))
     }
 
     pub(crate) fn write(&mut self, verb: Verb, resource: Resource, object: Value) -> &mut Self {

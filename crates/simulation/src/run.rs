@@ -49,6 +49,8 @@ pub struct Memory {
     repeats: BTreeMap<u64, RepeatedUpdate>,
     /// The previous plan's deadline.
     deadline: Option<Millis>,
+    /// When the latest plan was made.
+    planned_at: Millis,
 }
 
 impl Memory {
@@ -66,6 +68,19 @@ impl Memory {
             || self.burst_refilled_at > now
             || self.repeats.values().any(|repeat| now < repeat.last + RETRY_MAX)
             || self.deadline.is_some()
+    }
+
+    /// How far the clock is known to have stepped back since the latest plan.
+    fn step_back(&self, now: Millis) -> Millis {
+        (self.planned_at - now).max(0)
+    }
+
+    /// Moves the remembered times back with the clock, so that no wait grows by its step.
+    fn follow_clock(&mut self, now: Millis) {
+        let step = self.step_back(now);
+        self.burst_refilled_at -= step;
+        self.repeats.values_mut().for_each(|repeat| repeat.last -= step);
+        self.deadline = self.deadline.map(|deadline| deadline - step);
     }
 }
 
@@ -150,6 +165,7 @@ impl Run {
         mut memory: Memory,
         now: Millis,
     ) -> Self {
+        memory.follow_clock(now);
         let object = cluster.object(id);
         let subject = object.map(|it| (it.uid().to_owned(), it.generation())).unwrap_or_default();
         if memory.subject != subject {
@@ -171,6 +187,7 @@ impl Run {
             allowance,
         );
         memory.deadline = plan.deadline;
+        memory.planned_at = now;
         let taints = evicting_taints_for_new_pods(cluster, &plan.writes);
         let (earlier, mut steps) = (std::mem::take(&mut memory.repeats), VecDeque::new());
         let mut is_undone = false;
@@ -413,7 +430,8 @@ impl Run {
             // the cache, no change notification would requeue its owner.
             (has_written && (plan.is_full || creator.is_some())).then_some(now)
         };
-        (memory.matters(now).then_some(memory), again.into_iter().chain(plan.wake).min())
+        let wake = plan.wake.map(|wake| wake - memory.step_back(now));
+        (memory.matters(now).then_some(memory), again.into_iter().chain(wake).min())
     }
 }
 

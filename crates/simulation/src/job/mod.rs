@@ -248,9 +248,7 @@ fn create_pods(
     free: impl Iterator<Item = i64>,
 ) {
     let (job, spec) = (pass.object, pass.object.spec());
-    if !retries::has_backoff_limit_per_index(job)
-        && retry_time(job, pods).is_some_and(|time| !pass.has_reached(time))
-    {
+    if !retries::has_backoff_limit_per_index(job) && is_backing_off(pass, pods) {
         return;
     }
     // Kubernetes keeps a Job's ended pods, and tests read them. Delete them only if the Job's pods
@@ -264,7 +262,7 @@ fn create_pods(
     }
     for index in free {
         let predecessor = tally.predecessors.get(&index).copied();
-        if predecessor.is_some_and(|pod| !pass.has_reached(retries::next_attempt(pod))) {
+        if predecessor.is_some_and(|pod| retries::is_backing_off(pass, pod)) {
             continue;
         }
         if !pass.may_create(Resource::Pod) {
@@ -293,17 +291,19 @@ pub(crate) fn identifying_fields(pod: &Value) -> IdentifyingFields {
     ]
 }
 
-/// When the Job may create its next pod. The back-off grows with the failures since the last
+/// Whether the Job must wait with its next pod. The back-off grows with the failures since the last
 /// success.
-fn retry_time(job: &Object, pods: &[&Object]) -> Option<time::Millis> {
+fn is_backing_off(pass: &mut ReconcilePass<'_>, pods: &[&Object]) -> bool {
+    let job = pass.object;
     let ends = |phase: &'static str| {
         pods.iter()
             .filter(move |pod| pod.phase() == phase && !indexes::is_invalid(job, pod))
             .filter_map(|pod| pod.pod.finished)
     };
-    let last_failure = ends("Failed").max()?;
+    let Some(last_failure) = ends("Failed").max() else { return false };
     let last_success = ends("Succeeded").max();
-    Some(last_failure + time::backoff(count(ends("Failed"), |end| Some(end) > last_success)))
+    let failures = count(ends("Failed"), |end| Some(end) > last_success);
+    !pass.has_waited(last_failure, time::backoff(failures))
 }
 
 /// Whether a pod still has the job-tracking finalizer, although its Job is gone, deleted or
@@ -328,12 +328,14 @@ const LIFETIME_SECONDS_MIN: i64 = 5;
 /// Upstream: `ttlafterfinished.Controller.processJob`.
 pub(crate) fn expire(pass: &mut ReconcilePass<'_>) {
     let job = pass.object;
-    let expiry = finished_condition(job).and_then(|end| {
-        let ttl = job.spec().int("ttlSecondsAfterFinished");
-        let due = time::after(&end["lastTransitionTime"], ttl)?;
-        time::after(&job.metadata()["creationTimestamp"], Some(LIFETIME_SECONDS_MIN)).max(Some(due))
-    });
-    if !job.is_deleted && expiry.is_some_and(|expiry| pass.has_reached(expiry)) {
+    let ttl = job.spec().int("ttlSecondsAfterFinished");
+    let expiry =
+        finished_condition(job).and_then(|end| time::after(&end["lastTransitionTime"], ttl));
+    let created = time::parse(&job.metadata()["creationTimestamp"]);
+    if !job.is_deleted
+        && expiry.is_some_and(|expiry| pass.has_reached(expiry))
+        && created.is_none_or(|since| pass.has_waited(since, LIFETIME_SECONDS_MIN * 1000))
+    {
         pass.delete(Verb::DeleteForeground, job);
     }
 }

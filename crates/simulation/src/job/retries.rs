@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::policies::{self, PodFailureAction};
 use crate::object::{Object, number};
-use crate::time::{self, Millis};
+use crate::{ReconcilePass, time};
 
 pub(super) const COUNTED: &str = "batch.kubernetes.io/job-index-failure-count";
 const IGNORED: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
@@ -38,9 +38,9 @@ pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
     }
 }
 
-/// When the back-off ends and this failed pod may be replaced.
-pub(super) fn next_attempt(pod: &Object) -> Millis {
-    pod.pod.finished.unwrap_or(0) + time::backoff(earlier_failures(pod) + 1)
+/// Whether this failed pod must still wait for its replacement.
+pub(super) fn is_backing_off(pass: &mut ReconcilePass<'_>, pod: &Object) -> bool {
+    !pass.has_waited(pod.pod.finished.unwrap_or(0), time::backoff(earlier_failures(pod) + 1))
 }
 
 /// Copies the index's failure counts into a new pod's annotations. Upstream:

@@ -2,6 +2,8 @@
 
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
+mod clock_steps;
+mod containers;
 mod evictions;
 mod hard_rules;
 mod job_failures;
