@@ -140,11 +140,6 @@ impl ManifestHolds {
         self.0.store(Arc::new(holds));
     }
 
-    /// Whether an unapplied manifest has a rule that blocks DELETE requests.
-    pub(crate) fn has_deletions(&self) -> bool {
-        self.0.load().iter().any(|(held, _)| held.matches_operation("DELETE"))
-    }
-
     /// Returns a 429 if an unapplied manifest blocks the request. The message does not name the
     /// manifest's object, because the request is not authorized yet.
     pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {

@@ -298,6 +298,7 @@ pub(super) async fn populate(
     if let Some(upgraded_at) = installation::record_upgrade(&*server.backend, &now).await {
         registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
     }
+    load::leave_roles_to_manifests(&loader, &controllers.client, plan);
     // Bootstrapping needs the upgrade time set above, to keep APIServices that were edited before
     // the upgrade.
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;

@@ -43,7 +43,7 @@ pub(crate) enum StartMode {
 pub(crate) struct ControllerManager<'a> {
     server: &'a Arc<Server>,
     config: &'a Config,
-    client: Client,
+    pub(super) client: Client,
     cluster: ClusterInfo<'a>,
     root_ca: &'a str,
     pub(super) run: StartMode,

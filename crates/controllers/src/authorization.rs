@@ -4,6 +4,7 @@
 //! the default roles grant it. So the controllers also work in modes that have no roles, and so do the
 //! simulated programs for which Kubernetes has none.
 
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 use api::status::{GroupResource, Status};
@@ -18,7 +19,7 @@ use tokio::time::Instant;
 
 use crate::dynamic_admission::WAIT_MAX;
 use crate::informer::in_force::InForce;
-use crate::rbac::planned::PlannedPolicy;
+use crate::rbac::planned::{ObjectKey, PlannedPolicy};
 use crate::{Client, Controller, users};
 
 /// The authorizers deny Faults to all but `system:masters`, but a Fault must still go with its owner.
@@ -30,6 +31,8 @@ pub(crate) struct Roles {
     /// Follows the stored roles, if RBAC is among the authorizers.
     pub(crate) in_force: InForce,
     pub(crate) planned: OnceLock<PlannedPolicy>,
+    /// The roles and bindings whose default rules or subjects this start must not restore.
+    pub(crate) left_to_manifests: OnceLock<BTreeSet<ObjectKey>>,
     defaults: OnceLock<RbacIndex>,
 }
 

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::early_rules::EarlyRules;
 use crate::informer::follower::follow;
 use crate::informer::in_force::InForce;
 use crate::postponed::Postponed;
@@ -35,6 +36,7 @@ pub(crate) struct AdmissionProgress {
     pub(crate) loaded: Option<CancellationToken>,
     /// `None` unless the start has found stored rules.
     pub(crate) postponed: Option<Postponed>,
+    pub(crate) early: EarlyRules,
     in_force: InForce,
     /// Called after each reload, before requests go on.
     pub(crate) listener: OnceLock<Listener>,

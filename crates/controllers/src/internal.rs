@@ -8,6 +8,7 @@ use delegation::aggregation::Aggregator;
 pub use crate::authorization::may_be_unauthorized;
 pub use crate::crd::api_services::take_over_version;
 use crate::dynamic_admission::AdmissionProgress;
+pub use crate::early_rules::EarlyRules;
 pub use crate::enabled::SimulationOptions;
 pub use crate::error::Error;
 pub use crate::role_aggregation::has_own_rules;
@@ -58,6 +59,19 @@ pub fn set_pending_permissions(client: &Client, pending: &[serde_json::Value]) {
     if let Some(planned) = client.roles.planned.get() {
         planned.set_pending(pending);
     }
+}
+
+/// Keeps the start from restoring the default rules or subjects of these roles and bindings. Call it
+/// before [`bootstrap_policy`].
+pub fn leave_to_manifests(client: &Client, objects: &[serde_json::Value]) {
+    let keys = objects.iter().map(crate::rbac::planned::key);
+    client.roles.left_to_manifests.get_or_init(|| keys.collect());
+}
+
+/// The rules of `--load` that are applied ahead of its namespaces and CRDs.
+#[must_use]
+pub fn early_rules(client: &Client) -> &EarlyRules {
+    &client.rules.early
 }
 
 /// `--enable-garbage-collector=false`

@@ -10,6 +10,7 @@ mod authorization;
 mod client;
 pub mod crd;
 pub mod dynamic_admission;
+mod early_rules;
 mod enabled;
 mod error;
 pub mod event_expiry;

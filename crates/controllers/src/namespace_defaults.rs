@@ -133,7 +133,8 @@ impl Controller {
         let Some(live) = context.live().await? else {
             // A namespace that is created again under its name gets its objects at once.
             let namespace_uid = &found.object.metadata.uid;
-            return attempt.restore(&context, namespace_uid, Write::Create(&default.object)).await;
+            let create = attempt.restore(&context, namespace_uid, Write::Create(&default.object));
+            return objects.client.rules.early.skip_for(("Namespace", namespace), create).await;
         };
         let corrected = |live: &Value| (default.reconcile)(live, &default.object);
         if corrected(&live.object.value(context.resource)).is_none() {

@@ -102,11 +102,16 @@ impl Reconciler for Aggregation {
         Box::pin(async move {
             let roles = &self.cluster_roles;
             let stale = self.stale.lock().get(name).cloned();
-            if let Some((_, rules)) = stale.filter(|(role, _)| roles.is_current(role)) {
-                let (context, role) = (context(roles, name), with_rules(name, rules));
+            if let Some((stored, rules)) = stale.filter(|(role, _)| roles.is_current(role)) {
+                let context = context(roles, name);
+                let mut role = with_rules(name, rules);
+                let purpose = role.to_string();
+                // While the write waits for a webhook, the role may lose its `aggregationRule`.
+                // Nothing would remove the copied rules then.
+                role["metadata"]["resourceVersion"] = stored.modified.to_string().into();
                 let permitted = roles.client.permit("escalate", &context).await;
                 permitted.map_err(|status| Failure::Blocked(status.message))?;
-                attempt.restore(&context, role.to_string(), Write::Apply(&role)).await?;
+                attempt.restore(&context, purpose, Write::Apply(&role)).await?;
             }
             Ok(Outcome::Done)
         })

@@ -3,6 +3,8 @@
 //! `objects` has the rows in which a stored object takes access away. Each runs under every one of
 //! [`CONDITIONS`]. `credentials` has the rows of tokens, webhooks' decisions and reloaded files.
 
+mod aggregation;
+mod completion;
 mod controllers;
 mod credentials;
 mod objects;
@@ -15,12 +17,13 @@ use std::path::Path;
 use e2e::case::Call;
 use e2e::server::{Backend, Launch};
 use e2e::target::Target;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use self::objects::{ObjectRow, Revocation, object};
 use self::program::{Program, published_target};
 use crate::support::{
-    SECRETS, WEBHOOKS, Webhook, admission_review, launch, send, webhook_entry, with_flags,
+    ROLES, SECRETS, WEBHOOKS, Webhook, admission_review, launch, send, webhook_entry, with_flags,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,15 +37,21 @@ enum Condition {
     /// A stopped webhook holds up every changed manifest, and the aggregation of roles.
     LoadWithWebhookDown,
     LoadWithWebhookThatReadsTheApi,
+    /// Like `LoadWithUnrelatedWebhookDown`, and then a restart without `--load`.
+    RestartAfterUnfinishedLoad,
+    /// The same manifests again, while a stopped webhook holds up the restoring of default roles.
+    RepeatedLoadWithWebhookDown,
 }
 
-const CONDITIONS: [Condition; 6] = [
+const CONDITIONS: [Condition; 8] = [
     Condition::ThroughApi,
     Condition::LoadWithoutRules,
     Condition::LoadWithRules,
     Condition::LoadWithUnrelatedWebhookDown,
     Condition::LoadWithWebhookDown,
     Condition::LoadWithWebhookThatReadsTheApi,
+    Condition::RestartAfterUnfinishedLoad,
+    Condition::RepeatedLoadWithWebhookDown,
 ];
 
 /// The user who stays in a binding from which another is removed.
@@ -127,7 +136,8 @@ fn run(condition: Condition) -> Report {
     let folder = tempfile::tempdir().unwrap();
     let mut rows = objects::rows();
     rows.retain(|row| match condition {
-        Condition::ThroughApi => !row.is_cached,
+        Condition::ThroughApi => !row.is_cached && !row.is_default,
+        Condition::RestartAfterUnfinishedLoad if row.is_default => false,
         Condition::LoadWithoutRules if row.has_admission_rules() => false,
         _ => matches!(row.revocation, Revocation::Apply(_)),
     });
@@ -165,6 +175,17 @@ fn run(condition: Condition) -> Report {
     } else {
         report.check_all(&rows, &server.target, "at once", &[Access::Denied]);
     }
+    if condition == Condition::RestartAfterUnfinishedLoad {
+        drop(server);
+        let server = Program::start(&launch);
+        report.check_all(&rows, &server.target, "without --load", &[Access::Denied]);
+        return report;
+    }
+    if condition == Condition::RepeatedLoadWithWebhookDown {
+        let server = restart_with_late_defaults(server, &with_manifests(&launch, &rows, true));
+        report.check_all(&rows, &server.target, "after the same --load", &[Access::Denied]);
+        return report;
+    }
     if matches!(condition, Condition::LoadWithWebhookDown | Condition::LoadWithUnrelatedWebhookDown)
     {
         assert_eq!(send(&server.target, "GET", "/readyz", &Value::Null).0, 500);
@@ -182,6 +203,28 @@ fn run(condition: Condition) -> Report {
     server.wait_until_ready();
     report.check_all(&rows, &server.target, "when ready", &[Access::Denied]);
     report
+}
+
+/// Restarts the server, and lets it restore default roles and bindings only once it is ready.
+fn restart_with_late_defaults(server: Program, launch: &Launch) -> Program {
+    let marker = format!("{ROLES}/system:volume-scheduler");
+    assert_eq!(send(&server.target, "DELETE", &marker, &json!({})).0, 200);
+    let is_restoring = "request.userInfo.username == 'system:apiserver'";
+    let entry = webhook_entry(json!({
+        "clientConfig": objects::missing_service(),
+        "rules": objects::writes_to(&["clusterroles", "clusterrolebindings"]),
+        "matchConditions": [{ "name": "a", "expression": is_restoring }],
+    }));
+    objects::store_webhook_entry(&server.target, "stored", &entry);
+    drop(server);
+
+    let server = Program::start(launch);
+    server.wait_until_ready();
+    objects::delete_webhook(&server.target, "stored");
+    // All writes that were held up are repeated at the same intervals.
+    wait_for("the restored role")
+        .until(|| send(&server.target, "GET", &marker, &Value::Null), |(status, _)| *status == 200);
+    server
 }
 
 /// Each row has a user, a token and a group of its own name.
@@ -242,7 +285,7 @@ fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Opti
     let mut running = None;
     match condition {
         Condition::LoadWithWebhookDown => {}
-        Condition::LoadWithUnrelatedWebhookDown => {
+        Condition::LoadWithUnrelatedWebhookDown | Condition::RestartAfterUnfinishedLoad => {
             entry["objectSelector"] = json!({ "matchLabels": { "unrelated": "" } });
         }
         Condition::LoadWithWebhookThatReadsTheApi => {

@@ -20,13 +20,14 @@ use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
 use crate::serving::server::Server;
+use controllers::internal::has_own_rules;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
 use registry::internal::crd_changes::{CrdRequirement, wait_for_crd};
 use registry::internal::serving::{self, KindLocation};
 use registry::objects::metadata;
 
-const FIELD_MANAGER: &str = "apiserver-load";
+pub(super) const FIELD_MANAGER: &str = "apiserver-load";
 
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -109,11 +110,12 @@ impl<'a> ManifestLoader<'a> {
         let mut planned = planned.unwrap_or_else(|| self.object_with_namespace(manifest));
         // Do not compare the rules of an aggregated ClusterRole, because the aggregation controller
         // would overwrite the manifest's rules anyway.
-        let has_copied_rules = manifest.group_kind() == (RBAC_GROUP, "ClusterRole")
-            && planned.has("aggregationRule")
-            && !controllers::internal::has_own_rules(&stored);
+        let is_aggregated =
+            manifest.group_kind() == (RBAC_GROUP, "ClusterRole") && planned.has("aggregationRule");
+        let has_copied_rules = is_aggregated && !has_own_rules(&stored);
         for object in [&mut stored, &mut planned] {
-            if has_copied_rules {
+            // The manifest may also give up rules that it has shared with the controller.
+            if has_copied_rules || (is_aggregated && !has_own_rules(object)) {
                 object.take_member("rules");
             }
             // Do not compare these fields: an empty list in a manifest can change them, although
@@ -127,7 +129,7 @@ impl<'a> ManifestLoader<'a> {
 
     /// Returns the manifest's object with its namespace defaulted, or cleared if it is
     /// cluster-scoped.
-    fn object_with_namespace(&self, manifest: &Manifest) -> Value {
+    pub(super) fn object_with_namespace(&self, manifest: &Manifest) -> Value {
         let is_namespaced = self.is_namespaced(manifest.api_version(), manifest.kind());
         let namespace = is_namespaced.then(|| manifest.namespace());
         let mut object = manifest.object.clone();

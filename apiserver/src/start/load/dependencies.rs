@@ -10,7 +10,7 @@ use kinds::admission::quota::Counted;
 
 use super::apply::ObjectChange;
 use super::effects::AdmissionSnapshot;
-use super::order::{API_SERVICE, POD, RESOURCE_QUOTA};
+use super::order::{API_SERVICE, LIMIT_RANGE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestLoader, ObjectKey};
 use crate::serving::holds::HeldRequests;
 
@@ -31,7 +31,7 @@ impl<'a> WaitingManifests<'a> {
     pub(super) fn new(loader: &'a ManifestLoader<'a>) -> Self {
         Self {
             loader,
-            rules: AdmissionSnapshot::read(loader.catalog.now()),
+            rules: AdmissionSnapshot::read(&loader.service.0),
             objects: BTreeMap::new(),
             kinds: BTreeSet::new(),
             api_versions: BTreeSet::new(),
@@ -86,6 +86,7 @@ impl<'a> WaitingManifests<'a> {
         let is_related = match manifest.group_kind() {
             POD => {
                 has_account(spec["serviceAccountName"].as_str().unwrap_or("default"))
+                    || self.has_limit_range_in(namespace)
                     || self.kinds.contains("PriorityClass")
                     || (spec.has("runtimeClassName") && self.kinds.contains("RuntimeClass"))
             }
@@ -110,6 +111,14 @@ impl<'a> WaitingManifests<'a> {
             || self.namespace_group_plural(manifest).is_some_and(|[namespace, group, plural]| {
                 self.held.iter().any(|held| held.has_resource(&namespace, &group, &plural, ""))
             })
+    }
+
+    /// Even a LimitRange that holds no request can change the defaults of a loaded pod.
+    fn has_limit_range_in(&self, namespace: &str) -> bool {
+        let mut later = self.objects.range(ObjectKey::new(LIMIT_RANGE, namespace, "")..);
+        later.next().is_some_and(|(key, _)| {
+            (key.group.as_str(), key.kind.as_str()) == LIMIT_RANGE && key.namespace == namespace
+        })
     }
 
     fn key_of_manifest(&self, manifest: &Manifest) -> ObjectKey {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use api::json::Fields as _;
 use api::selector::Selector;
+use kinds::admission::pod_security::Policy;
 use kinds::admission::quota::Counted;
 use registry::catalog::Served;
 use registry::objects::metadata;
@@ -17,22 +18,26 @@ use serde_json::{Value, json};
 
 use super::Manifest;
 use super::apply::ObjectChange;
-use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
+use super::limits::{tightened_quota_limits, tightens_limit_range, tightens_pod_security};
+use super::order::{CRD, LIMIT_RANGE, NAMESPACE, RESOURCE_QUOTA};
 use crate::serving::holds::{HeldRequests, NAMESPACE_NAME_LABEL};
+use crate::serving::server::Server;
 
 /// A snapshot of the resources, and of the webhook configurations, policies and bindings.
 pub(super) struct AdmissionSnapshot {
     served: Arc<Served>,
     rules: Vec<Value>,
+    pod_security_defaults: Policy,
 }
 
 impl AdmissionSnapshot {
-    pub(super) fn read(served: Arc<Served>) -> Self {
+    pub(super) fn read(server: &Server) -> Self {
+        let served = server.catalog.now();
         let plurals = admission::dynamic::PLURALS.iter();
         let rules = plurals
             .flat_map(|plural| served.objects(admission::dynamic::GROUP, plural, ""))
             .collect();
-        Self { served, rules }
+        Self { served, rules, pod_security_defaults: server.admission.pod_security.defaults }
     }
 
     /// Returns the requests whose result could be different after this change is applied.
@@ -50,10 +55,7 @@ impl AdmissionSnapshot {
                 vec![held_writes("", group, &[&format!("{plural}/*")])]
             }
             RESOURCE_QUOTA if has_new_spec => self.affected_by_quota(manifest.namespace(), change),
-            ("", "LimitRange") if has_new_spec => {
-                let resources = ["pods", "pods/resize", "persistentvolumeclaims"];
-                vec![held_writes(manifest.namespace(), "", &resources)]
-            }
+            LIMIT_RANGE => affected_by_limit_range(manifest.namespace(), change),
             ("", "Secret") => {
                 Vec::from_iter(user_of_changed_token(change).map(HeldRequests::OfUser))
             }
@@ -66,9 +68,8 @@ impl AdmissionSnapshot {
     fn affected_by_namespace(&self, namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
         let old = labels(&change.stored);
         let new = labels(&change.planned);
-        let mut changed = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
         let mut affected = Vec::new();
-        if changed.any(|key| key.starts_with("pod-security.kubernetes.io/enforce")) {
+        if tightens_pod_security(change, self.pod_security_defaults) {
             affected.push(held_writes(namespace, "", &["pods", "pods/ephemeralcontainers"]));
         }
         let is_affected = |parts: &[&Value], is_mutating: bool, reads_namespace: bool| {
@@ -107,15 +108,7 @@ impl AdmissionSnapshot {
     }
 
     fn affected_by_quota(&self, namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
-        let old = &change.stored["spec"];
-        let new = &change.planned["spec"];
-        let has_new_scope =
-            ["scopes", "scopeSelector"].iter().any(|field| old[field] != new[field]);
-        let changed_limits: BTreeMap<_, _> = new
-            .entries("hard")
-            .filter(|(name, limit)| has_new_scope || old["hard"].member(name) != *limit)
-            .collect();
-        let quota = json!({ "spec": { "hard": changed_limits } });
+        let quota = json!({ "spec": { "hard": tightened_quota_limits(change) } });
         let mut affected = Vec::new();
         for store in self.served.stores.iter() {
             let group = store.resource.kind.group.as_str();
@@ -181,6 +174,17 @@ impl AdmissionSnapshot {
             Some((&policy["spec"], &binding["spec"]))
         })
     }
+}
+
+fn affected_by_limit_range(namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
+    let mut affected = Vec::new();
+    if tightens_limit_range(change, "Pod") || tightens_limit_range(change, "Container") {
+        affected.push(held_writes(namespace, "", &["pods", "pods/resize"]));
+    }
+    if tightens_limit_range(change, "PersistentVolumeClaim") {
+        affected.push(held_writes(namespace, "", &["persistentvolumeclaims"]));
+    }
+    affected
 }
 
 fn labels(object: &Value) -> BTreeMap<String, String> {

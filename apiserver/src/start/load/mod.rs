@@ -8,10 +8,12 @@
 
 mod apply;
 mod controller_waits;
+mod default_roles;
 mod dependencies;
 mod dump;
 mod effects;
 mod first;
+mod limits;
 mod order;
 mod pending;
 mod read;
@@ -27,6 +29,7 @@ use settings::config::ManifestSource;
 use validation::text::go_quote;
 
 pub(crate) use apply::ManifestLoader;
+pub(crate) use default_roles::leave_roles_to_manifests;
 pub(crate) use first::apply_objects;
 pub(crate) use order::LoadPlan;
 pub(crate) use reload::{PendingManifestLoader, RETRIES_MAX};

@@ -12,6 +12,7 @@ pub(super) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(super) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
 pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIService");
+pub(super) const LIMIT_RANGE: (&str, &str) = ("", "LimitRange");
 pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 

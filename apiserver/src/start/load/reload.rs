@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admission::internal::Exemption;
+use controllers::internal::early_rules;
 use registry::objects::metadata;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -110,13 +111,12 @@ impl PendingManifestLoader {
                 let why = format!("not applied within {limit:?}: {cause}. {WAY_OUT}");
                 return Err(first.manifest.location.error(ManifestFault::NotReady(why)).into());
             }
-            // Retrying may take a long time, so start the controllers that delete objects now,
-            // unless a pending manifest could forbid some deletions.
-            if !self.server.rules.holds.has_deletions() {
-                self.start_controllers().await?;
-            }
+            // Retrying may take a long time, and the webhook may need the remaining controllers.
+            // The holds reject those of their writes that a pending manifest could forbid.
+            self.start_controllers().await?;
             tokio::time::sleep(PAUSE).await;
         }
+        early_rules(&self.client).clear();
         self.start_controllers().await
     }
 
@@ -214,7 +214,7 @@ impl PendingManifestLoader {
         let adapted = Box::pin(dump::adapt(loader, &pending.manifest)).await;
         let Some(mut manifest) = adapted else { return Ok(()) };
         pending.change = loader.predict_change(&manifest).await;
-        if pending.change.is_some() {
+        if let Some(change) = &pending.change {
             // Webhook configurations, policies and bindings do not wait. They take effect at once,
             // and a later apply adds their owner references.
             if must_wait && !is_rule {
@@ -225,9 +225,25 @@ impl PendingManifestLoader {
                 // is deleted during a webhook call.
                 metadata::set(&mut manifest.object, "uid", uid.into());
             }
+            self.record_for_early_rules(&manifest, change.stored.is_null());
             self.write(loader, &manifest, &mut pending.webhooks, waits).await?;
         }
         if needs_deferred_object { held_up() } else { Ok(()) }
+    }
+
+    /// Keeps a webhook or policy from denying the controllers' writes for the namespaces and CRDs
+    /// that it overtakes. Call this before the manifest is written.
+    fn record_for_early_rules(&self, manifest: &Manifest, is_new: bool) {
+        let early = early_rules(&self.client);
+        if manifest.is_admission_rule() {
+            // A changed rule keeps applying unless it overtakes a manifest, because its stored
+            // version may have denied the controller's write too.
+            if is_new || self.pending.iter().any(|earlier| is_namespace_or_crd(&earlier.manifest)) {
+                early.add_rule(manifest.kind(), manifest.name());
+            }
+        } else if manifest.group_kind() == CRD || (manifest.group_kind() == NAMESPACE && is_new) {
+            early.exempt(manifest.kind(), manifest.name());
+        }
     }
 
     /// Applies one manifest. Sets `unanswered` to the webhooks that failed or were not called.
@@ -265,7 +281,7 @@ impl PendingManifestLoader {
     /// role or binding will remove. Requests whose result any other pending manifest could change
     /// are rejected.
     async fn restrict_access_while_pending(&mut self) {
-        let stored = AdmissionSnapshot::read(self.server.catalog.now());
+        let stored = AdmissionSnapshot::read(&self.server);
         let mut permissions = Vec::new();
         let mut holds = Vec::new();
         for PendingManifest { manifest, change, .. } in &self.pending {

@@ -32,13 +32,18 @@ pub enum Exemption {
         /// Without this, a request fails where it would call another webhook.
         calls_webhooks: bool,
     },
+    /// These rules do not see a controller's write, because they were loaded ahead of the manifest
+    /// that needs it.
+    EarlyRules(BTreeSet<(String, String)>),
 }
 
 impl Exemption {
-    /// Whether the current task is making a request with an exemption.
+    /// Whether the current task is making a request of `--load` with an exemption.
     #[must_use]
     pub fn is_active() -> bool {
-        LOADING.try_with(|_| ()).is_ok()
+        LOADING
+            .try_with(|request| !matches!(request.exemption, Self::EarlyRules(_)))
+            .unwrap_or(false)
     }
 
     /// Runs a future whose requests have this exemption.
@@ -69,7 +74,9 @@ impl Origin {
     pub(super) fn is_skipped(&self) -> bool {
         let is_skipped = LOADING.try_with(|request| match &request.exemption {
             Exemption::All => true,
-            Exemption::Loaded { rules, .. } => rules.contains(&self.0),
+            Exemption::Loaded { rules, .. } | Exemption::EarlyRules(rules) => {
+                rules.contains(&self.0)
+            }
         });
         is_skipped.unwrap_or(false)
     }

@@ -324,7 +324,8 @@ async fn write_status(
         let object = change(live, &now).unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    match context.update(propose).await {
+    let update = Box::pin(context.update(propose));
+    match crds.client.rules.early.skip_for(("CustomResourceDefinition", name), update).await {
         Ok(written) => Ok(Some(written.value(&crds.store.resource))),
         Err(status) if status.code == 404 => Ok(None),
         Err(status) => Err(status),

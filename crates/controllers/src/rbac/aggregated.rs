@@ -51,6 +51,11 @@ impl AggregatedRoles {
         Self { by_name: BTreeMap::new(), has_controller, may_be_refused: has_controller }
     }
 
+    /// Whether any aggregated role grants its stored rules, instead of those of its parts.
+    pub(super) fn counts_stored_rules(&self) -> bool {
+        self.may_be_refused || self.by_name.values().any(|told| told.needs_admission)
+    }
+
     /// Adjusts what was read from a stored change, before the authorizer gets it.
     pub(super) fn adjust(&mut self, registry: &Registry, stored: &Change, read: &mut PolicyChange) {
         let Change { store, previous, current, .. } = stored;

@@ -85,7 +85,9 @@ pub(crate) async fn try_start(
             aggregated.apply(registry, &rbac, changes);
         })
     });
-    client.roles.planned.get_or_init(|| PlannedPolicy::new(Arc::clone(rbac), stores.clone()));
+    let planned = client.roles.planned.get_or_init(|| {
+        PlannedPolicy::new(Arc::clone(rbac), stores.clone(), Arc::clone(&aggregated))
+    });
     let (rbac, registry) = (Arc::clone(rbac), client.clone());
     follow(client, (in_force, "roles and bindings"), stores, move |changes| {
         let mut read: Vec<_> = changes.iter().map(|it| policy_change(it, &ignored)).collect();
@@ -98,6 +100,7 @@ pub(crate) async fn try_start(
             planned.follow(changes);
         }
     });
+    planned.withhold_outdated_copies();
     Ok(())
 }
 
@@ -148,7 +151,9 @@ async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error>
 async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(), Status> {
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
-    let corrected = |live: &Value| reconciled(live, object);
+    let loaded = resource_client.client.roles.left_to_manifests.get();
+    let is_loaded = loaded.is_some_and(|loaded| loaded.contains(&planned::key(object)));
+    let corrected = |live: &Value| if is_loaded { None } else { reconciled(live, object) };
     let write = match context.live().await? {
         None => Write::Create(object),
         Some(live) if corrected(&live.object.value(context.resource)).is_none() => return Ok(()),

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Access, Attempt, BYSTANDER, attempt, list_secrets};
 use crate::support::{
-    NAMESPACES, ROLES, SECRETS, crd, crd_version, json_call, reference, send, webhook_entry,
+    NAMESPACES, PODS, ROLES, SECRETS, crd, crd_version, json_call, reference, send, webhook_entry,
 };
 
 const ADMISSION_V1: &str = "admissionregistration.k8s.io/v1";
@@ -20,6 +20,8 @@ pub(super) struct ObjectRow {
     pub(super) while_pending: &'static [Access],
     /// A running server remembers the access for a while: see `credentials`.
     pub(super) is_cached: bool,
+    /// As in Kubernetes, a start restores the access, unless its manifests remove it.
+    pub(super) is_default: bool,
 }
 
 pub(super) enum Revocation {
@@ -46,11 +48,12 @@ impl ObjectRow {
             attempt: list_secrets(name),
             while_pending: &[Access::Denied],
             is_cached: false,
+            is_default: false,
         }
     }
 
     /// Revokes by changing one field of the first object.
-    fn setting(self, pointer: &str, value: impl Into<Value>) -> Self {
+    pub(super) fn setting(self, pointer: &str, value: impl Into<Value>) -> Self {
         let mut changed = self.granting[0].clone();
         *changed.pointer_mut(pointer).unwrap() = value.into();
         Self { revocation: Revocation::Apply(changed), ..self }
@@ -82,6 +85,7 @@ impl ObjectRow {
 
 pub(super) fn rows() -> Vec<ObjectRow> {
     let mut rows = permission_rows();
+    rows.extend(default_rows());
     rows.extend(admission_rows());
     rows.extend([kubelet_row(), bootstrap_token_row(), flow_schema_row()]);
     rows
@@ -155,6 +159,24 @@ fn permission_rows() -> Vec<ObjectRow> {
     ]
 }
 
+/// A default binding loses its group, and a default role its rules.
+fn default_rows() -> [ObjectRow; 2] {
+    let mut basic = binding("ClusterRoleBinding", "system:basic-user", "system:basic-user");
+    basic["subjects"] = json!([{ "kind": "Group", "name": "system:authenticated" }]);
+    let reviews = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+    let role = object("ClusterRole", "system:heapster", json!({ "rules": [rule("list", "pods")] }));
+    let bound = binding("ClusterRoleBinding", "default-role", "system:heapster");
+    [
+        ObjectRow::new("default-binding", vec![basic])
+            .setting("/subjects/0/name", "other")
+            .trying(json_call("POST", reviews, json!({}))),
+        ObjectRow::new("default-role", vec![role, bound])
+            .setting("/rules", json!([]))
+            .trying(Call::of("GET", PODS)),
+    ]
+    .map(|row| ObjectRow { is_default: true, ..row })
+}
+
 fn rule(verb: &str, resource: &str) -> Value {
     json!({ "verbs": [verb], "apiGroups": ["*"], "resources": [resource] })
 }
@@ -181,7 +203,7 @@ fn namespaced(name: &'static str) -> ObjectRow {
 }
 
 /// A part, the aggregated role and its binding.
-fn aggregated(name: &'static str) -> ObjectRow {
+pub(super) fn aggregated(name: &'static str) -> ObjectRow {
     let labels = json!({ "part": name });
     let part = json!({ "metadata": { "labels": labels }, "rules": [rule("list", "secrets")] });
     let whole = json!({ "aggregationRule": { "clusterRoleSelectors": [{ "matchLabels": labels }] }, "rules": [] });
@@ -302,6 +324,19 @@ fn policy(name: &'static str, expression: &str) -> ObjectRow {
 /// The `clientConfig` of a webhook that is down.
 pub(super) fn missing_service() -> Value {
     json!({ "service": { "namespace": "default", "name": "missing" } })
+}
+
+/// The `rules` of a webhook or policy for creates and updates.
+pub(super) fn writes_to(resources: &[&str]) -> Value {
+    json!([{ "operations": ["CREATE", "UPDATE"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": resources }])
+}
+
+pub(super) fn store_webhook_entry(target: &Target, name: &str, entry: &Value) {
+    apply(target, &object("ValidatingWebhookConfiguration", name, json!({ "webhooks": [entry] })));
+}
+
+pub(super) fn delete_webhook(target: &Target, name: &str) {
+    delete(target, &object("ValidatingWebhookConfiguration", name, json!({})));
 }
 
 /// A webhook that is down begins to fail closed.

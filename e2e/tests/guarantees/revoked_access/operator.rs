@@ -2,14 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::objects::{apply, missing_service, object, path_of};
+use super::objects::{apply, missing_service, object, path_of, writes_to};
 use super::program::Program;
 use super::{launch_with_users, with_items};
 use crate::support::{send, webhook_entry};
-
-fn rules(resource: &str) -> Value {
-    json!([{ "operations": ["CREATE", "UPDATE"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": [resource] }])
-}
 
 fn lacking(label: &str) -> Value {
     json!({ "matchExpressions": [{ "key": label, "operator": "DoesNotExist" }] })
@@ -55,7 +51,7 @@ fn an_operator_can_write_its_lease_and_its_certificate_unless_a_new_rule_covers_
     for (index, (resource, failure_policy, selector)) in entries.into_iter().enumerate() {
         let webhooks = json!({ "webhooks": [webhook_entry(json!({
             "clientConfig": missing_service(),
-            "rules": rules(resource),
+            "rules": writes_to(&[resource]),
             "failurePolicy": failure_policy,
             "namespaceSelector": selector,
         }))] });
@@ -91,7 +87,7 @@ fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by
     };
     let policy = json!({ "spec": {
         "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
-        "matchConstraints": { "resourceRules": rules("*"), "namespaceSelector": except("first") },
+        "matchConstraints": { "resourceRules": writes_to(&["*"]), "namespaceSelector": except("first") },
         "validations": [{ "expression": "params.data.a == 'old'" }],
     } });
     let binding = json!({ "spec": {
@@ -100,8 +96,9 @@ fn a_waiting_parameter_blocks_no_lease_in_a_namespace_that_its_policy_exempts_by
         "matchResources": { "namespaceSelector": except("second") },
         "validationActions": ["Deny"],
     } });
-    let webhook =
-        webhook_entry(json!({ "clientConfig": missing_service(), "rules": rules("configmaps") }));
+    let webhook = webhook_entry(
+        json!({ "clientConfig": missing_service(), "rules": writes_to(&["configmaps"]) }),
+    );
     let namespaces = ["first", "second", "covered"];
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
