@@ -15,16 +15,14 @@ use super::apply::ObjectChange;
 pub(super) fn tightened_quota_limits(change: &ObjectChange) -> BTreeMap<&String, &Value> {
     let old = &change.stored["spec"];
     let new = &change.planned["spec"];
-    // An object must match all scopes, so only the loss of one makes a quota count more objects.
-    let counts_more = !contains_all(new, old, "scopes")
-        || !contains_all(&new["scopeSelector"], &old["scopeSelector"], "matchExpressions");
+    // An object must match all expressions, so only the loss of one makes a quota count more objects.
+    // `spec.scopes` is immutable.
+    let [old_scopes, new_scopes] =
+        [old, new].map(|spec| spec["scopeSelector"].items("matchExpressions"));
+    let counts_more = old_scopes.iter().any(|scope| !new_scopes.contains(scope));
     new.entries("hard")
         .filter(|(name, limit)| counts_more || is_lowered(old["hard"].member(name), limit))
         .collect()
-}
-
-fn contains_all(new: &Value, old: &Value, list: &str) -> bool {
-    old.items(list).iter().all(|item| new.items(list).contains(item))
 }
 
 /// Whether an upper bound is new or lower.

@@ -106,7 +106,7 @@ impl<P> Bound<P> {
         let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
         let mut bindings = Vec::new();
         for binding in &self.bindings {
-            if self.origin.is_skipped() && binding.origin.is_skipped() {
+            if self.origin.is_skipped_with(&binding.origin) {
                 continue;
             }
             let criteria = binding.criteria.as_ref();

@@ -80,6 +80,16 @@ impl Origin {
         });
         is_skipped.unwrap_or(false)
     }
+
+    /// Whether this policy is skipped for a binding. A manifest must pass the pair unless both are
+    /// loaded. A controller's write skips it if either of them came early.
+    pub(super) fn is_skipped_with(&self, binding: &Self) -> bool {
+        if Exemption::is_active() {
+            self.is_skipped() && binding.is_skipped()
+        } else {
+            self.is_skipped() || binding.is_skipped()
+        }
+    }
 }
 
 pub(super) fn note_missing_answer(webhook: &AdmissionWebhook) {

@@ -116,7 +116,9 @@ fn restart_with_waiting(launch: &Launch, old: &[Value], new: &[Value]) -> Progra
 fn a_manifest_that_only_widens_a_limit_holds_up_no_pod() {
     let quota = |spec: Value| object("ResourceQuota", "a", json!({ "spec": spec }));
     let pods = |count: &str| quota(json!({ "hard": { "pods": count } }));
-    let scoped = quota(json!({ "hard": { "pods": "9" }, "scopes": ["NotTerminating"] }));
+    let scope =
+        json!({ "matchExpressions": [{ "scopeName": "NotTerminating", "operator": "Exists" }] });
+    let scoped = quota(json!({ "hard": { "pods": "9" }, "scopeSelector": scope }));
     let range = |item: Value| object("LimitRange", "a", json!({ "spec": { "limits": [item] } }));
     let cpu = |field: &str, cpu: &str| range(json!({ "type": "Container", field: { "cpu": cpu } }));
     let claims =
