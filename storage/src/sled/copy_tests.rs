@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::tempdir;
 
-use super::directory::StoreDirectory;
+use super::directory::{StoreDirectory, snapshot_position};
 use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
@@ -77,6 +77,14 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     subject.write(0, Some(100));
     let copy = copy_of(path);
     assert!(needs_no_trial(copy.path()));
+
+    // If only `db` is restored from a backup, the snapshot beside it is that of another log.
+    let mixed = copy_of(path);
+    let snapshot = StoreDirectory::lock(mixed.path()).unwrap().snapshots().unwrap().remove(0);
+    let other = format!("snap.{:016X}", snapshot_position(&snapshot).unwrap() + 1);
+    fs::rename(snapshot, mixed.path().join(other)).unwrap();
+    assert!(!needs_no_trial(mixed.path()));
+
     // Empty the file `tip`, which records the last acknowledged revision. After a power failure it
     // can be stale, so recovery must not rely on it to detect a truncated log.
     fs::write(copy.path().join("tip"), "").unwrap();

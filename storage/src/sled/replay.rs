@@ -37,6 +37,12 @@ pub(super) fn is_intact(
     if covered > end || scan.has_damage_before(end) {
         return Ok(false);
     }
+    // A snapshot that ends within a message belongs to another log. sled would trust it, and erase
+    // the segments that it does not refer to.
+    if !scan.is_boundary(log, covered)? {
+        return Ok(false);
+    }
+
     let replay = Replay::read(scan, log, blobs, end)?;
     Ok(replay.revision.max(Revision::FIRST) >= tip && replay.has_every_page())
 }

@@ -113,6 +113,25 @@ impl LogScan {
         }
         end + self.segments.get(&end).map_or(0, |segment| segment.valid_bytes)
     }
+
+    /// Whether `position` is the start of a segment, or lies between two of its messages.
+    pub(super) fn is_boundary(&self, log: &File, position: u64) -> io::Result<bool> {
+        let start = segment_start(position);
+        if position == start {
+            return Ok(true);
+        }
+        let Some(segment) = self.segments.get(&start) else { return Ok(false) };
+        let bytes = segment.read_messages(log)?;
+        let mut rest = bytes.as_slice();
+        let mut boundary = start + SEGMENT_HEADER_BYTES as u64;
+        while boundary < position
+            && let Some(message) = LogMessage::parse(rest, start)
+        {
+            rest = &rest[message.bytes..];
+            boundary += message.bytes as u64;
+        }
+        Ok(boundary == position)
+    }
 }
 
 impl LogSegment {
