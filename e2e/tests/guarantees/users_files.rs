@@ -1,6 +1,6 @@
 //! No file is replaced or deleted that the program did not write, unless a flag names it.
 //!
-//! Each row runs a command once, then puts a file in the way, and runs the command again.
+//! After a first command has generated the files, each row puts a file in the way and runs a command.
 
 use std::fs;
 use std::path::Path;
@@ -33,7 +33,7 @@ type Row = (&'static str, &'static str, &'static str, Content, Fate);
 
 const ENCRYPTED: Content = |_, _| b"$ANSIBLE_VAULT;1.1;AES256\n6231336539\n".to_vec();
 const OWN_KEY: Content = |_, _| rcgen::KeyPair::generate().unwrap().serialize_pem().into();
-const OTHER_TYPE_OF_KEY: &str = include_str!("../../../crates/auth/tests/data/keys/ec-p521.pem");
+const UNCHANGED: Content = |_, ours| ours.into();
 
 fn run(folder: &Path, arguments: &str) -> Output {
     let mut command = Command::new(server_binary());
@@ -44,10 +44,11 @@ fn run(folder: &Path, arguments: &str) -> Output {
 /// All rows use one folder, in which each file gets its generated content back.
 fn check(first: &str, rows: &[Row]) {
     let folder = tempfile::tempdir().unwrap();
+    let output = run(folder.path(), first);
+    assert!(output.status.success(), "{output:?}");
+
     let mut failures = Vec::new();
     for (name, command, file, content, expected) in rows {
-        let output = run(folder.path(), first);
-        assert!(output.status.success(), "{name}: {output:?}");
         let path = folder.path().join(file);
         let generated = fs::read_to_string(&path).unwrap();
         let content = content(folder.path(), &generated);
@@ -88,6 +89,14 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
             let renamed = ours.replace("name: admin", "name: mine");
             format!("{renamed}preferences: {{}}\n").into()
         }),
+        replaced("without its client certificates", |_, ours| {
+            let lines = ours.lines().filter(|line| !line.contains("client-"));
+            lines.collect::<Vec<_>>().join("\n").into()
+        }),
+        replaced("without its CA", |_, ours| {
+            let lines = ours.lines().filter(|line| !line.contains("certificate-authority"));
+            lines.collect::<Vec<_>>().join("\n").into()
+        }),
         ("named by the flag", NAMED, KUBECONFIG, ENCRYPTED, Fate::Replaced),
     ];
     check(START, rows);
@@ -95,13 +104,13 @@ fn a_kubeconfig_is_replaced_only_if_it_was_generated_or_is_named() {
 
 #[test]
 fn a_key_is_replaced_only_if_it_was_generated() {
-    let beside_empty_certificate: Content = |folder, _| {
+    let beside_empty_certificate: Content = |folder, ours| {
         fs::write(folder.join("data/pki/client-node.crt"), "").unwrap();
-        OTHER_TYPE_OF_KEY.into()
+        OWN_KEY(folder, ours)
     };
-    let without_certificate: Content = |folder, _| {
+    let without_certificate: Content = |folder, ours| {
         fs::remove_file(folder.join("data/pki/ca.crt")).unwrap();
-        OTHER_TYPE_OF_KEY.into()
+        OWN_KEY(folder, ours)
     };
     let serving = "data/pki/apiserver.key";
     let rows: &[Row] = &[
@@ -121,8 +130,16 @@ fn a_key_is_replaced_only_if_it_was_generated() {
             without_certificate,
             Fate::Refused,
         ),
+        // The certificate is still missing.
+        (
+            "a generated CA without a certificate",
+            START,
+            "data/pki/ca.key",
+            UNCHANGED,
+            Fate::Replaced,
+        ),
         ("empty", START, serving, |_, _| Vec::new(), Fate::Replaced),
-        ("generated", RENEW, serving, |_, ours| ours.into(), Fate::Replaced),
+        ("generated", RENEW, serving, UNCHANGED, Fate::Replaced),
     ];
     check(START, rows);
 }

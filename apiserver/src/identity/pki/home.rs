@@ -9,7 +9,7 @@
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::service_account::SigningKey;
-use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
+use rcgen::KeyPair;
 use settings::config::Config;
 use system::os;
 
@@ -100,7 +100,9 @@ impl PkiDirectory {
         let files = PairFiles::new(directory, AUTHORITY);
         let pair = match files.load()? {
             Some(pair) => pair,
-            None if are_generated(&files)? => self.unsaved.add_pair(&files, make_authority()?),
+            None if is_replaceable(&files)? || has_issued_a_client(&files.key, directory)? => {
+                self.unsaved.add_pair(&files, make_authority()?)
+            }
             None => {
                 let why = format!(
                     "it or {} may be yours, and is not overwritten: move both away to have a new \
@@ -159,27 +161,29 @@ fn make_signing_key() -> Result<String, Error> {
     SigningKey::generate_pem().map_err(|_| rcgen::Error::RingUnspecified.into())
 }
 
-/// Whether the files can be overwritten without losing an operator's certificate or key.
+/// Whether each of the two files is missing, empty or generated. Only its certificate shows that a
+/// key was generated.
 fn is_replaceable(files: &PairFiles) -> Result<bool, Error> {
-    // An empty certificate file, as left by a power failure, may be replaced. A key without any
-    // certificate file may be the operator's.
-    let is_lone_key =
-        !files.certificate.exists() && store::read_if_non_empty(&files.key)?.is_some();
-    Ok(!is_lone_key && are_generated(files)?)
+    let key = store::read_if_non_empty(&files.key)?;
+    let Some(certificate) = store::read_if_non_empty(&files.certificate)? else {
+        return Ok(key.is_none());
+    };
+    let is_its_key = |text: String| {
+        KeyPair::from_pem(&text).is_ok_and(|key| inspect::matches_key(&certificate, &key))
+    };
+    Ok(inspect::is_generated(&certificate) && key.is_none_or(is_its_key))
 }
 
-/// Whether each of the two files is missing, empty or generated. Only its certificate proves that of
-/// a key. Without one, the key must at least be of the type that this server generates.
-fn are_generated(files: &PairFiles) -> Result<bool, Error> {
-    let certificate = store::read_if_non_empty(&files.certificate)?;
-    let is_generated_key = |text: String| {
-        KeyPair::from_pem(&text).is_ok_and(|key| match &certificate {
-            Some(certificate) => inspect::matches_key(certificate, &key),
-            None => key.algorithm() == &PKCS_ECDSA_P256_SHA256,
-        })
-    };
-    Ok(certificate.as_deref().is_none_or(inspect::is_generated)
-        && store::read_if_non_empty(&files.key)?.is_none_or(is_generated_key))
+/// Whether the file holds the key of the CA that issued the directory's generated client
+/// certificates. They identify that key even if the CA's own certificate is gone.
+fn has_issued_a_client(key: &Path, directory: &Path) -> Result<bool, Error> {
+    let key = store::read_if_non_empty(key)?.and_then(|text| KeyPair::from_pem(&text).ok());
+    let Some(key) = key else { return Ok(false) };
+    Ok(CERTIFICATE_IDENTITIES.iter().any(|identity| {
+        let files = PairFiles::new(directory, &client_file_stem(identity.context));
+        let text = store::read_if_non_empty(&files.certificate).ok().flatten();
+        text.is_some_and(|it| inspect::is_generated(&it) && inspect::names_issuer_key(&it, &key))
+    }))
 }
 
 /// Looks for a user-provided file that has the same name as a file that the server would generate.

@@ -1,7 +1,7 @@
 //! Checks whether an existing certificate is still usable.
 
 use auth::pkix::{AltName, Certificate, Curve, Key};
-use rcgen::{KeyPair, PublicKeyData as _};
+use rcgen::{CertificateParams, KeyPair, PublicKeyData as _};
 
 use super::authority::{CA_NAME, SERVER_NAME};
 use super::{ADMINISTRATORS, CERTIFICATE_IDENTITIES, Pair, Subject, certificates};
@@ -21,6 +21,14 @@ pub(super) fn with_first_certificate<T>(
 pub(super) fn matches_key(certificate: &str, key: &KeyPair) -> bool {
     with_first_certificate(certificate, |parsed| {
         parsed.key_info.der == key.subject_public_key_info()
+    }) == Some(true)
+}
+
+/// Whether the certificate identifies `key` as that of the generated CA that issued it.
+pub(super) fn names_issuer_key(certificate: &str, key: &KeyPair) -> bool {
+    let id = CertificateParams::default().key_identifier(key);
+    with_first_certificate(certificate, |parsed| {
+        parsed.extensions.authority_key_id == Some(id.as_slice())
     }) == Some(true)
 }
 

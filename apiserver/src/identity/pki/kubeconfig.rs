@@ -127,8 +127,8 @@ enum NotGenerated {
     Content,
 }
 
-/// A generated kubeconfig is recognised by a client certificate, because kubectl keeps those when it
-/// edits the file, whereas names can change and anyone may choose ours.
+/// A generated kubeconfig is recognised by its CA or a client certificate, because an edit with
+/// kubectl seldom removes them all, whereas names can change and anyone may choose ours.
 fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
     if !path.is_file() {
         return Ok(());
@@ -144,11 +144,11 @@ fn check_is_generated(path: &Path) -> Result<(), NotGenerated> {
         Ok((tree, repeated_keys)) if repeated_keys.is_empty() => tree.into_value(),
         _ => return Err(NotGenerated::Content),
     };
-    let certificate = |user: &Value| {
-        let data = user["user"]["client-certificate-data"].as_str()?;
-        String::from_utf8(STANDARD.decode(data).ok()?).ok()
-    };
-    let mut certificates = config["users"].as_array().into_iter().flatten().filter_map(certificate);
+    let entries = |list: &str| config[list].as_array().into_iter().flatten();
+    let authorities = entries("clusters").map(|it| &it["cluster"]["certificate-authority-data"]);
+    let clients = entries("users").map(|it| &it["user"]["client-certificate-data"]);
+    let decode = |data: &Value| String::from_utf8(STANDARD.decode(data.as_str()?).ok()?).ok();
+    let mut certificates = authorities.chain(clients).filter_map(decode);
     match certificates.any(|it| inspect::is_generated(&it) || inspect::is_for_developer(&it)) {
         true => Ok(()),
         false => Err(NotGenerated::Content),

@@ -1,7 +1,7 @@
 //! Reads and atomically writes certificate and key files.
 //!
 //! Files are not fsynced, because that would take longer than the rest of the first startup. A
-//! power failure may therefore leave empty files, which are treated as missing and regenerated.
+//! power failure may therefore leave empty files, which are treated as missing.
 
 use std::io;
 use std::path::{Path, PathBuf};
