@@ -11,11 +11,16 @@ use api::time::Clock;
 use serde_json::Value;
 use tokio::time::Instant;
 
+/// Controllers may stand down this long for a dead holder without a warning.
+const SILENT_WAIT_MAX: Duration = Duration::from_secs(60);
+
 /// What one observer has seen of one Lease.
 #[derive(Default)]
 pub(crate) struct ObservedLease {
     /// The latest `spec`, which is null for a missing Lease, and when it runs out.
     latest: Option<(Value, Instant)>,
+    /// Whether the latest `spec` lasts long, so that its renewals need no further warning.
+    is_long: bool,
 }
 
 impl ObservedLease {
@@ -32,10 +37,23 @@ impl ObservedLease {
             earlier => {
                 let lasts =
                     if earlier.is_some() { duration(spec) } else { left_by_date(spec, clock) };
+                self.warn_if_long(lease, lasts);
                 self.latest.insert((spec.clone(), now + lasts)).1
             }
         };
         holder(lease).filter(|_| now < end)
+    }
+
+    fn warn_if_long(&mut self, lease: &Value, lasts: Duration) {
+        let was_long = self.is_long;
+        self.is_long = holder(lease).is_some() && lasts > SILENT_WAIT_MAX;
+        if self.is_long && !was_long {
+            let (name, seconds) = (lease.member("metadata").text("name"), lasts.as_secs());
+            tracing::warn!(
+                "the Lease kube-system/{name} keeps this server from doing its holder's work for \
+                 {seconds} s, even if it is not renewed. If its holder is gone, delete it"
+            );
+        }
     }
 }
 

@@ -63,6 +63,18 @@ fn a_renewed_lease_from_the_past_is_live_and_one_from_the_future_runs_out() {
 }
 
 #[test]
+fn a_lease_that_lasts_long_is_named_in_a_warning() {
+    let server = Running::with(&["--simulate-nodes=1"]);
+    for name in PROGRAMS {
+        server.create(LEASES, lease(name, 2999, i32::MAX.unsigned_abs()));
+        let warning = format!("the Lease kube-system/{name} keeps this server from");
+        wait_for("the warning").until(|| server.log_tail(), |log| log.contains(&warning));
+        assert_eq!(server.delete(&format!("{LEASES}/{name}")).0, 200);
+    }
+    wait_until_a_new_workload_is_ready(&server);
+}
+
+#[test]
 fn a_start_does_not_wait_for_old_leases_in_its_store() {
     let server = Running::launched(|folder| with_flags(launch(folder, Backend::Sled), &FLAGS));
     for name in PROGRAMS {
