@@ -15,7 +15,7 @@ use crate::modes::ServerModes;
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
 use crate::serving::AggregatedKindLookup;
-use crate::write::running::{ObjectParents, RunningWrites};
+use crate::write::running::{ObjectParent, RunningWrites};
 use serde_json::Value;
 
 /// The API groups of review resources such as TokenReview, whose objects are never stored.
@@ -203,9 +203,9 @@ impl Catalog {
         self.opener.open(stored).await
     }
 
-    /// Waits until the matching writes that have begun so far are stored or rejected.
-    pub(crate) async fn wait_for_writes(&self, matches: impl Fn(&ObjectParents) -> bool) {
-        self.running_writes.wait_for(matches).await;
+    /// Waits until the writes of `parent` that have begun so far are stored or rejected.
+    pub(crate) async fn wait_for_writes(&self, parent: ObjectParent) {
+        self.running_writes.wait_for(&parent).await;
         // A write that was aborted after a timeout can still be in the store's queue. An error means
         // that the store is unavailable, which the caller's next read or write reports.
         drop(self.opener.backend.catch_up().await);

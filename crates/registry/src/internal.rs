@@ -7,6 +7,7 @@ use api::status::{Details, Reason, Status};
 use crate::catalog::Catalog;
 use crate::objects::{Object, ObjectStore};
 use crate::resources::Resource;
+use crate::write::running::ObjectParent;
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{AdmissionStep, AdmissionTimer};
@@ -59,13 +60,13 @@ pub fn is_damaged(object: &Object) -> bool {
 /// Waits until the running creates in a namespace are stored or rejected. They may have passed
 /// admission before the namespace began to terminate.
 pub async fn wait_for_creates(registry: &crate::Registry, namespace: &str) {
-    registry.catalog.wait_for_writes(|parents| parents.namespace == namespace).await;
+    registry.catalog.wait_for_writes(ObjectParent::Namespace(namespace.to_owned())).await;
 }
 
 /// Like [`wait_for_creates`], for the creates and updates of a CRD's custom resources. They may have
 /// been checked against its former definition.
 pub async fn wait_for_writes_of_crd(catalog: &Catalog, name: &str) {
-    catalog.wait_for_writes(|parents| parents.crd.as_deref() == Some(name)).await;
+    catalog.wait_for_writes(ObjectParent::Crd(name.to_owned())).await;
 }
 
 /// Runs admission webhooks and policies on the server's own writes.

@@ -1,11 +1,16 @@
 //! A list that follows a change of a CRD's storage version shows every write in the former version,
-//! so a migration misses no object.
+//! so a migration misses no object. It does not wait for writes that will be checked again.
+
+use std::sync::mpsc;
 
 use e2e::server::Backend;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::support::{CRDS, Requests as _, Running, crd, crd_version, launch};
+use crate::support::{
+    CRDS, Requests as _, Running, WEBHOOKS, Webhook, admission_review, crd, crd_version, launch,
+    webhook_entry,
+};
 
 const REPORTS: &str = "/apis/example.com/v1/namespaces/default/reports";
 const WRITERS: usize = 6;
@@ -54,4 +59,46 @@ fn queued_large_creates_are_listed_or_stored_in_the_new_version() {
     let (status, migrated) = server.get("/apis/example.com/v2/reports");
     assert_eq!(status, 200, "{}", migrated["message"]);
     assert_eq!(migrated["items"].as_array().unwrap().len(), WRITERS);
+}
+
+#[test]
+fn a_list_does_not_wait_for_a_create_whose_quota_is_in_a_webhook() {
+    const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
+    const COUNT: &str = "count/reports.example.com";
+
+    let server = Running::new();
+    server.create(CRDS, crd("reports", "Report", &versions("v1")));
+    server.wait_for_status(REPORTS, 200);
+    let quota = json!({ "metadata": { "name": "a" }, "spec": { "hard": { COUNT: "9" } } });
+    server.create(QUOTAS, quota);
+    server.until(&format!("{QUOTAS}/a"), |_, quota| quota["status"]["used"][COUNT] == "0");
+
+    let (called, calls) = mpsc::channel();
+    let (hold, released) = mpsc::channel::<()>();
+    let webhook = Webhook::start(server.folder(), move |review| {
+        if review["request"]["object"]["status"]["used"][COUNT] == "1" {
+            let _sent = called.send(());
+            let _closed = released.recv();
+        }
+        Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
+    });
+    let entry = webhook_entry(json!({
+        "clientConfig": webhook.client_config("/"),
+        "rules": [{ "apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"],
+            "resources": ["resourcequotas/status"] }],
+        "timeoutSeconds": 30,
+    }));
+    server.create(WEBHOOKS, json!({ "metadata": { "name": "a" }, "webhooks": [entry] }));
+
+    let report =
+        json!({ "apiVersion": "example.com/v1", "kind": "Report", "metadata": { "name": "a" } });
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.create(REPORTS, report));
+        wait_for("the charge").until(|| calls.try_recv(), Result::is_ok).unwrap();
+        let change = json!({ "spec": { "versions": versions("v2") } });
+        server.call_ok("PATCH", &format!("{CRDS}/reports.example.com"), change);
+        server.wait_for_status(REPORTS, 200);
+        // The create fails unless this happens before the webhook's timeout.
+        drop(hold);
+    });
 }

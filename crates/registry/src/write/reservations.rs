@@ -11,7 +11,7 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::committing::UncancellableWrite;
-use super::running::{ObjectParents, RunningWriteGuard};
+use super::running::{ObjectParent, RunningWriteGuard};
 use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
@@ -24,7 +24,7 @@ pub(super) struct WriteReservations<'a> {
     registry: &'a Registry,
     held: Vec<Box<dyn Reservation>>,
     _committing: Option<UncancellableWrite<Arc<dyn Recorder>>>,
-    _running: Option<RunningWriteGuard<'a>>,
+    _running: [Option<RunningWriteGuard<'a>>; 2],
 }
 
 impl<'c> WriteContext<'c> {
@@ -117,15 +117,18 @@ impl<'c> WriteContext<'c> {
         // disconnects, and keeps it from queuing for a CPU time slice while it holds them. That
         // applies to a dry run too.
         let committing = self.options.recorder.clone().map(UncancellableWrite::begin);
-        let is_tracked = request.old.is_none() || !self.resource.is_typed();
-        let running = is_tracked.then(|| {
-            registry.catalog.running_writes.begin(ObjectParents::new(self.resource, self.namespace))
-        });
+        let running = &registry.catalog.running_writes;
+        let in_namespace = request
+            .old
+            .is_none()
+            .then(|| running.begin(ObjectParent::Namespace(self.namespace.to_owned())));
+        let mut of_crd = None;
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
             // The CRD is checked last, because taking the reservations can mean a long wait for a
-            // lock.
+            // lock, or for a webhook on a quota's status.
+            of_crd = running.begin_if_custom(self.resource);
             self.check_crd_unchanged()?;
             if request.old.is_none() {
                 check_crd_not_terminating(&registry.catalog, self.resource)?;
@@ -133,8 +136,12 @@ impl<'c> WriteContext<'c> {
             Ok(())
         };
         let taken = taken.await;
-        let reserved =
-            WriteReservations { registry, held, _committing: committing, _running: running };
+        let reserved = WriteReservations {
+            registry,
+            held,
+            _committing: committing,
+            _running: [in_namespace, of_crd],
+        };
         match taken {
             Ok(()) => Ok(reserved),
             Err(status) => {

@@ -17,16 +17,14 @@ use crate::resources::Resource;
 #[derive(Debug, Default)]
 pub(crate) struct RunningWrites {
     next_number: AtomicU64,
-    running: watch::Sender<BTreeMap<u64, ObjectParents>>,
+    running: watch::Sender<BTreeMap<u64, ObjectParent>>,
 }
 
-/// The namespace and CRD of the object that is written.
-#[derive(Debug)]
-pub(crate) struct ObjectParents {
-    /// Empty for a cluster-scoped object.
-    pub(crate) namespace: String,
-    /// The name of the CRD, if it is a custom resource.
-    pub(crate) crd: Option<String>,
+/// The name of the namespace or CRD whose controller must wait for a write.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ObjectParent {
+    Namespace(String),
+    Crd(String),
 }
 
 /// Registers a write as running. Drop it when the object is stored or rejected.
@@ -35,26 +33,25 @@ pub(super) struct RunningWriteGuard<'a> {
     number: u64,
 }
 
-impl ObjectParents {
-    pub(super) fn new(resource: &Resource, namespace: &str) -> Self {
-        let crd = (!resource.is_typed()).then(|| crd_name(resource));
-        Self { namespace: namespace.to_owned(), crd }
-    }
-}
-
 impl RunningWrites {
-    /// Call this before the write's last check of its namespace and CRD.
-    pub(super) fn begin(&self, parents: ObjectParents) -> RunningWriteGuard<'_> {
+    /// Call this before the write's last check of its parent.
+    pub(super) fn begin(&self, parent: ObjectParent) -> RunningWriteGuard<'_> {
         let number = self.next_number.fetch_add(1, Ordering::SeqCst);
-        self.running.send_modify(|running| drop(running.insert(number, parents)));
+        self.running.send_modify(|running| drop(running.insert(number, parent)));
         RunningWriteGuard { writes: self, number }
     }
 
-    /// Waits for the matching writes that have begun so far.
-    pub(crate) async fn wait_for(&self, matches: impl Fn(&ObjectParents) -> bool) {
+    /// Like [`Self::begin`], for the CRD of a custom resource. Call no webhook while the guard
+    /// exists: after a change of the CRD, the webhook's own requests for the resource would wait for it.
+    pub(super) fn begin_if_custom(&self, resource: &Resource) -> Option<RunningWriteGuard<'_>> {
+        (!resource.is_typed()).then(|| self.begin(ObjectParent::Crd(crd_name(resource))))
+    }
+
+    /// Waits for the writes of `parent` that have begun so far.
+    pub(crate) async fn wait_for(&self, parent: &ObjectParent) {
         let end = self.next_number.load(Ordering::SeqCst);
-        let have_ended = |running: &BTreeMap<u64, ObjectParents>| {
-            !running.range(..end).any(|(_, parents)| matches(parents))
+        let have_ended = |running: &BTreeMap<u64, ObjectParent>| {
+            !running.range(..end).any(|(_, other)| other == parent)
         };
         drop(self.running.subscribe().wait_for(have_ended).await);
     }
@@ -77,11 +74,11 @@ mod tests {
     #[tokio::test]
     async fn a_wait_ignores_later_writes_and_other_namespaces() {
         let writes = RunningWrites::default();
-        let begin =
-            |name: &str| writes.begin(ObjectParents { namespace: name.to_owned(), crd: None });
+        let begin = |name: &str| writes.begin(ObjectParent::Namespace(name.to_owned()));
+        let awaited = ObjectParent::Namespace("a".to_owned());
         let earlier = begin("a");
         let _elsewhere = begin("b");
-        let mut waiting = pin!(writes.wait_for(|parents| parents.namespace == "a"));
+        let mut waiting = pin!(writes.wait_for(&awaited));
         assert_eq!(waiting.as_mut().now_or_never(), None);
         let _later = begin("a");
         drop(earlier);

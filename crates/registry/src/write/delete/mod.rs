@@ -19,7 +19,6 @@ use storage::cache::Freshness;
 use self::grace::current_grace_period;
 use super::committing::UncancellableWrite;
 use super::preconditions::{precondition_failed_error, precondition_failure};
-use super::running::ObjectParents;
 use super::{StoreError, lossy};
 use crate::admission::{Attributes, Operation, Recorder, unstored};
 use crate::internal::CONFLICT_TRIES;
@@ -288,10 +287,7 @@ impl Deletion<'_> {
             object = Box::pin(self.in_storage_version(entry)).await?;
         }
         // The object is written back, so a change of its CRD must wait for this as for an update.
-        let _running = (!self.resource.is_typed()).then(|| {
-            let parents = ObjectParents::new(self.resource, &stored.metadata.namespace);
-            self.registry.catalog.running_writes.begin(parents)
-        });
+        let _running = self.registry.catalog.running_writes.begin_if_custom(self.resource);
         self.check_crd_unchanged()?;
 
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
