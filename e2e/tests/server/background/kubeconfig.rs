@@ -257,12 +257,16 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
         for file in ["closed/config", "closed/new/config", "closed/link"] {
             home.fails(&format!("{create} {file}"), "Permission denied");
         }
+    } else {
+        eventually::skip("some rows need a user other than root");
     }
     home.ok("chmod 700 closed");
     let mounted =
         |then: &str| format!("unshare -m sh -c 'mount --bind {CONFIG} {CONFIG} && {then}'");
     if home.spawn(&mounted("true")).wait().unwrap().success() {
         home.fails(&mounted(&format!("{create} {CONFIG}")), "is a mount point");
+    } else {
+        eventually::skip("one row needs the permission to mount");
     }
     home.fails(&format!("{create} new/config --load missing"), "missing: No such file");
     assert!(!home.path("data").exists() && !home.path("new").exists());
@@ -368,5 +372,7 @@ fn a_group_that_cannot_be_kept_is_an_error_only_if_it_has_rights_of_its_own() {
         let create = |mode| format!("chmod {mode} {CONFIG}; {limited} kind create cluster");
         home.fails(&create(640), "cannot keep its owner and group");
         home.ok(&create(600));
+    } else {
+        eventually::skip("needs root and setpriv");
     }
 }
