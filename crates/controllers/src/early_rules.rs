@@ -3,11 +3,13 @@
 //!
 //! A loaded rule takes effect at once, even if a namespace or CRD still waits for a stored webhook. In
 //! the regular order, the namespace would already have its default objects, and the CRD its status. So
-//! the rule does not see those writes.
+//! the rule does not see those writes, and a manifest that waits, such as the rule's parameter, does
+//! not hold them up.
 
 use std::collections::BTreeSet;
 
 use admission::internal::Exemption;
+use futures_util::future::Either;
 use parking_lot::Mutex;
 
 /// The rules that a start has applied early, and the namespaces and CRDs that are exempt from them.
@@ -44,8 +46,10 @@ impl EarlyRules {
         write: F,
     ) -> impl Future<Output = F::Output> + use<F> {
         let loaded = self.0.lock();
-        let is_exempt = loaded.exempt.contains(&(kind.to_owned(), name.to_owned()));
-        let rules = if is_exempt { loaded.rules.clone() } else { BTreeSet::new() };
-        Exemption::EarlyRules(rules).covers(write)
+        if loaded.exempt.contains(&(kind.to_owned(), name.to_owned())) {
+            Either::Left(Exemption::EarlyRules(loaded.rules.clone()).covers(write))
+        } else {
+            Either::Right(write)
+        }
     }
 }

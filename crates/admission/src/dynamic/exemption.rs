@@ -38,12 +38,10 @@ pub enum Exemption {
 }
 
 impl Exemption {
-    /// Whether the current task is making a request of `--load` with an exemption.
+    /// Whether the current task is making a request with an exemption.
     #[must_use]
     pub fn is_active() -> bool {
-        LOADING
-            .try_with(|request| !matches!(request.exemption, Self::EarlyRules(_)))
-            .unwrap_or(false)
+        LOADING.try_with(|_| ()).is_ok()
     }
 
     /// Runs a future whose requests have this exemption.
@@ -84,10 +82,12 @@ impl Origin {
     /// Whether this policy is skipped for a binding. A manifest must pass the pair unless both are
     /// loaded. A controller's write skips it if either of them came early.
     pub(super) fn is_skipped_with(&self, binding: &Self) -> bool {
-        if Exemption::is_active() {
-            self.is_skipped() && binding.is_skipped()
-        } else {
+        let is_of_controller =
+            LOADING.try_with(|request| matches!(request.exemption, Exemption::EarlyRules(_)));
+        if is_of_controller.unwrap_or(false) {
             self.is_skipped() || binding.is_skipped()
+        } else {
+            self.is_skipped() && binding.is_skipped()
         }
     }
 }

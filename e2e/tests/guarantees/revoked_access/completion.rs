@@ -1,5 +1,7 @@
 //! What keeps revoked access away during a restart does not keep the restart from completing.
 
+use std::path::Path;
+
 use e2e::server::Launch;
 use e2e::target::Target;
 use eventually::wait_for;
@@ -67,20 +69,57 @@ fn a_stopped_webhook_does_not_block_the_namespace_and_the_crd_that_it_overtakes(
     load_rules_beside_a_webhook(&[], &[loaded], 500);
 }
 
-/// Loads `rules` with a namespace and a CRD, for which a stored webhook must be asked. The rules answer
-/// the creation of any other service account with the status `denial`.
-fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
+#[test]
+fn a_waiting_parameter_does_not_hold_up_the_account_of_an_overtaken_namespace() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch_with_users(folder.path(), &[]);
     let server = Program::start(&launch);
-    let webhook = Webhook::start(folder.path(), |review| {
+    let _webhook = store_allowing_webhook(&server.target, folder.path());
+    let entry = webhook_entry(
+        json!({ "clientConfig": missing_service(), "rules": writes_to(&["configmaps"]) }),
+    );
+    store_webhook_entry(&server.target, "stopped", &entry);
+    drop(server);
+
+    let mut manifests = vec![
+        object("Namespace", "shop", json!({})),
+        within("shop", pod("webhook")),
+        object("ConfigMap", "a", json!({})),
+    ];
+    manifests.extend(bound_policy(&json!({
+        "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
+        "matchConstraints": { "resourceRules": controllers_writes() },
+        "validations": [{ "expression": "true" }],
+    })));
+    let server = Program::start(&with_items(&launch, &manifests));
+    wait_for("the stopped webhook's pod")
+        .until(|| status_of(&server.target, &path_of(&manifests[1])), |code| *code == 200);
+
+    let accounts = format!("{NAMESPACES}/shop/serviceaccounts");
+    let account = json!({ "metadata": { "name": "other" } });
+    assert_eq!(send(&server.target, "POST", &accounts, &account).0, 429);
+}
+
+/// Stores a webhook that must be asked for namespaces and CRDs, and allows them.
+fn store_allowing_webhook(target: &Target, folder: &Path) -> Webhook {
+    let webhook = Webhook::start(folder, |review| {
         Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
     });
     let entry = webhook_entry(json!({
         "clientConfig": webhook.client_config("/"),
         "rules": writes_to(&["namespaces", "customresourcedefinitions"]),
     }));
-    store_webhook_entry(&server.target, "stored", &entry);
+    store_webhook_entry(target, "stored", &entry);
+    webhook
+}
+
+/// Loads `rules` with a namespace and a CRD, for which a stored webhook must be asked. The rules answer
+/// the creation of any other service account with the status `denial`.
+fn load_rules_beside_a_webhook(stored: &[Value], rules: &[Value], denial: u16) {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch_with_users(folder.path(), &[]);
+    let server = Program::start(&launch);
+    let _webhook = store_allowing_webhook(&server.target, folder.path());
     for rule in stored {
         apply(&server.target, rule);
     }
