@@ -15,6 +15,7 @@ use crate::backend::{
     Revision, Snapshot, Status, Watch, WatchEnd,
 };
 use crate::failure::ReadOnlyCause;
+use crate::internal::SharedChange;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
 const READ_AHEAD: Tunable = Tunable::new(64);
@@ -150,6 +151,11 @@ impl Backend for Transformed {
                 value: value.map(|stored| self.reader.read(&stored)).transpose()?,
             })
         })
+    }
+
+    /// The inner store's change would hold values in their stored form.
+    fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
+        None
     }
 
     fn count_keys<'a>(
