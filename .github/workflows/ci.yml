@@ -30,6 +30,8 @@ jobs:
           go-version-file: e2e/clients/envtest/go.mod
           cache-dependency-path: e2e/clients/envtest/go.sum
       - uses: mamba-org/setup-micromamba@v3
+      - if: matrix.job == 'tests'
+        run: sudo apt-get update && sudo apt-get install --yes zsh
       # Ubuntu 24.04 blocks `unshare -rm`, so the tests with a small disk would be skipped.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run --job=${{ matrix.job }}
