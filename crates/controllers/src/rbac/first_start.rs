@@ -99,6 +99,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_missing_default_that_a_manifest_replaces_is_created_without_permissions() {
+        let client = new_store().await;
+        let loaded = ["ClusterRole", "ClusterRoleBinding"]
+            .map(|kind| json!({ "kind": kind, "metadata": { "name": "system:discovery" } }));
+        crate::internal::leave_to_manifests(&client, &loaded);
+        try_create_defaults(&client, objects_for(Features::default())).await.unwrap();
+
+        let stored = stored(&client);
+        let grants_of = |name: &str| -> Vec<bool> {
+            let named = stored.iter().filter(|text| text.contains(&format!("/{name} ")));
+            named
+                .map(|text| text.contains(r#""verbs":"#) || text.contains(r#""subjects":["#))
+                .collect()
+        };
+        assert_eq!(grants_of("system:discovery"), [false, false]);
+        assert_eq!(grants_of("system:basic-user"), [true, true]);
+    }
+
+    #[tokio::test]
     async fn two_replicas_that_start_at_once_store_each_object_once() {
         let (shared, alone, features) = (new_store().await, new_store().await, Features::default());
         let start = |client| bootstrap_policy(client, features);

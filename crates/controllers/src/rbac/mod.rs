@@ -7,6 +7,7 @@ pub(crate) mod planned;
 
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
 use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer};
@@ -154,12 +155,21 @@ async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(),
     let loaded = resource_client.client.roles.left_to_manifests.get();
     let is_loaded = loaded.is_some_and(|loaded| loaded.contains(&planned::key(object)));
     let corrected = |live: &Value| if is_loaded { None } else { reconciled(live, object) };
+    // Until the manifest is applied, other replicas would grant the default permissions.
+    let bare = is_loaded.then(|| without_permissions(object));
     let write = match context.live().await? {
-        None => Write::Create(object),
+        None => Write::Create(bare.as_ref().unwrap_or(object)),
         Some(live) if corrected(&live.object.value(context.resource)).is_none() => return Ok(()),
         Some(_) => Write::Correct(&corrected),
     };
     unless_outdated(write.send(&context).await)
+}
+
+fn without_permissions(object: &Value) -> Value {
+    let mut bare = object.clone();
+    bare.take_member("rules");
+    bare.take_member("subjects");
+    bare
 }
 
 /// The stored object plus its missing rules or subjects; `None` if none are missing or autoupdate
