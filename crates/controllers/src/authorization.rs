@@ -4,7 +4,7 @@
 //! the default roles grant it. So the controllers also work in modes that have no roles, and so do the
 //! simulated programs for which Kubernetes has none.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use api::status::{GroupResource, Status};
@@ -15,6 +15,7 @@ use auth::user::NODES_GROUP;
 use registry::Registry;
 use registry::resources::Resource;
 use registry::write::WriteContext;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::dynamic_admission::WAIT_MAX;
@@ -31,8 +32,8 @@ pub(crate) struct Roles {
     /// Follows the stored roles, if RBAC is among the authorizers.
     pub(crate) in_force: InForce,
     pub(crate) planned: OnceLock<PlannedPolicy>,
-    /// The roles and bindings whose default rules or subjects this start must not restore.
-    pub(crate) left_to_manifests: OnceLock<BTreeSet<ObjectKey>>,
+    /// The manifests of the roles and bindings whose default rules or subjects this start must not restore.
+    pub(crate) left_to_manifests: OnceLock<BTreeMap<ObjectKey, Value>>,
     defaults: OnceLock<RbacIndex>,
 }
 

@@ -64,8 +64,8 @@ pub fn set_pending_permissions(client: &Client, pending: &[serde_json::Value]) {
 /// Keeps the start from restoring the default rules or subjects of these roles and bindings. Call it
 /// before [`bootstrap_policy`].
 pub fn leave_to_manifests(client: &Client, objects: &[serde_json::Value]) {
-    let keys = objects.iter().map(crate::rbac::planned::key);
-    client.roles.left_to_manifests.get_or_init(|| keys.collect());
+    let by_key = objects.iter().map(|object| (crate::rbac::planned::key(object), object.clone()));
+    client.roles.left_to_manifests.get_or_init(|| by_key.collect());
 }
 
 /// The rules of `--load` that are applied ahead of its namespaces and CRDs.

@@ -99,22 +99,30 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_missing_default_that_a_manifest_replaces_is_created_without_permissions() {
+    async fn a_missing_default_is_created_without_what_its_manifest_removes() {
         let client = new_store().await;
-        let loaded = ["ClusterRole", "ClusterRoleBinding"]
-            .map(|kind| json!({ "kind": kind, "metadata": { "name": "system:discovery" } }));
-        crate::internal::leave_to_manifests(&client, &loaded);
+        let group = |name: &str| json!({ "kind": "Group", "apiGroup": GROUP, "name": name });
+        let name = "system:public-info-viewer";
+        let metadata = json!({ "name": name });
+        let subjects = [group("system:authenticated"), group("developers")];
+        let manifests = [
+            json!({ "kind": "ClusterRole", "metadata": metadata, "rules": [] }),
+            json!({ "kind": "ClusterRoleBinding", "metadata": metadata, "subjects": subjects }),
+        ];
+        crate::internal::leave_to_manifests(&client, &manifests);
         try_create_defaults(&client, objects_for(Features::default())).await.unwrap();
 
-        let stored = stored(&client);
-        let grants_of = |name: &str| -> Vec<bool> {
-            let named = stored.iter().filter(|text| text.contains(&format!("/{name} ")));
-            named
-                .map(|text| text.contains(r#""verbs":"#) || text.contains(r#""subjects":["#))
-                .collect()
+        let object = |plural| {
+            let store = ResourceClient::find(&client, GROUP, plural).unwrap().store;
+            let list = store.cache.peek_list();
+            let entry = list.entries.iter().find(|it| it.object.metadata.name == name).unwrap();
+            entry.object.value(&store.resource)
         };
-        assert_eq!(grants_of("system:discovery"), [false, false]);
-        assert_eq!(grants_of("system:basic-user"), [true, true]);
+        assert!(object("clusterroles")["rules"].as_array().is_none_or(Vec::is_empty));
+        assert_eq!(
+            object("clusterrolebindings")["subjects"],
+            json!([group("system:authenticated")])
+        );
     }
 
     #[tokio::test]

@@ -7,7 +7,6 @@ pub(crate) mod planned;
 
 use std::sync::Arc;
 
-use api::json::Fields as _;
 use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
 use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer};
@@ -153,23 +152,27 @@ async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(),
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let loaded = resource_client.client.roles.left_to_manifests.get();
-    let is_loaded = loaded.is_some_and(|loaded| loaded.contains(&planned::key(object)));
-    let corrected = |live: &Value| if is_loaded { None } else { reconciled(live, object) };
-    // Until the manifest is applied, other replicas would grant the default permissions.
-    let bare = is_loaded.then(|| without_permissions(object));
+    let manifest = loaded.and_then(|loaded| loaded.get(&planned::key(object)));
+    let corrected = |live: &Value| if manifest.is_some() { None } else { reconciled(live, object) };
+    // Until the manifest is applied, other replicas would grant the defaults that it removes.
+    let narrowed = manifest.map(|manifest| narrowed_to(manifest, object));
     let write = match context.live().await? {
-        None => Write::Create(bare.as_ref().unwrap_or(object)),
+        None => Write::Create(narrowed.as_ref().unwrap_or(object)),
         Some(live) if corrected(&live.object.value(context.resource)).is_none() => return Ok(()),
         Some(_) => Write::Correct(&corrected),
     };
     unless_outdated(write.send(&context).await)
 }
 
-fn without_permissions(object: &Value) -> Value {
-    let mut bare = object.clone();
-    bare.take_member("rules");
-    bare.take_member("subjects");
-    bare
+/// A default role or binding with only those rules or subjects that its manifest has too.
+fn narrowed_to(manifest: &Value, object: &Value) -> Value {
+    let mut narrowed = object.clone();
+    for field in ["rules", "subjects"] {
+        if let Some(Value::Array(items)) = narrowed.get_mut(field) {
+            items.retain(|item| manifest[field].as_array().is_some_and(|kept| kept.contains(item)));
+        }
+    }
+    narrowed
 }
 
 /// The stored object plus its missing rules or subjects; `None` if none are missing or autoupdate
