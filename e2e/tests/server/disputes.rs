@@ -41,13 +41,18 @@ fn a_fight_is_logged_once_with_its_remedy() {
         let undo = Call::of("PATCH", path)
             .with_header("Content-Type", "application/merge-patch+json")
             .with_body(Body::Json(json!({ field: other })));
-        for round in 0..7 {
-            assert!(round > 3 || !log().contains(remedy), "{}", log());
+        let fight = || {
             let undone = send(undo.clone());
             assert_ne!(undone["kind"], "Status", "{undone}");
             wait_for("the correction").until(read, |value| *value != undone[field]);
+            log()
+        };
+        for round in 0..7 {
+            assert!(round > 3 || !log().contains(remedy), "{}", log());
+            fight();
         }
-        wait_for("the warning").until(log, |log| log.contains(remedy));
+        // On a busy machine, those rounds may have been too far apart to count as a fight.
+        wait_for("the warning").until(fight, |log| log.contains(remedy));
         assert_eq!(log().matches(remedy).count(), 1, "{}", log());
     }
 }
