@@ -28,7 +28,8 @@ def site_path(file: str) -> str | None:
     """Where a file of the repository is on the site, if it is there."""
     if file in TOP_DOCUMENTS:
         return f"project/{TOP_DOCUMENTS[file].lower()}.md"
-    if file == "docs/README.md":
+    # The site shows its contents as a sidebar, not as a page.
+    if file in ("docs/README.md", "docs/SUMMARY.md"):
         return "index.md"
     return file.removeprefix("docs/") if file.startswith("docs/") else None
 
