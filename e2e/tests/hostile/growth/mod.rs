@@ -1,4 +1,5 @@
-//! Finds costs that are the product of two parts of linked objects: see `docs/development/growth.md`.
+//! Finds costs that are the product of two parts of linked objects. See
+//! `docs/development/robustness.md`.
 //!
 //! # How it works
 //!
