@@ -9,6 +9,7 @@ pub use crate::client::destination::ProxyTarget;
 pub use crate::client::http2::offering_http2;
 pub use crate::client::pool::Loan;
 use crate::client::{Address, Cause, Client};
+pub use crate::escapes::{ESCAPED_IN_PATH, RESERVED};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::own_task::{call_within, in_own_task};

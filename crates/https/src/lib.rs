@@ -4,6 +4,7 @@
 mod checked_body;
 pub mod client;
 pub mod crypto;
+mod escapes;
 #[doc(hidden)]
 pub mod internal;
 mod log_limit;

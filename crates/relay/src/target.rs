@@ -1,20 +1,7 @@
 //! Writes paths and queries as Go does.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-
-/// All but the unreserved characters of URIs.
-pub const RESERVED: &AsciiSet =
-    &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-const ESCAPED_IN_PATH: &AsciiSet = &RESERVED
-    .remove(b'/')
-    .remove(b'$')
-    .remove(b'&')
-    .remove(b'+')
-    .remove(b',')
-    .remove(b':')
-    .remove(b';')
-    .remove(b'=')
-    .remove(b'@');
+use https::internal::{ESCAPED_IN_PATH, RESERVED};
+use percent_encoding::utf8_percent_encode;
 
 /// Escapes a decoded path.
 #[must_use]

@@ -3,11 +3,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::Uri;
+use percent_encoding::{percent_decode_str, percent_encode};
 use rustls_pki_types::ServerName;
 use serde_json::Value;
 
 use super::{Credentials, CredentialsByHost, Services};
 use crate::client::{Addresses, Roots, is_loopback};
+use crate::escapes::ESCAPED_IN_PATH;
 use crate::internal::{ProxyTarget, addresses_of};
 use crate::x509::{self, CaBundle};
 
@@ -30,7 +32,7 @@ pub struct Target {
     host: Host,
     /// `None` for the default port.
     port: Option<u16>,
-    /// The cleaned path, which begins with a slash.
+    /// The cleaned and escaped path, which begins with a slash.
     path: String,
 }
 
@@ -44,7 +46,8 @@ impl Target {
     pub(super) fn parse(client_config: &Value) -> Result<Self, ConfigError> {
         let wrong = |why: &str| ConfigError::Target(why.to_owned());
         if let Some(url) = client_config["url"].as_str() {
-            let uri: Uri = url.parse().map_err(|_| wrong("the url cannot be parsed"))?;
+            let (origin, path) = origin_and_path(url);
+            let uri: Uri = origin.parse().map_err(|_| wrong("the url cannot be parsed"))?;
             if uri.scheme_str() != Some("https") {
                 return Err(wrong("the url is not one of https"));
             }
@@ -53,7 +56,7 @@ impl Target {
             return Ok(Self {
                 host: Host::Named(host.to_owned()),
                 port: uri.port_u16(),
-                path: cleaned(uri.path()),
+                path: requested_path(&Vec::from_iter(percent_decode_str(path))),
             });
         }
         let service = &client_config["service"];
@@ -67,7 +70,7 @@ impl Target {
         Ok(Self {
             host: Host::Service { namespace, name },
             port: Some(u16::try_from(port).map_err(|_| wrong("the port is none"))?),
-            path: cleaned(&path),
+            path: requested_path(path.as_bytes()),
         })
     }
 
@@ -150,18 +153,26 @@ pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
     bundle.map(Roots::Only).ok_or_else(|| ConfigError::Authorities(why.to_owned()))
 }
 
-/// The path without empty segments, as Kubernetes requests it. envtest writes two slashes, which
-/// would cause a redirect.
-fn cleaned(path: &str) -> String {
-    let mut steps = Vec::new();
-    for step in path.split('/') {
-        match step {
-            "" | "." => {}
-            ".." => drop(steps.pop()),
-            step => steps.push(step),
+/// Splits a URL before `Uri` sees it, which rejects characters that Go takes in a path, such as a
+/// space. A valid webhook may end with an empty query or fragment.
+fn origin_and_path(url: &str) -> (&str, &str) {
+    let url = url.split(['?', '#']).next().unwrap_or_default();
+    let third_slash = url.match_indices('/').nth(2);
+    url.split_at(third_slash.map_or(url.len(), |(at, _)| at))
+}
+
+/// A decoded path as Kubernetes requests it: escaped anew, and without empty or dot segments.
+/// envtest writes two slashes, which would cause a redirect.
+fn requested_path(path: &[u8]) -> String {
+    let mut segments = Vec::new();
+    for segment in path.split(|byte| *byte == b'/') {
+        match segment {
+            b"" | b"." => {}
+            b".." => drop(segments.pop()),
+            _ => segments.push(percent_encode(segment, ESCAPED_IN_PATH).to_string()),
         }
     }
-    format!("/{}", steps.join("/"))
+    format!("/{}", segments.join("/"))
 }
 
 #[cfg(test)]
@@ -225,5 +236,26 @@ mod tests {
         assert_eq!(path("https://h:1//failing"), "/failing");
         assert_eq!(path("https://h/a/./b/../c/"), "/a/c");
         assert_eq!(path("https://h"), "/");
+    }
+
+    #[test]
+    fn a_path_is_escaped_as_kube_apiserver_requests_it() {
+        for (written, requested) in [
+            ("/a b ", "/a%20b%20"),
+            ("/$&+,-.:;=@_~", "/$&+,-.:;=@_~"),
+            (r#"/!"'()*<>[\]^`{|}"#, "/%21%22%27%28%29%2A%3C%3E%5B%5C%5D%5E%60%7B%7C%7D"),
+            ("/é😀", "/%C3%A9%F0%9F%98%80"),
+            ("/%41%20%2520%3F%23", "/A%20%2520%3F%23"),
+            ("/%ff%00%0a", "/%FF%00%0A"),
+            ("/a%2f%2Fb%2F", "/a/b"),
+            ("/a/%2e%2e/b", "/b"),
+            ("/a?#", "/a"),
+            ("?", "/"),
+            ("#", "/"),
+        ] {
+            let target = Target::parse(&json!({ "url": format!("https://h:1{written}") })).unwrap();
+            let url: Uri = target.url(10).parse().unwrap();
+            assert_eq!(url.to_string(), format!("https://h:1{requested}?timeout=10s"), "{written}");
+        }
     }
 }
