@@ -350,3 +350,31 @@ async fn a_binding_takes_the_topology_of_its_node() {
         json!({ "a": "b", "topology.kubernetes.io/zone": "north" })
     );
 }
+
+#[tokio::test]
+async fn a_class_is_the_default_only_by_an_annotation_of_its_own_kind() {
+    for (plugin, prefix, is_default) in [
+        ("DefaultStorageClass", "storageclass", true),
+        ("DefaultStorageClass", "storageclass.beta", true),
+        ("DefaultStorageClass", "ingressclass", false),
+        ("DefaultIngressClass", "storageclass", false),
+        ("DefaultIngressClass", "storageclass.beta", false),
+        ("DefaultIngressClass", "ingressclass", true),
+    ] {
+        let (existing, written, effect) = scenario(plugin);
+        let annotations = json!({ format!("{prefix}.kubernetes.io/is-default-class"): "true" });
+        let mut cluster = TestCluster::start().await;
+        for class in existing {
+            let class = with(class, "metadata", "annotations", annotations.clone());
+            cluster.create(&class).await.unwrap();
+        }
+
+        let plugins = AdmissionPlugins::parse(&[], &["NamespaceLifecycle"]).unwrap();
+        let (config, dynamic) =
+            (Config { plugins, ..Config::default() }, DynamicAdmission::default());
+        dynamic.reload(&cluster.registry.served());
+        cluster.registry.admission = chain(&config, &dynamic, &QuotaLocks::default());
+        let created = cluster.create(&written).await.unwrap().to_string();
+        assert_eq!(created.contains(effect), is_default, "{plugin}, {prefix}: {created}");
+    }
+}

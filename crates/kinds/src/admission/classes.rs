@@ -7,18 +7,22 @@ use super::Refusal;
 use crate::common::annotations::{OLD_INGRESS_CLASS, OLD_STORAGE_CLASS};
 use crate::common::claim::{requested_storage, storage_class};
 
-const IS_DEFAULT: [&str; 3] = [
-    "storageclass.kubernetes.io/is-default-class",
-    "storageclass.beta.kubernetes.io/is-default-class",
-    "ingressclass.kubernetes.io/is-default-class",
+/// The annotations that make a class the default, each with the kind that it counts for.
+const IS_DEFAULT: [(&str, &str); 3] = [
+    ("StorageClass", "storageclass.kubernetes.io/is-default-class"),
+    ("StorageClass", "storageclass.beta.kubernetes.io/is-default-class"),
+    ("IngressClass", "ingressclass.kubernetes.io/is-default-class"),
 ];
 
 /// The name of the default class. If there are several, the newest wins, then the first by name.
+/// A class without a `kind` may have the annotation of either kind.
 #[must_use]
 pub fn default_class(classes: &[Value]) -> Option<String> {
     let is_default = |class: &&Value| {
         let annotations = class.member("metadata").member("annotations");
-        IS_DEFAULT.iter().any(|name| annotations.text(name) == "true")
+        IS_DEFAULT.into_iter().any(|(kind, name)| {
+            [kind, ""].contains(&class.text("kind")) && annotations.text(name) == "true"
+        })
     };
     let key = |class: &&Value| {
         let metadata = class.member("metadata");
@@ -85,7 +89,7 @@ mod tests {
 
     fn class(name: &str, default: &str, created: &str) -> Value {
         json!({"metadata": {"name": name, "creationTimestamp": created,
-            "annotations": {IS_DEFAULT[0]: default}}})
+            "annotations": {IS_DEFAULT[0].1: default}}})
     }
 
     #[test]
