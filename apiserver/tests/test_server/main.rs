@@ -5,6 +5,7 @@
 mod apf;
 mod audit_events;
 mod audit_webhook;
+mod components;
 mod connections;
 mod control_plane;
 mod crd_changes;

@@ -47,9 +47,10 @@ async fn component_statuses_are_selected() {
     let (_server, mut admin) = start(&[]).await;
     for (query, count) in [
         ("fieldSelector=metadata.name=etcd-0", 1),
-        ("fieldSelector=metadata.name=scheduler", 0),
+        ("fieldSelector=metadata.name=scheduler", 1),
+        ("fieldSelector=metadata.name=other", 0),
         ("labelSelector=a=b", 0),
-        ("labelSelector=!a", 1),
+        ("labelSelector=!a", 3),
     ] {
         let (code, list) = admin.get(&format!("/api/v1/componentstatuses?{query}")).await;
         assert_eq!((code, list["items"].as_array().map_or(0, Vec::len)), (200, count), "{query}");

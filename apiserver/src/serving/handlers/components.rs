@@ -1,9 +1,11 @@
-//! ComponentStatuses: the health of control plane components. The only component reported is the
-//! server's storage backend.
+//! ComponentStatuses: the health of control plane components. kube-apiserver calls the ports of
+//! the scheduler and the controller manager. This server reports what it knows without a call.
 
 use std::sync::{Arc, LazyLock};
 
+use api::json::Fields as _;
 use api::status::{GroupResource, Status};
+use api::time::Timestamp;
 use features::Release;
 use http::Method;
 use kinds::table;
@@ -32,6 +34,8 @@ const PLURAL: &str = "componentstatuses";
 const SINGULAR: &str = "componentstatus";
 /// kube-apiserver's name for its first etcd server.
 const STORE: &str = "etcd-0";
+/// The other components. The leader of each holds the Lease `kube-NAME` in `kube-system`.
+const PROGRAMS: [&str; 2] = ["controller-manager", "scheduler"];
 
 static RESOURCE: LazyLock<Option<Arc<Resource>>> = LazyLock::new(|| {
     let core = GroupVersion::new("", "v1");
@@ -85,32 +89,66 @@ pub(super) async fn serve(
     warn_if_deprecated(&request.record, resource);
     let accepted = request.negotiate(&accept::OBJECT)?;
     let presenter = ObjectPresenter::of(request, resource, accepted, server.clock.timestamp())?;
-    let store = storage_component_status(server.storage_status().failure.as_deref());
-    let store = Object::unstored(store, resource.layout);
-    match name {
-        "" => {
-            let options = ListOptions::read(&request.query, false)?;
-            check_supported(&options, resource)?;
-            let key = Key::new(STORE);
-            let bytes = store.item_len();
-            let entry = Entry { key, modified: Revision(0), bytes, object: store };
-            let selected = selects(&options, resource, &entry.object).then(|| Arc::new(entry));
-            let entries = PageEntries::Picked(selected.into_iter().collect());
-            let page = ListPage { entries, meta: ListMeta::default() };
-            respond_with_list(&server.cpu, request, resource, presenter.form, page).await
-        }
-        STORE => presenter.object(200, &store),
-        other => Err(Status::not_found(GroupResource { group: "", resource: SINGULAR }, other)),
+
+    let mut components = conditions(server).into_iter().map(|(name, condition)| {
+        let status = json!({ "metadata": { "name": name }, "conditions": [condition] });
+        (name, Object::unstored(status, resource.layout))
+    });
+    if !name.is_empty() {
+        return match components.find(|(known, _)| *known == name) {
+            Some((_, object)) => presenter.object(200, &object),
+            None => Err(Status::not_found(GroupResource { group: "", resource: SINGULAR }, name)),
+        };
     }
+
+    let options = ListOptions::read(&request.query, false)?;
+    check_supported(&options, resource)?;
+    let selected = components.filter(|(_, object)| selects(&options, resource, object));
+    let entries = selected.map(|(name, object)| {
+        let bytes = object.item_len();
+        Arc::new(Entry { key: Key::new(name), modified: Revision(0), bytes, object })
+    });
+    let page =
+        ListPage { entries: PageEntries::Picked(entries.collect()), meta: ListMeta::default() };
+    respond_with_list(&server.cpu, request, resource, presenter.form, page).await
 }
 
-/// The ComponentStatus of the storage backend.
-fn storage_component_status(failure: Option<&str>) -> Value {
-    let condition = match failure {
-        None => json!({ "type": "Healthy", "status": "True", "message": "ok" }),
-        Some(why) => json!({ "type": "Healthy", "status": "False", "error": why }),
-    };
-    json!({ "metadata": { "name": STORE }, "conditions": [condition] })
+/// Each component's name, and its condition `Healthy`.
+fn conditions(server: &Server) -> [(&'static str, Value); 3] {
+    let store = storage_condition(server.storage_status().failure.as_deref());
+    let [first, second] = PROGRAMS.map(|name| (name, program_condition(server, name)));
+    [(STORE, store), first, second]
+}
+
+fn healthy() -> Value {
+    json!({ "type": "Healthy", "status": "True", "message": "ok" })
+}
+
+fn storage_condition(failure: Option<&str>) -> Value {
+    failure
+        .map_or_else(healthy, |why| json!({ "type": "Healthy", "status": "False", "error": why }))
+}
+
+/// A program is known to work if this server simulates it, or if its Lease is being renewed.
+/// Otherwise it may still run, without leader election.
+fn program_condition(server: &Server, name: &str) -> Value {
+    let name = format!("kube-{name}");
+    let lease = server.catalog.now().object("coordination.k8s.io", "leases", "kube-system", &name);
+    if server.settings.config.controllers.simulates()
+        || lease.is_some_and(|lease| is_held(&lease, server.clock.timestamp()))
+    {
+        return healthy();
+    }
+    let message = format!("nobody holds the Lease kube-system/{name}");
+    json!({ "type": "Healthy", "status": "Unknown", "message": message })
+}
+
+fn is_held(lease: &Value, now: Timestamp) -> bool {
+    let spec = lease.member("spec");
+    let renewed = spec.text("renewTime").parse::<Timestamp>();
+    let seconds = spec.int("leaseDurationSeconds").unwrap_or_default();
+    !spec.text("holderIdentity").is_empty()
+        && renewed.is_ok_and(|renewed| now.unix_seconds() < renewed.unix_seconds() + seconds)
 }
 
 #[cfg(test)]
@@ -134,9 +172,9 @@ mod tests {
 
     #[test]
     fn a_failing_store_reports_its_error() {
-        assert_eq!(storage_component_status(None)["conditions"][0]["message"], "ok");
-        let failed = storage_component_status(Some("disk full"));
-        assert_eq!(failed["conditions"][0]["status"], "False");
-        assert_eq!(failed["conditions"][0]["error"], "disk full");
+        assert_eq!(storage_condition(None)["message"], "ok");
+        let failed = storage_condition(Some("disk full"));
+        assert_eq!(failed["status"], "False");
+        assert_eq!(failed["error"], "disk full");
     }
 }

@@ -24,7 +24,12 @@ fn component_status(object: &Value, _: Timestamp) -> Vec<Value> {
     let Some(healthy) = condition(object, "/conditions", "Healthy") else {
         return vec![name(object), "Unknown".into(), "".into(), "".into()];
     };
-    let status = if string(healthy, "/status") == "True" { "Healthy" } else { "Unhealthy" };
+    let status = match string(healthy, "/status") {
+        "True" => "Healthy",
+        // kube-apiserver prints this as unhealthy, but has always asked the component.
+        "Unknown" => "Unknown",
+        _ => "Unhealthy",
+    };
     vec![name(object), status.into(), text(healthy, "/message"), text(healthy, "/error")]
 }
 
@@ -46,6 +51,7 @@ mod tests {
         for (object, expected) in [
             (conditions("True"), json!(["etcd-0", "Healthy", "m", "e"])),
             (conditions("False"), json!(["etcd-0", "Unhealthy", "m", "e"])),
+            (conditions("Unknown"), json!(["etcd-0", "Unknown", "m", "e"])),
             (json!({"metadata": {"name": "etcd-0"}}), json!(["etcd-0", "Unknown", "", ""])),
         ] {
             assert_eq!(cells(&COMPONENT_STATUS, &object), expected, "{object}");
