@@ -77,6 +77,10 @@ impl commands::Server for Program {
 struct WrappedTestServer(TestServer);
 
 impl TemporaryServer for WrappedTestServer {
+    fn url(&self) -> &str {
+        self.0.url()
+    }
+
     fn use_context(&mut self, name: &str) -> Result<(), Vec<&'static str>> {
         let users = &mut self.0.access.users;
         let Some(index) = users.iter().position(|(known, _)| *known == name) else {

@@ -63,8 +63,8 @@ pub(super) fn run(
     }
     server.write_kubeconfig(&kubeconfig)?;
 
-    let environment =
-        Environment::new(&kubeconfig, directory.path()).map_err(RunError::Environment)?;
+    let environment = Environment::new(server.url(), &kubeconfig, directory.path())
+        .map_err(RunError::Environment)?;
     let child =
         Command::new(&program).args(arguments).env_clear().envs(&environment.variables).spawn();
     let child = child.map_err(|source| RunError::Spawn { program, source })?;

@@ -1,7 +1,9 @@
 //! The environment of the command of `apiserver run` and `stale-check`. No variable in it leads a
-//! client to another cluster, or makes a shell or make set one that does.
+//! client to another cluster, or makes a shell or make set one that does. A proxy is not asked for
+//! the server.
 //!
-//! The pytest plugin does the same in `_environment.py`, and has the files that both use.
+//! The pytest plugin does the same in `_environment.py` and `_proxies.py`, and has the files that
+//! both use.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -22,6 +24,8 @@ const MAKEFILE: &str = include_str!("../../../packaging/python/pytest_apiserver/
 const START_UP_VARIABLES: [&str; 3] = ["BASH_ENV", "ENV", "ZDOTDIR"];
 /// Through these, the command line of one make overrides the environment of the next.
 const MAKE_VARIABLES: [&str; 4] = ["MAKEFLAGS", "GNUMAKEFLAGS", "MFLAGS", "MAKEOVERRIDES"];
+/// Each names a proxy, in upper or lower case.
+const PROXY_VARIABLES: [&str; 3] = ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY"];
 
 pub(super) struct Environment {
     pub(super) variables: BTreeMap<OsString, OsString>,
@@ -31,7 +35,7 @@ pub(super) struct Environment {
 
 impl Environment {
     /// Derives it from this process's environment. The files that it names go into `directory`.
-    pub(super) fn new(kubeconfig: &Path, directory: &Path) -> io::Result<Self> {
+    pub(super) fn new(url: &str, kubeconfig: &Path, directory: &Path) -> io::Result<Self> {
         let kept = std::env::vars_os().filter(|(name, value)| {
             !chooses_cluster(name.as_bytes()) && !is_redirecting_function(name, value)
         });
@@ -41,6 +45,8 @@ impl Environment {
         this.set("KUBE_CONFIG_PATH", kubeconfig);
         // kubectl would leave a discovery cache in ~/.kube for every port.
         this.variables.entry("KUBECACHEDIR".into()).or_insert(directory.join("cache").into());
+        this.bypass_proxy(url);
+
         for name in START_UP_VARIABLES {
             this.wrap_start_up_file(name, directory)?;
         }
@@ -69,6 +75,28 @@ impl Environment {
 
     pub(super) fn set(&mut self, name: &str, value: impl Into<OsString>) {
         self.variables.insert(name.into(), value.into());
+    }
+
+    /// Go's clients never ask a proxy for a loopback address, but curl and Python do.
+    fn bypass_proxy(&mut self, url: &str) {
+        // Under macOS, `no_proxy` alone would make Python ignore the system's proxy.
+        let is_set = |name: &&str| self.get(name).or(self.get(&name.to_lowercase())).is_some();
+        if !PROXY_VARIABLES.iter().any(is_set) {
+            return;
+        }
+
+        // curl takes no port, and httpx fails on brackets.
+        let address = url.trim_start_matches("https://");
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        let hosts = ["localhost", "127.0.0.1", host.trim_matches(['[', ']'])];
+
+        // Clients prefer different spellings, and read the other one only in its absence.
+        let lists = [("NO_PROXY", "no_proxy"), ("no_proxy", "NO_PROXY")].map(|(name, other)| {
+            (name, with_hosts(self.get(name).or(self.get(other)).unwrap_or_default(), &hosts))
+        });
+        for (name, list) in lists {
+            self.set(name, list);
+        }
     }
 
     fn wrap_start_up_file(&mut self, name: &str, directory: &Path) -> io::Result<()> {
@@ -134,6 +162,20 @@ impl Environment {
         self.set("MAKEFILES", [users, file.as_os_str()].join(OsStr::new(" ")));
         Ok(())
     }
+}
+
+/// A value of `NO_PROXY` that also has these hosts.
+fn with_hosts(list: &OsStr, hosts: &[&str]) -> OsString {
+    let mut list = list.to_owned();
+    for host in hosts {
+        // To curl and Python, `*` means all hosts only if it stands alone.
+        let is_covered = list == "*" || list.to_string_lossy().split(',').any(|it| it == *host);
+        if !is_covered {
+            list.push(if list.is_empty() { "" } else { "," });
+            list.push(host);
+        }
+    }
+    list
 }
 
 fn patterns() -> impl Iterator<Item = &'static str> {

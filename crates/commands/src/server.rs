@@ -41,6 +41,9 @@ pub trait Server {
 
 /// A running server, which stops when it is dropped.
 pub trait TemporaryServer {
+    /// `https://HOST:PORT`, as in the kubeconfig.
+    fn url(&self) -> &str;
+
     /// Makes this the current context. The error has the names of all contexts.
     fn use_context(&mut self, name: &str) -> Result<(), Vec<&'static str>>;
 

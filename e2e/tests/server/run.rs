@@ -85,6 +85,41 @@ fn no_variable_leads_the_command_to_another_cluster() {
 }
 
 #[test]
+fn a_proxy_is_not_asked_for_the_server_and_keeps_the_other_hosts() {
+    let exceptions = |variables: &str, address: &str| {
+        let mut command = with_default_signals(server_binary());
+        for name in ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY"] {
+            command.env_remove(name).env_remove(name.to_lowercase());
+        }
+        command.envs(variables.split(' ').filter_map(|variable| variable.split_once('=')));
+        let script = r#"echo "${NO_PROXY-unset} ${no_proxy-unset} ${HTTPS_PROXY-unset}""#;
+        command.args(["run", "--bind-address", address, "--", "sh", "-c", script]);
+        String::from_utf8(command.output().unwrap().stdout).unwrap()
+    };
+    for (variables, expected) in [
+        ("", "unset unset unset"),
+        ("https_proxy= NO_PROXY=a", "a unset unset"),
+        ("HTTPS_PROXY=p", "OURS OURS p"),
+        ("http_proxy=p NO_PROXY=a,.b", "a,.b,OURS a,.b,OURS unset"),
+        ("ALL_PROXY=p no_proxy=a NO_PROXY=", "a,OURS a,OURS unset"),
+        ("https_proxy=p NO_PROXY=a no_proxy=localhost", "a,OURS OURS unset"),
+        ("all_proxy=p NO_PROXY=*", "* * unset"),
+    ] {
+        let expected = expected.replace("OURS", "localhost,127.0.0.1");
+        assert_eq!(exceptions(variables, "127.0.0.1").trim_end(), expected, "{variables}");
+    }
+
+    for address in ["127.0.0.2", "::1"] {
+        if std::net::TcpListener::bind((address, 0)).is_err() {
+            eventually::skip(&format!("this machine cannot listen on {address}"));
+            continue;
+        }
+        let list = format!("localhost,127.0.0.1,{address}");
+        assert_eq!(exceptions("HTTPS_PROXY=p", address), format!("{list} {list} p\n"));
+    }
+}
+
+#[test]
 fn a_command_that_cannot_run_has_the_exit_code_of_a_shell() {
     let (code, _, stderr) = run(&["--", "no-such-program"], "");
     assert_eq!(code, 127);

@@ -93,12 +93,12 @@ class StartUp:
         """Changes the environment of this process."""
         for name, value in self.changes(os.environ).items():
             self._originals[name, value] = os.environ.get(name)
-            _set(name, value)
+            set_variable(name, value)
 
     def undo(self) -> None:
         for (name, value), original in reversed(list(self._originals.items())):
             if os.environ.get(name) == value:
-                _set(name, original)
+                set_variable(name, original)
 
     def hand_back(self) -> None:
         """Moves what was appended to $BASH_ENV to the user's file. That is how CircleCI's steps set variables."""
@@ -148,7 +148,7 @@ class StartUp:
         return _MAKE_WORD.sub(corrected, flags)
 
 
-def _set(name: str, value: str | None) -> None:
+def set_variable(name: str, value: str | None) -> None:
     if value is None:
         os.environ.pop(name, None)
     else:

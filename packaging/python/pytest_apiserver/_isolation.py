@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -24,6 +25,7 @@ from ._clusters import LOOPBACK, address_of
 from ._environment import StartUp, inherited
 from ._guard import Guard
 from ._programs import Programs
+from ._proxies import ProxyBypass
 from ._targets import Target
 
 if TYPE_CHECKING:
@@ -49,6 +51,7 @@ class Isolation:
 
     def __init__(self) -> None:
         self._guard = Guard()
+        self._proxy_bypass = ProxyBypass()
         self._first_environment = dict(os.environ)
         self._user = self._current = Target()
         self._no_server: Target | None = None
@@ -67,6 +70,8 @@ class Isolation:
         before = dict(self._user.state)
         server = Target(kubeconfig, cache)
         self._guard.servers.add(address_of(url))
+        # Before `_aim`, which loads the default configurations. They copy NO_PROXY.
+        self._proxy_bypass.add(host := urlsplit(url).hostname or LOOPBACK)
         if for_session:
             self._session_server = server
             # A later test may rely on this without requesting the fixture, and must not get the user's cluster.
@@ -78,6 +83,7 @@ class Isolation:
             yield
         finally:
             self._guard.servers.discard(address_of(url))
+            self._proxy_bypass.remove(host)
             if for_session:
                 self._session_server, self._user.state = None, before
             else:
@@ -212,7 +218,7 @@ class Isolation:
         self._guard.own.learn(self._first_environment)
         self._guard.refusals = self._directory / "refusals"
         self._guard.install(patch)
-        Programs(self._guard, self._start_up).install(patch)
+        Programs(self._guard, self._start_up, self._proxy_bypass).install(patch)
         self._notice_late_requests(patch)
         # Held, so that no server gets the port.
         closed = self._cleanup.enter_context(socket.socket())

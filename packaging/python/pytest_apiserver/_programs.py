@@ -21,6 +21,7 @@ import pytest
 from ._clusters import address_of, kubeconfigs_of, servers_in, servers_of
 from ._environment import StartUp, inherited, parsed
 from ._guard import Guard, RefusedError
+from ._proxies import ProxyBypass
 from ._targets import Target, modules_with
 
 # Of kubectl, Helm and client-go's programs. A URL elsewhere in a command may be mere data, like a chart's value.
@@ -32,9 +33,10 @@ _NOT_EXECUTED = 126
 class Programs:
     """Refuses while the guard has a target."""
 
-    def __init__(self, guard: Guard, start_up: StartUp) -> None:
+    def __init__(self, guard: Guard, start_up: StartUp, proxy_bypass: ProxyBypass) -> None:
         self._guard = guard
         self._start_up = start_up
+        self._proxy_bypass = proxy_bypass
         self._process = os.getpid()
 
     def install(self, patch: pytest.MonkeyPatch) -> None:
@@ -123,6 +125,7 @@ class Programs:
             is_outdated = "KUBECONFIG" in own or not new.get("HOME") or new["HOME"] in self._guard.own.homes
         if is_outdated:
             new.update(target.variables)
+            new.update(self._proxy_bypass.changes(new))
         changed = {**new, **self._start_up.changes(new)}
         return {name: value for name, value in changed.items() if value is not None}
 

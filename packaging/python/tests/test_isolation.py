@@ -110,6 +110,40 @@ def test_each_client_goes_to_the_server_of_its_test(project: Project, imports: s
     assert project.requests() == []
 
 
+@pytest.mark.parametrize(
+    ("variables", "address", "expected"),
+    [
+        ({"HTTPS_PROXY": "{}"}, "127.0.0.1", "localhost,127.0.0.1"),
+        ({"https_proxy": "{}", "NO_PROXY": "a.test"}, "127.0.0.1", "a.test,localhost,127.0.0.1"),
+        ({"ALL_PROXY": "{}", "HTTP_PROXY": "{}", "no_proxy": "*"}, "127.0.0.1", "*"),
+        ({}, "127.0.0.1", None),
+    ],
+)
+def test_a_proxy_is_not_asked_for_the_server(
+    project: Project, monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], address: str, expected: object
+) -> None:
+    source = f"""
+        import sys, {clients.PACKAGES}
+        before = dict(os.environ)
+        def proxies(environment): return {{k: v for k, v in environment.items() if k.lower().endswith("_proxy")}}
+        @pytest.mark.apiserver("--bind-address={address}")
+        def test_clients(apiserver):
+            assert os.environ.get("NO_PROXY") == os.environ.get("no_proxy") == {expected!r}
+            clients.official(load=False)("default")
+            clients.all_reach(apiserver.kubeconfig)
+            subprocess.run([sys.executable, "-c", "import clients; clients.official()('a')"], env=before, check=True)
+        def test_without_a_server(): assert proxies(os.environ) == proxies(before)
+        def test_late_session(apiserver, request): request.getfixturevalue("apiserver_session")
+        def test_session(apiserver_session): clients.all_reach(apiserver_session.kubeconfig)
+    """
+    # This proxy takes no connection.
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        for name, value in variables.items():
+            monkeypatch.setenv(name, value.format(f"http://127.0.0.1:{closed.getsockname()[1]}"))
+        project.run(source).assert_outcomes(passed=4)
+
+
 def test_a_default_that_was_loaded_earlier_is_replaced(project: Project) -> None:
     project.pytester.makeconftest("""
         import clients, kubernetes

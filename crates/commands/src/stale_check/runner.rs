@@ -60,8 +60,8 @@ impl<'a> Runner<'a> {
         fs::create_dir(directory).map_err(Error::at(directory))?;
         let kubeconfig = directory.join("kubeconfig");
         server.write_kubeconfig(&kubeconfig).map_err(RunError::from)?;
-        let mut environment =
-            Environment::new(&kubeconfig, directory).map_err(RunError::Environment)?;
+        let mut environment = Environment::new(server.url(), &kubeconfig, directory)
+            .map_err(RunError::Environment)?;
         environment::prepare(&mut environment, &added, directory)?;
 
         self.check_interruption()?;
