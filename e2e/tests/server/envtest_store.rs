@@ -3,7 +3,8 @@
 #![cfg(target_os = "linux")]
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read as _, Write as _};
+use std::net::{Shutdown, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
@@ -226,6 +227,24 @@ fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
     });
     assert_eq!(response.headers()["grpc-status"], "12");
     assert!(response.headers()["grpc-message"].to_str().unwrap().contains("TEST_ASSET_ETCD"));
+}
+
+/// `etcdctl endpoint status` sends such a call. h2's client cannot, so these are its frames.
+#[test]
+fn a_call_with_a_url_as_its_authority_gets_the_same_explanation() {
+    let etcd = EtcdStub::start("data");
+    let mut stream = TcpStream::connect(etcd.program.target.address.authority()).unwrap();
+    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+    let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+    // POST, http, the path / and the authority.
+    let headers = b"\0\0\x0f\x01\x05\0\0\0\x01\x83\x86\x84\x01\x0ahttp://a:1";
+    stream.write_all(&[&preface[..], &settings, headers].concat()).unwrap();
+    stream.shutdown(Shutdown::Write).unwrap();
+
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    let response = String::from_utf8_lossy(&response);
+    assert!(response.contains("set TEST_ASSET_ETCD"), "{response:?}");
 }
 
 #[test]

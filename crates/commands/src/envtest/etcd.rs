@@ -8,13 +8,19 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use axum::Router;
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
+use axum::serve::Listener;
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
 use system::exit::Exit;
 use system::shutdown::Shutdown;
 use tokio::net::TcpListener;
+
+use super::grpc;
 
 /// etcd's default for `--listen-client-urls`.
 const CLIENT_URL: &str = "http://localhost:2379";
@@ -26,9 +32,6 @@ pub(super) const STORES: &str = "apiserver-stores";
 pub(super) const LIMIT_ROUTE: &str = "/apiserver/max-request-bytes";
 const NOT_ETCD: &str = "this etcd is a stub of `apiserver envtest-assets` and does not serve the \
     etcd API: set TEST_ASSET_ETCD to the path of a real etcd";
-const GRPC: &str = "application/grpc";
-/// etcd's clients do not retry after this status.
-const GRPC_UNIMPLEMENTED: &str = "12";
 /// Lists the flags with an effect, and `--unsafe-no-fsync`, which tests look for in the help.
 const HELP: &str = "\
 Usage: etcd [flags]
@@ -145,14 +148,29 @@ impl Bound {
             .route("/version", get(|| async { StatusCode::NOT_FOUND }))
             .route(STORES_ROUTE, post(move || std::future::ready(create_stores(&data_dir))))
             .route(LIMIT_ROUTE, get(move || std::future::ready(max_request_bytes.clone())))
-            .fallback(explain);
+            .fallback(|| async { (StatusCode::NOT_FOUND, NOT_ETCD) });
         let mut served = tokio::task::JoinSet::new();
         for listener in self.listeners {
-            served.spawn(axum::serve(listener, router.clone()).into_future());
+            served.spawn(serve(listener, router.clone()));
         }
         // Responses are immediate, so there is nothing to drain.
         shutdown.initiated.cancelled().await;
         served.shutdown().await;
+    }
+}
+
+async fn serve(mut listener: TcpListener, router: Router) {
+    loop {
+        // axum's `accept` waits and tries again after an error.
+        let (stream, _) = Listener::accept(&mut listener).await;
+        let service = TowerToHyperService::new(router.clone());
+        tokio::spawn(async move {
+            if grpc::is_grpc(&stream).await {
+                drop(grpc::refuse_calls(stream, NOT_ETCD).await);
+            } else {
+                drop(http1::Builder::new().serve_connection(TokioIo::new(stream), service).await);
+            }
+        });
     }
 }
 
@@ -166,17 +184,6 @@ fn create_stores(data_dir: &Path) -> Response {
     match created.and_then(|()| std::path::absolute(&stores)) {
         Ok(path) => path.into_os_string().into_vec().into_response(),
         Err(error) => failed(format!("{}: {error}", data_dir.display())),
-    }
-}
-
-/// The response to a client that expects a real etcd.
-async fn explain(headers: HeaderMap) -> Response {
-    let content_type = headers.get(CONTENT_TYPE);
-    if content_type.is_some_and(|value| value.as_bytes().starts_with(GRPC.as_bytes())) {
-        [("content-type", GRPC), ("grpc-status", GRPC_UNIMPLEMENTED), ("grpc-message", NOT_ETCD)]
-            .into_response()
-    } else {
-        (StatusCode::NOT_FOUND, NOT_ETCD).into_response()
     }
 }
 

@@ -5,6 +5,7 @@
 
 pub(crate) mod console;
 mod etcd;
+mod grpc;
 mod parent;
 pub(crate) mod stub_client;
 
