@@ -5,7 +5,7 @@ use std::path::Path;
 use apiserver::{Error, ManifestError, ManifestFault, TestServer, TestServerBuilder};
 use serde_json::{Value, json};
 
-use crate::support::{CONFIG_MAPS, Client, connect_as, crd_in, crd_version, start_from};
+use crate::support::{CONFIG_MAPS, Client, connect_as, crd_in, crd_version, on_disk, start_from};
 
 /// Each object stands before what it depends on.
 const BACKWARDS: &str = include_str!("backwards.yaml");
@@ -168,4 +168,42 @@ fn a_path_without_manifests_is_an_error_and_nothing_is_stored() {
         (directory.path().join("missing.yaml"), None)
     );
     assert!(!data.exists());
+}
+
+#[tokio::test]
+async fn null_removes_a_stored_object_that_would_be_invalid() {
+    let level = json!({
+        "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
+        "kind": "PriorityLevelConfiguration",
+        "metadata": {
+            "name": "global-default",
+            "annotations": { "apf.kubernetes.io/autoupdate-spec": "false" },
+        },
+        "spec": {
+            "type": "Limited",
+            "limited": { "limitResponse": { "type": "Reject", "queuing": null } },
+        },
+    });
+    let deployment = |strategy: Value| {
+        let labels = json!({ "app": "a" });
+        let pod = json!({ "containers": [{ "name": "c", "image": "i" }] });
+        let template = json!({ "metadata": { "labels": labels }, "spec": pod });
+        let spec = json!({ "selector": { "matchLabels": labels }, "template": template, "strategy": strategy });
+        json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "a" }, "spec": spec })
+    };
+    let data = tempfile::tempdir().unwrap();
+    let loading = |manifest: &Value| on_disk(&data).manifest_text(manifest.to_string());
+
+    let (server, mut admin) = start_from(loading(&level)).await;
+    let path = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations/global-default";
+    let (_, stored) = admin.get(path).await;
+    assert_eq!(stored["spec"]["limited"]["limitResponse"], json!({ "type": "Reject" }));
+    drop((admin, server));
+
+    // The server fills in `rollingUpdate`, so no manifest owns it.
+    drop(loading(&deployment(json!({}))).start().await.unwrap());
+    let recreated = deployment(json!({ "type": "Recreate", "rollingUpdate": null }));
+    let (_server, mut admin) = start_from(loading(&recreated)).await;
+    let (_, stored) = admin.get("/apis/apps/v1/namespaces/default/deployments/a").await;
+    assert_eq!(stored["spec"]["strategy"], json!({ "type": "Recreate" }));
 }

@@ -16,7 +16,7 @@ use validation::format::path_segment;
 use validation::text::go_quote;
 
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
-use super::{Manifest, ManifestError, ManifestFault, dump};
+use super::{Manifest, ManifestError, ManifestFault, dump, nulls};
 use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
 use crate::serving::server::Server;
@@ -39,10 +39,11 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// What a request does with a manifest's object.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ManifestAction {
+enum ManifestAction<'a> {
     Read,
     DryRun,
     Write,
+    MergePatch(&'a Value),
 }
 
 /// The predicted effect of applying a manifest, ignoring mutations by webhooks and policies.
@@ -138,7 +139,11 @@ impl<'a> ManifestLoader<'a> {
     }
 
     /// Sends the request, and returns the object in the response, or `None` if it fails.
-    async fn response_object(&self, manifest: &Manifest, action: ManifestAction) -> Option<Value> {
+    async fn response_object(
+        &self,
+        manifest: &Manifest,
+        action: ManifestAction<'_>,
+    ) -> Option<Value> {
         api::json::parse(&self.send(manifest, action).await.ok()?)
     }
 
@@ -165,6 +170,20 @@ impl<'a> ManifestLoader<'a> {
 
     /// Writes a manifest that has already been through `dump::adapt`.
     pub(super) async fn write_adapted(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        let applied = self.send(manifest, ManifestAction::Write).await.map(drop);
+        if !matches!(applied, Err(ManifestFault::Rejected { code: 422, .. })) {
+            return applied;
+        }
+
+        let stored = self.find(
+            manifest.api_version(),
+            manifest.kind(),
+            manifest.namespace(),
+            manifest.name(),
+        );
+        let patch = stored.and_then(|stored| nulls::removing_patch(&manifest.object, &stored));
+        let Some(patch) = patch else { return applied };
+        self.send(manifest, ManifestAction::MergePatch(&patch)).await?;
         self.send(manifest, ManifestAction::Write).await.map(drop)
     }
 
@@ -173,7 +192,7 @@ impl<'a> ManifestLoader<'a> {
     async fn send(
         &self,
         manifest: &Manifest,
-        action: ManifestAction,
+        action: ManifestAction<'_>,
     ) -> Result<Bytes, ManifestFault> {
         let request = self.build_request(manifest, action)?;
         if self.is_starting
@@ -211,7 +230,7 @@ impl<'a> ManifestLoader<'a> {
     fn build_request(
         &self,
         manifest: &Manifest,
-        action: ManifestAction,
+        action: ManifestAction<'_>,
     ) -> Result<Request<IncomingBody>, ManifestFault> {
         let api_version = manifest.api_version();
         let kind = manifest.kind();
@@ -244,6 +263,11 @@ impl<'a> ManifestLoader<'a> {
                 format!("{path}/{}", encode_path_segment("name", name)?),
                 "application/json",
             ),
+            name if let ManifestAction::MergePatch(patch) = action => {
+                object.clone_from(patch);
+                let uri = format!("{path}/{}?{query}", encode_path_segment("name", name)?);
+                (Method::PATCH, uri, "application/merge-patch+json")
+            }
             name => {
                 let uri =
                     format!("{path}/{}?{query}&force=true", encode_path_segment("name", name)?);

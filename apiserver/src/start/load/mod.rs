@@ -14,6 +14,7 @@ mod dump;
 mod effects;
 mod first;
 mod limits;
+mod nulls;
 mod order;
 mod pending;
 mod read;
