@@ -53,6 +53,9 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
                      CEL functions or formats away"
                 );
             }
+            None if flags::needs_etcd(flag) => {
+                tracing::warn!("--{flag} does nothing without --storage-backend=etcd");
+            }
             None => tracing::warn!("--{flag} is accepted for compatibility and does nothing"),
         }
     }

@@ -69,11 +69,29 @@ fn a_flag_of_other_servers_leads_to_ours() {
         ("run --port=8443 -- true", "secure-port"),
         ("cluster create --port=8443", "secure-port"),
         ("--host=127.0.0.1", "bind-address"),
+        ("--kubernetes-version=1.34", "emulated-version"),
+        ("run --kubernetes-version 1.34 -- true", "emulated-version"),
+        ("cluster create --k8s-version=1.34", "emulated-version"),
+        ("validate app --kubernetes-version 1.34", "emulated-version"),
     ] {
         assert_fails(arguments, &[], &format!("\nDid you mean \"--{flag}\"?"));
     }
     let (_, output) = run("validate --port=8443", &[]);
     assert!(output.contains("unknown flag") && !output.contains("secure-port"), "{output}");
+}
+
+#[test]
+fn verbose_leads_to_v() {
+    for arguments in ["--verbose", "run --verbose -- true", "cluster create --log-level=debug"] {
+        assert_fails(arguments, &[], "\nDid you mean \"-v\" with a level");
+    }
+}
+
+#[test]
+fn etcd_servers_alone_names_the_backend() {
+    let (has_succeeded, output) = run("run --etcd-servers=unix://etcd.sock -- true", &[]);
+    let advice = "--etcd-servers does nothing without --storage-backend=etcd";
+    assert!(has_succeeded && output.contains(advice), "{output}");
 }
 
 #[test]

@@ -15,6 +15,9 @@ use crate::wait_for_exit;
 /// Makes a server of its own, which receives one write.
 const WRITE: &str = r#"echo '{apiVersion: v1, kind: Namespace, metadata: {name: a}}' |
     "$APISERVER_BINARY" run --load=- -- true"#;
+const NOTHING_HELD: &str = "nothing was checked: --watch-lag=owned=300ms,builtin=300ms held no \
+    event from a watch; add the resources that your controller watches, as in \
+    --watch-lag=owned=300ms,builtin=300ms,widgets=300ms";
 const IS_LAGGING: &str = r#"echo "$APISERVER_FLAGS" | grep -q watch-lag"#;
 
 /// A project, and a home and temporary directory that must stay empty.
@@ -58,7 +61,7 @@ fn a_check_that_shows_nothing_says_why() {
     for (script, expected, text, runs) in [
         ("true", 4, "nothing was checked: no server of ours", 1),
         ("exit 7", 3, fails, 1),
-        (WRITE, 4, "nothing was checked: --watch-lag=owned=300ms,builtin=300ms held no event", 2),
+        (WRITE, 4, NOTHING_HELD, 2),
         (&format!("{WRITE}; exit 7"), 3, fails, 2),
     ] {
         let script = format!("echo output; {script}");

@@ -49,8 +49,8 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
     let mut lines = vec![match (&held[..], &lagging.servers[..]) {
         (_, []) => format!("{NO_SERVER} in the run with lag"),
         ([], _) => format!(
-            "nothing was checked: --watch-lag={lag} held no event from a watch; name other \
-             resources, or lag all with --watch-lag=300ms"
+            "nothing was checked: --watch-lag={lag} held no event from a watch; add the \
+             resources that your controller watches, as in --watch-lag={lag},widgets=300ms"
         ),
         (_, servers) => {
             let holds = |facts: &&Vec<Fact>| facts.iter().any(|it| matches!(it, Fact::Held(_)));

@@ -19,6 +19,11 @@ pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(STORAGE, "etcd-keyfile", Kind::Text, "", "The key of --etcd-certfile"),
 ];
 
+/// Whether this flag has an effect only with `--storage-backend=etcd`.
+pub(crate) fn needs_etcd(name: &str) -> bool {
+    ETCD_FLAGS.iter().any(|flag| flag.name == name)
+}
+
 pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
     reader.mode == Mode::Cluster || reader.text("storage-backend") == "etcd"
 }

@@ -82,8 +82,10 @@ impl Flag {
     }
 
     /// What replaces the row's default under envtest. Where the row has none, its help explains.
+    /// So does that of `--storage-backend`, which is `memory` only if the etcd stub cannot be used.
     pub fn envtest_default(&self) -> Option<&'static str> {
-        Persona::KubeApiserver.default(self.name).filter(|_| !self.default.is_empty())
+        let is_explained = self.default.is_empty() || self.name == "storage-backend";
+        Persona::KubeApiserver.default(self.name).filter(|_| !is_explained)
     }
 }
 

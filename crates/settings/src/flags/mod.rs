@@ -31,6 +31,7 @@ use clap::Command;
 
 pub use self::beyond_config::into_config;
 pub use self::cluster_mode::{default as cluster_default, mode_of_program, parse_real_cluster};
+pub(crate) use self::etcd_flags::needs_etcd;
 pub use self::flag::{OUTPUT, temporary_default};
 pub use self::reader::Mode;
 pub use self::spelling::{FORMER_NAMES, canonical};

@@ -28,7 +28,7 @@ static FLAGS: &[Flag] = &[
         "storage-backend",
         Kind::Text,
         "sled",
-        "Where objects are stored: sled (on disk), memory (lost at exit) or etcd; etcd3 means sled. Under envtest, the data directory of etcd is tried before the default",
+        "Where objects are stored: sled (on disk), memory (lost at exit) or etcd; etcd3 means sled. Under envtest, they are in the etcd stub's data directory",
     ).common("sled (on disk), memory or etcd"),
     flag(
         STORAGE,

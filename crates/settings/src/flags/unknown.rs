@@ -10,6 +10,8 @@ pub fn equivalent_flag(error: &clap::Error) -> Option<&'static str> {
     match error.get(ContextKind::InvalidArg)?.to_string().split('=').next()? {
         "--port" | "--https-port" | "--listen-port" | "-p" => Some("secure-port"),
         "--address" | "--addr" | "--host" | "--listen" | "--listen-address" => Some("bind-address"),
+        "--kubernetes-version" | "--kube-version" | "--k8s-version" => Some("emulated-version"),
+        "--verbose" | "--verbosity" | "--log-level" => Some("v"),
         _ => None,
     }
 }
@@ -18,6 +20,9 @@ pub fn equivalent_flag(error: &clap::Error) -> Option<&'static str> {
 pub fn describe_error(error: &clap::Error) -> String {
     let described = system::exit::describe(error);
     match (described.lines().next(), equivalent_flag(error)) {
+        (Some(message), Some("v")) => {
+            format!("{message}\nDid you mean \"-v\" with a level, as in -v=2?")
+        }
         (Some(message), Some(flag)) => format!("{message}\nDid you mean \"--{flag}\"?"),
         _ => described,
     }
