@@ -85,6 +85,13 @@ impl MockAggregatedServer {
         self.objects.lock().insert(name.to_owned(), metadata);
     }
 
+    /// Makes the mock serve `b.example.com` too, behind the named Service.
+    async fn register_second_group(&self, admin: &mut Client, service: &str) {
+        let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+            "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": service, "port": self.mock.port}});
+        create(admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    }
+
     fn calls(&self, part: &str) -> usize {
         self.mock.seen.lock().iter().filter(|request| request.target().contains(part)).count()
     }
@@ -248,9 +255,7 @@ async fn a_throttling_server_holds_only_the_owners_that_its_open_watch_reports()
 
     // A new resource makes the collector start all its watches again.
     let watches = remote.calls("/a.example.com/v1/as?watch");
-    let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
-        "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "hook", "port": remote.mock.port}});
-    create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    remote.register_second_group(&mut admin, "hook").await;
     wait_for("a refused watch")
         .until_async(async || remote.calls("/a.example.com/v1/as?watch"), |calls| *calls > watches)
         .await;
@@ -320,9 +325,7 @@ async fn a_new_resource_is_listed_while_another_server_is_unavailable() {
     wait_for_field(&mut admin, &path, "/status/conditions/0/reason", &json!("ServiceNotFound"))
         .await;
     create(&mut admin, SERVICES, "other", json!({"spec": service["spec"]})).await;
-    let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
-        "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "other", "port": remote.mock.port}});
-    create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    remote.register_second_group(&mut admin, "other").await;
     wait_for("the first list")
         .until_async(async || remote.calls("/b.example.com/v1/as?"), |calls| *calls > 0)
         .await;
