@@ -144,11 +144,13 @@ impl FlowController {
 
     pub(super) fn active_levels(&self, levels: &PriorityLevels) -> ActiveLevels {
         let active = levels.in_use.iter().filter_map(|(name, level)| {
+            let allotment = levels.seating.levels().get(name)?;
             let active = ActiveLevel {
                 identity: NameAndUid::new(name, &level.object.metadata.uid),
                 spec: level.spec,
                 gate: Arc::clone(&levels.states.get(name)?.gate),
-                max_seats: levels.seating.levels().get(name)?.max_seats,
+                nominal_seats: allotment.limits.nominal,
+                max_seats: allotment.max_seats,
                 observer: Arc::clone(&self.options.observer),
             };
             Some((name.clone(), active))

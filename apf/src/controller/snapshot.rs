@@ -10,10 +10,13 @@ use api::flowcontrol::v1::FlowSchema;
 use crate::classify::{
     Claim, DistinguisherMethod, RankedSchema, Route, SubjectIndex, effective_method,
 };
-use crate::config::{CATCH_ALL, LevelSpec, matching_rank};
+use crate::config::{CATCH_ALL, LevelKind, LevelSpec, LimitResponse, matching_rank};
 use crate::digest::{RequestDigest, Target};
 use crate::gate::{LevelGate, NameAndUid, SchemaAndLevel};
 use crate::observe::Observer;
+
+/// With the default flags, every built-in level that queues has more nominal seats than this.
+const FEW_SEATS: u64 = 20;
 
 /// A snapshot of the active FlowSchemas and priority levels. It is edited only while no request can
 /// read it.
@@ -51,6 +54,7 @@ pub(super) struct ActiveLevel {
     pub(super) identity: NameAndUid,
     pub(super) spec: LevelSpec,
     pub(super) gate: Arc<LevelGate>,
+    pub(super) nominal_seats: u64,
     pub(super) max_seats: Option<u64>,
     pub(super) observer: Arc<dyn Observer>,
 }
@@ -67,7 +71,18 @@ impl ActiveLevel {
             flow,
             gate: Arc::clone(&self.gate),
             level_max_seats: self.max_seats,
+            is_level_tight: self.is_tight(),
             method: effective_method(object, &self.spec),
+        }
+    }
+
+    fn is_tight(&self) -> bool {
+        match self.spec.kind {
+            LevelKind::Exempt => false,
+            LevelKind::Limited { response: LimitResponse::Reject, .. } => true,
+            LevelKind::Limited { response: LimitResponse::Queue(_), .. } => {
+                self.nominal_seats < FEW_SEATS
+            }
         }
     }
 }
@@ -78,6 +93,7 @@ pub(super) struct ActiveSchema {
     pub(super) flow: Arc<SchemaAndLevel>,
     pub(super) gate: Arc<LevelGate>,
     pub(super) level_max_seats: Option<u64>,
+    is_level_tight: bool,
     method: Option<DistinguisherMethod>,
 }
 
@@ -86,6 +102,7 @@ pub(super) struct ActiveSchema {
 pub struct Classification {
     flow: Arc<SchemaAndLevel>,
     precedent: Precedent,
+    is_level_tight: bool,
 }
 
 /// A cached classification. For most users, all resource requests get the same FlowSchema and flow.
@@ -173,7 +190,8 @@ impl ActiveConfig {
         };
         let precedent = earlier.filter(holds).or_else(|| self.classify_uncached(digest))?;
         let schema = self.schema(precedent.route.position)?;
-        Some((schema, Classification { flow: Arc::clone(&schema.flow), precedent }))
+        let flow = Arc::clone(&schema.flow);
+        Some((schema, Classification { flow, precedent, is_level_tight: schema.is_level_tight }))
     }
 
     fn classify_uncached(&self, digest: &RequestDigest<'_>) -> Option<Precedent> {
@@ -202,6 +220,14 @@ impl Classification {
     #[must_use]
     pub const fn precedent(&self) -> Precedent {
         self.precedent
+    }
+
+    /// Whether the priority level rejects instead of queuing, or has few seats. An ordinary burst of
+    /// requests reaches the limit of such a level.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_level_tight(&self) -> bool {
+        self.is_level_tight
     }
 
     /// The FlowSchema's name.

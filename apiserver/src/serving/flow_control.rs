@@ -252,7 +252,14 @@ impl FlowControl {
         };
         match controller.admit(&request).await {
             Ok(Admitted { classification, work, waited, seats }) => {
+                // A cheap request runs to its end without yielding, so its level would never see
+                // more than one from each thread. Let the requests that have already arrived enter
+                // the level while this one holds its seats, as they would on kube-apiserver.
+                let lets_others_enter = classification.is_level_tight() && waited.is_zero();
                 note(classification, work, waited);
+                if lets_others_enter {
+                    tokio::task::yield_now().await;
+                }
                 Ok(HeldSeats::Level(seats))
             }
             Err(Rejected { classification, work, waited, retry_after_seconds, .. }) => {

@@ -3,6 +3,7 @@
 //! Flow control comes before authorization. So an authorization webhook that delays its response
 //! holds any request on its seats, while the test reads the server's dumps and metrics.
 
+mod bursts;
 mod classification;
 mod clients;
 mod cluster;

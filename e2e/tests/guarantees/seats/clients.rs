@@ -5,7 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use e2e::case::Call;
-use e2e::http::{Connection, Message, Timeouts, read_head};
+use e2e::http::{Connection, Message, Timeouts, read_head, read_response};
+use e2e::server::Signal;
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{Reason, RecvStream, SendStream};
 use rustls::pki_types::pem::PemObject as _;
@@ -49,6 +50,67 @@ impl Protocol {
         connection.flush().unwrap();
         Box::new(Http1Request(Some(BufReader::new(connection))))
     }
+
+    /// Sends `count` copies of a request without a body at once, and returns their status codes.
+    pub(super) fn burst(self, server: &Running, call: &Call, count: usize) -> Vec<u16> {
+        let message = server.target().message(call).unwrap();
+        match self {
+            Self::Http1 => burst_over_http1(server, &message, count),
+            Self::Http2 => block_on(burst_over_http2(server, &message, count)),
+        }
+    }
+}
+
+fn burst_over_http1(server: &Running, message: &Message, count: usize) -> Vec<u16> {
+    let address = &server.target().address;
+    let request = message.to_bytes(address);
+    let send = |connection: &mut BufReader<Connection>| {
+        connection.get_mut().write_all(&request).unwrap();
+        connection.get_mut().flush().unwrap();
+    };
+    let status = |connection: &mut BufReader<Connection>| {
+        read_response(connection, &message.method).unwrap().head.status
+    };
+
+    // A first request on each connection completes its TLS handshake.
+    let mut connections = Vec::new();
+    for _ in 0..count {
+        let connection = address.connect(Timeouts { each: patience(), whole: None }).unwrap();
+        let mut connection = BufReader::new(connection);
+        send(&mut connection);
+        assert_eq!(status(&mut connection), 200);
+        connections.push(connection);
+    }
+
+    // The server is paused, so that all requests have arrived when it reads the first.
+    server.signal(Signal::STOP);
+    connections.iter_mut().for_each(send);
+    server.signal(Signal::CONT);
+    connections.iter_mut().map(status).collect()
+}
+
+async fn burst_over_http2(server: &Running, message: &Message, count: usize) -> Vec<u16> {
+    let mut connection = connect_http2(server).await;
+    let mut responses = Vec::new();
+    for _ in 0..count {
+        connection = connection.ready().await.unwrap();
+        responses.push(connection.send_request(http2_head(server, message), true).unwrap().0);
+    }
+
+    let mut statuses = Vec::new();
+    for response in responses {
+        statuses.push(response.await.unwrap().status().as_u16());
+    }
+    statuses
+}
+
+fn http2_head(server: &Running, message: &Message) -> http::Request<()> {
+    let url = server.target().address.url() + &message.path;
+    let mut request = http::Request::builder().method(&*message.method).uri(url);
+    for (name, value) in &message.headers {
+        request = request.header(name, value);
+    }
+    request.body(()).unwrap()
 }
 
 struct Http1Request(Option<BufReader<Connection>>);
@@ -76,12 +138,7 @@ struct Http2Request {
 
 impl Http2Request {
     async fn send(server: &Running, message: Message) -> Self {
-        let url = server.target().address.url() + &message.path;
-        let mut request = http::Request::builder().method(&*message.method).uri(url);
-        for (name, value) in &message.headers {
-            request = request.header(name, value);
-        }
-        let request = request.body(()).unwrap();
+        let request = http2_head(server, &message);
         let has_body = message.body.is_some() || request.headers().contains_key("content-length");
         let mut connection = connect_http2(server).await;
         let (response, mut outgoing) = connection.send_request(request, !has_body).unwrap();
