@@ -76,6 +76,12 @@ fn assert_fails(server: &Path, version: &str, check: &str, fault: &str) {
     }
 }
 
+/// This one starts early too, because it waits for up to four adjustments, 10 s apart.
+#[test]
+fn a_busy_level_borrows_seats_and_gives_them_back() {
+    assert_passes(&["--only=borrowing/"]);
+}
+
 #[test]
 fn every_discovered_resource_supports_its_operations() {
     let report = assert_passes(&["--area=operations"]);

@@ -3,6 +3,8 @@
 //! No scenario here measures a rate. A request lacks its last byte until the scenario finishes it,
 //! so it keeps its seat or its place in a queue, and the results do not depend on the machine's speed.
 
+pub(super) mod borrowing;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -192,14 +194,19 @@ fn request(level: &str, user: &str) -> Call {
         .with_header("Impersonate-Group", level)
 }
 
-/// Adds a level that neither lends nor borrows, and waits until requests reach it. Levels are never
-/// deleted, because that would change the seats of the others at an unknown time.
+/// Adds a level that neither lends nor borrows.
 fn add_level(checker: &Checker<'_>, name: &str, shares: u32, response: &Value) -> Outcome {
     let limited = json!({
         "nominalConcurrencyShares": shares,
         "borrowingLimitPercent": 0,
         "limitResponse": response,
     });
+    add_limited_level(checker, name, &limited)
+}
+
+/// Adds a level, and waits until requests reach it. Levels are never deleted, because that would
+/// change the seats of the others at an unknown time.
+fn add_limited_level(checker: &Checker<'_>, name: &str, limited: &Value) -> Outcome {
     let spec = json!({ "type": "Limited", "limited": limited });
     let level = checker.create(LEVELS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
     let spec = json!({

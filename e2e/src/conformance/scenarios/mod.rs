@@ -37,7 +37,7 @@ const NO_SERVICE_ACCOUNTS: Setup =
     Setup::with_flags(&["--disable-admission-plugins=ServiceAccount"]);
 
 /// All groups.
-pub(super) static GROUPS: [Group; 8] = [
+pub(super) static GROUPS: [Group; 9] = [
     Group {
         name: "operations",
         area: Area::Operations,
@@ -50,6 +50,12 @@ pub(super) static GROUPS: [Group; 8] = [
         // A request may wait in a queue for a quarter of this, which is enough on a busy machine.
         setup: Setup::with_flags(&["--request-timeout=4m"]),
         scenarios: || Ok(fairness::scenarios()),
+    },
+    Group {
+        name: "borrowing",
+        area: Area::ApfEnforcement,
+        setup: Setup::with_flags(fairness::borrowing::FLAGS),
+        scenarios: || Ok(fairness::borrowing::scenarios()),
     },
     Group {
         name: "validation",
