@@ -352,7 +352,8 @@ mod tests {
         for given in ["dataSource", "dataSourceRef"] {
             let mut claim = json!({"spec": {given: source}});
             prepare_create_claim(&mut claim);
-            assert_eq!(claim["spec"]["dataSource"], claim["spec"]["dataSourceRef"]);
+            assert_eq!(claim["spec"]["dataSource"], source, "{given}");
+            assert_eq!(claim["spec"]["dataSourceRef"], source, "{given}");
         }
         let mut claim = json!({"apiVersion": "v1", "spec": {"dataSourceRef": {"name": "a", "namespace": "other"}}});
         crate::defaults::prepare_create("", "PersistentVolumeClaim", &mut claim);
