@@ -19,4 +19,6 @@ pub(crate) mod skew;
 mod stream_limit;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod tests;
 pub(crate) mod watch_lag;

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use api::time::SystemClock;
+use api::time::{Clock, SystemClock};
 use axum::body::Body;
 use bytes::Bytes;
 use http::{Request, Response};
@@ -14,24 +14,29 @@ use crate::connections::{
     ConnectionInfo, ConnectionThreads, IncomingBody, RequestHandler as _, Shutdown,
 };
 use crate::serving::filters::FilterChain;
-use crate::start::{self, Ready, ServerSetup};
+use crate::start::{self, Ready, ServerSetup, StartedServer};
 
 const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
 
 /// Starts a server with the users `admin` and `user`, whose tokens are their names.
 pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
+    start_with_clock(flags, shutdown, Arc::new(SystemClock)).await.0
+}
+
+/// Like [`start`], with another wall clock. Also returns the handle that completes the start.
+pub(crate) async fn start_with_clock(
+    flags: &str,
+    shutdown: Shutdown,
+    clock: Arc<dyn Clock>,
+) -> (Ready, StartedServer) {
     let tokens = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&tokens, TOKENS).unwrap();
     let mut flags: Vec<_> = flags.split_whitespace().map(Into::into).collect();
     flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
     flags.push(tokens.path().into());
     let settings = settings::flags::parse_temporary(flags).unwrap();
-    let setup = ServerSetup {
-        clock: Arc::new(SystemClock),
-        workers: ConnectionThreads::default(),
-        tokens: None,
-    };
-    Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap().0
+    let setup = ServerSetup { clock, workers: ConnectionThreads::default(), tokens: None };
+    Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap()
 }
 
 /// Builds a request with `body` as JSON, or without a body if `body` is `null`. A PATCH is sent as

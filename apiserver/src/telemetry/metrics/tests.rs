@@ -17,6 +17,10 @@ fn in_flight() -> Arc<InFlight> {
     Arc::new(InFlight::new(Moment::now()))
 }
 
+pub(crate) fn registered_names() -> impl Iterator<Item = &'static str> {
+    table::all().map(|metric| metric.name)
+}
+
 pub(crate) fn metrics() -> Metrics {
     let about = About {
         build: vec![("major", "1".to_owned())],
