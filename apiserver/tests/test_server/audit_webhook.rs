@@ -1,8 +1,10 @@
 //! The audit webhook.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use apiserver::TestServer;
+use eventually::wait_for;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
@@ -43,9 +45,11 @@ async fn stop(server: TestServer) {
 
 #[tokio::test]
 async fn only_the_strict_mode_rejects_a_request_after_five_failed_calls() {
-    for (mode, first_code) in [("blocking-strict", 500), ("blocking", 201)] {
-        let flags =
-            [&format!("--audit-webhook-mode={mode}"), "--audit-webhook-initial-backoff=1ms"];
+    for (mode, backoff, first_code) in [
+        ("blocking-strict", "--audit-webhook-initial-backoff=1ms", 500),
+        ("blocking", "--audit-webhook-batch-initial-backoff=1ms", 201),
+    ] {
+        let flags = [&format!("--audit-webhook-mode={mode}"), backoff];
         let (_server, mut admin, mock) = audited(7, &flags).await;
         assert_eq!(create(&mut admin, 1).await, first_code);
         assert_eq!(create(&mut admin, 1).await, 201);
@@ -76,6 +80,28 @@ async fn batches_keep_their_size_and_the_last_is_sent_at_shutdown_as_is_the_log(
     sizes.sort_unstable();
     assert_eq!(sizes, [2, 4, 4]);
     assert_eq!(std::fs::read_to_string(log).unwrap().lines().count(), 10);
+}
+
+#[tokio::test]
+async fn the_throttle_holds_back_the_calls_after_a_burst() {
+    for (is_enabled, calls) in [(true, 3), (false, 6)] {
+        let flags = [
+            &format!("--audit-webhook-batch-throttle-enable={is_enabled}"),
+            "--audit-webhook-batch-throttle-qps=0.0001",
+            "--audit-webhook-batch-throttle-burst=3",
+            "--audit-webhook-batch-max-size=1",
+        ];
+        let (_server, mut admin, mock) = audited(0, &flags).await;
+        for _ in 0..3 {
+            create(&mut admin, 1).await;
+        }
+
+        let count = async || mock.seen.lock().len();
+        wait_for("the calls").until_async(count, |count| *count >= calls).await;
+        // No marker can overtake the throttle. At the default rate, three more calls would follow.
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        assert_eq!(mock.seen.lock().len(), calls);
+    }
 }
 
 #[tokio::test]

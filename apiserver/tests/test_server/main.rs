@@ -17,6 +17,7 @@ mod dumps;
 mod earlier_wording;
 mod encryption;
 mod faults;
+mod flags;
 mod gates;
 mod isolation;
 mod loopback;

@@ -18,6 +18,13 @@ async fn a_bad_flag_and_a_bad_manifest() {
     let error = async |builder: TestServerBuilder| builder.try_start().await.unwrap_err();
     let misspelt = error(TestServer::builder().flag("--secure-prot=1")).await;
     assert!(matches!(&misspelt, StartError::Flags(all) if all[0].contains("prot")), "{misspelt:?}");
+    for flags in [
+        ["--audit-log-path=-", "--audit-log-version=v2"],
+        ["--audit-webhook-config-file=a", "--audit-webhook-version=v2"],
+    ] {
+        let refused = error(TestServer::builder().flags(flags)).await.to_string();
+        assert!(refused.contains("invalid group version"), "{flags:?}: {refused}");
+    }
 
     let manifest = error(TestServer::builder().manifest_text("{apiVersion: v1, kind: Pud}")).await;
     assert!(matches!(manifest, StartError::Manifest(_)), "{manifest:?}");
