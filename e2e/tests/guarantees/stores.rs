@@ -7,7 +7,7 @@
 mod machine;
 mod samples;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use self::Action::{Check, Compact, Export, Mistake, Start};
@@ -73,10 +73,9 @@ fn no_command_makes_a_store_worse() {
         log[offset] ^= 1;
     });
     let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
-    let dead_rewrite =
-        unused_bit.with("damage and a dead rewrite", Intact, "db.rewrite/db", |log| {
-            log.resize(12 << 20, 1);
-        });
+    let dead_rewrite = unused_bit
+        .with("", Intact, "db.rewrite/db", |log| log.resize(12 << 20, 1))
+        .with("damage and a release's dead rewrite", Intact, "db.rewrite/tip", Vec::clear);
     let variants = [
         unused_bit.with("a flipped unused bit and an empty tip", Intact, "tip", Vec::clear),
         healthy.with("a damaged segment header", Intact, "db", |log| log[5] ^= 1),
@@ -88,6 +87,9 @@ fn no_command_makes_a_store_worse() {
             Vec::clear,
         ),
         healthy.with("an unfinished swap", Intact, "db.rewritten", |log| {
+            log.extend(&released.files[Path::new("db")]);
+        }),
+        healthy.with("a copy of the user", Intact, "db.trial/db", |log| {
             log.extend(&released.files[Path::new("db")]);
         }),
         healthy.with("an unfinished blob", Intact, "blobs/99999999", |blob| blob.push(1)),
@@ -183,6 +185,26 @@ fn a_killed_command_leaves_no_object_in_the_temporary_directory() {
     }
 }
 
+/// When sled reads such a store, it writes objects into new blob files beside the log's copy.
+#[test]
+fn a_start_tries_a_store_with_blob_files_in_no_temporary_directory() {
+    let folder = tempfile::tempdir().unwrap();
+    let library = killing_library(folder.path());
+    let sample = Sample::released("release-0eaf7a06/blobs");
+    let machine = Machine::with(&sample);
+    // With all these names taken, the trial has no place beside the log.
+    let script = format!(
+        r#"(cd data/objects; touch db.trial db.trial-2 db.trial-3)
+        LD_PRELOAD='{}' KILL_BELOW="$TMPDIR/apiserver-store-" {}"#,
+        library.display(),
+        Start.command()
+    );
+    let output = machine.run(Ample, &script);
+    assert!(output.status.success(), "{output:?}");
+    let export = machine.run(Ample, Export.command()).stdout;
+    assert!(sample.is_whole_after_start(&String::from_utf8_lossy(&export)));
+}
+
 impl Row<'_> {
     fn failure(&self, library: &Path) -> Option<String> {
         let result = if self.is_killed { self.kill_at_each_step(library) } else { self.run() };
@@ -253,13 +275,21 @@ impl Row<'_> {
                 "a file was removed",
             );
         }
-        let notes = Path::new("notes");
-        require(after.get(notes) == before.get(notes), "the user's file was changed")?;
+        let users_files = ["notes", "db.rewritten", "db.trial/db"].map(Path::new);
+        let is_kept = |file: &&Path| after.get(*file) == before.get(*file);
+        require(users_files.iter().all(is_kept), "the user's file was changed")?;
         require(read_files(&machine.path("tmp")).is_empty(), "a temporary file is left")?;
         match self.action {
             Export => require(output.stdout == self.sample.export.as_bytes(), "the export differs"),
             Compact => {
-                let names: Vec<_> = after.keys().filter(|file| *file != notes).collect();
+                // A damaged file that might be the user's stays under a second name.
+                let is_saved = |file: &Path| {
+                    file.to_string_lossy().contains("kept-")
+                        && before.values().any(|content| *content == after[file])
+                };
+                let files = after.keys().map(PathBuf::as_path);
+                let names: Vec<_> =
+                    files.filter(|file| !users_files.contains(file) && !is_saved(file)).collect();
                 require(
                     names == ["conf", "db", "tip"].map(Path::new),
                     &format!("it leaves {names:?}"),

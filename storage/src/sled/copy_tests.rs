@@ -12,6 +12,7 @@ use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
 use super::rewrite_tests::{TestStore, copy_of, copy_over, needs_no_trial};
+use super::workspace::MARKER;
 use super::{opening, tools};
 
 #[test]
@@ -51,8 +52,9 @@ fn stale_files_from_an_overwritten_store_do_not_replace_the_log() {
     tools::compact(target.path()).unwrap();
     for directory in ["db.rewrite", "db.trial"] {
         fs::create_dir(target.path().join(directory)).unwrap();
+        fs::write(target.path().join(directory).join(MARKER), "").unwrap();
     }
-    for leftover in ["db.rewritten", "db.rewrite/db", "db.trial/db", "blobs/20"] {
+    for leftover in ["db.rewritten", "db.rewrite/db", "db.trial/db"] {
         fs::copy(target.path().join("db"), target.path().join(leftover)).unwrap();
     }
     let mut subject = TestStore::open(folder.path());

@@ -21,13 +21,12 @@ use super::foreign;
 use super::journal::Durability;
 use super::scan::begins_with_segment;
 use super::source::RecoverySource;
+use super::workspace::{LINK, Workspace};
 use crate::os::{DiskSpace, disk_space, is_unsupported};
 
 pub(super) const LOG: &str = "db";
 pub(super) const BLOBS: &str = "blobs";
 pub(super) const SETTINGS: &str = "conf";
-/// The hard link that [`StoreDirectory::check_replaceable`] tries to make.
-pub(super) const LINK: &str = "link";
 /// sled ignores a snapshot with this extension.
 const HIDDEN: &str = "in___motion";
 
@@ -36,15 +35,6 @@ const HIDDEN: &str = "in___motion";
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
-/// A temporary directory beside the log.
-#[derive(Clone, Copy)]
-pub(super) enum Workspace {
-    /// Holds the new log while a rewrite or an import builds it.
-    Rewrite,
-    /// Holds a throwaway copy of the store, to test that it opens before the original is touched.
-    Trial,
-}
-
 /// A store's directory, which no other process can use while this exists.
 pub(super) struct StoreDirectory {
     /// The directory's path as the user wrote it, for error messages.
@@ -52,7 +42,7 @@ pub(super) struct StoreDirectory {
     pub(super) path: PathBuf,
     pub(super) durability: Durability,
     /// The real path of the log. It can be outside the directory if `db` is a symbolic link.
-    log: PathBuf,
+    pub(super) log: PathBuf,
     /// The open directory, which holds the lock. sled's own lock is not enough, because it is on
     /// the log file, which a rewrite replaces.
     handle: File,
@@ -121,10 +111,11 @@ impl StoreDirectory {
         let log = self.lock_log()?;
         // Free disk space first, because even a rename can fail on a full disk.
         for workspace in [Workspace::Rewrite, Workspace::Trial] {
-            if let Err(error) = self.remove_workspace(workspace) {
+            for error in workspace.remove(self) {
                 tracing::warn!(%error, "this may be a leftover copy of the store, which wastes space; if so, remove it as its owner");
             }
         }
+        foreign::keep_unverified_files(self)?;
         if self.is_log_empty() {
             // The log is empty, so a crash during the store's creation may have left sled's
             // settings file half written (sled writes it in two steps). Remove it, and sled creates
@@ -136,8 +127,9 @@ impl StoreDirectory {
             created.map_err(cannot("create", &self.log))?;
         }
         if *source == RecoverySource::Rewritten {
-            fs::rename(self.legacy_rewritten_log_path(), &self.log)
-                .map_err(cannot("replace", &self.log))?;
+            let installed = self.install_legacy_rewritten_log();
+            Workspace::Rewrite.remove(self);
+            installed?;
         }
         for snapshot in self.snapshots()? {
             let is_needed =
@@ -148,6 +140,21 @@ impl StoreDirectory {
             }
         }
         log.map_or(Ok(()), |log| log.unlock()).map_err(cannot("unlock", &self.log))
+    }
+
+    /// Replaces the log with a copy of `db.rewritten`. Both files are kept, because the user may
+    /// have given that name to the log of any store.
+    fn install_legacy_rewritten_log(&self) -> io::Result<()> {
+        let rewritten = self.legacy_rewritten_log_path();
+        let workspace = Workspace::Rewrite.create(self)?;
+        let copy = workspace.join(LOG);
+        let copied = fs::copy(&rewritten, &copy).and_then(|_| File::open(&copy)?.sync_all());
+        copied.map_err(cannot("replace the unreadable log with a copy of", &rewritten))?;
+
+        foreign::keep_under_second_name(&self.log)?;
+        self.swap(&workspace)?;
+        tracing::warn!(file = %rewritten.display(), "the store's log could not be read, and was replaced with a copy of this file");
+        Ok(())
     }
 
     /// Undoes the renaming of snapshots by `prepare_opening`, after the store failed to open.
@@ -169,36 +176,10 @@ impl StoreDirectory {
         for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
             remove(snapshot)?;
         }
-        self.legacy_rewritten_log().map_or(Ok(()), |log| remove(&log))?;
-        self.sync()
-    }
-
-    /// Creates a temporary directory for a second sled database, on the same file system as the
-    /// log.
-    pub(super) fn create_workspace(&self, workspace: Workspace) -> io::Result<PathBuf> {
-        self.check_directory_not_moved()?;
-        // Ignore a failed removal: leftover files are reported when the store is opened.
-        drop(self.remove_workspace(workspace));
-        let paths = self.workspace_paths(workspace);
-        let path = paths.iter().find(|path| !path.exists()).unwrap_or(&paths[0]);
-        for folder in [path, &path.join(BLOBS)] {
-            DirBuilder::new().mode(0o700).create(folder).map_err(cannot("create", folder))?;
-            // Make the log's owner the owner of the directory, so that they can remove it if a
-            // command run with `sudo` is interrupted.
-            drop(self.chown_to_log_owner(folder));
+        if let Some(file) = self.legacy_rewritten_log() {
+            tracing::warn!(file = %file.display(), "the store does not need this file; remove it unless it is your own");
         }
-        Ok(path.clone())
-    }
-
-    /// Removes the temporary directory under each of its possible names, unless it has foreign
-    /// files. Carries on after an error, and returns the first.
-    pub(super) fn remove_workspace(&self, workspace: Workspace) -> io::Result<()> {
-        self.check_directory_not_moved()?;
-        let remove = |path: PathBuf| {
-            let removed = foreign::check_workspace(&path).and_then(|()| fs::remove_dir_all(&path));
-            ignore_not_found(removed).map(drop).map_err(cannot("remove", &path))
-        };
-        self.workspace_paths(workspace).map(remove).into_iter().collect()
+        self.sync()
     }
 
     /// Fails if the log is itself a mount point, which a rename cannot replace. Trying to hard-link
@@ -257,10 +238,11 @@ impl StoreDirectory {
     /// files.
     pub(super) fn finish_swap(&self) -> io::Result<()> {
         self.sync()?;
+        // The user may have added a file since the store was opened.
+        let remove_own =
+            |file: &PathBuf| if foreign::has_valid_checksum(file)? { remove(file) } else { Ok(()) };
         for files in [self.snapshots(), blob_files(&self.path)] {
-            if let Err(error) =
-                files.and_then(|files| files.iter().try_for_each(|file| remove(file)))
-            {
+            if let Err(error) = files.and_then(|files| files.iter().try_for_each(remove_own)) {
                 tracing::warn!(%error, "a file of the store's former log stays until the next rewrite");
             }
         }
@@ -269,7 +251,7 @@ impl StoreDirectory {
 
     /// Gives `path` the same owner and group as the log. Only root may change the owner, so for
     /// other users this sets only the group.
-    fn chown_to_log_owner(&self, path: &Path) -> io::Result<()> {
+    pub(super) fn chown_to_log_owner(&self, path: &Path) -> io::Result<()> {
         let log = self.log.metadata()?;
         let chown = |user| lchown(path, user, Some(log.gid()));
         chown(Some(log.uid())).or_else(|_| chown(None))
@@ -278,17 +260,13 @@ impl StoreDirectory {
     /// Lists the files that belong to the store, ignoring anything else in its directory.
     pub(super) fn files(&self) -> io::Result<Vec<PathBuf>> {
         let named = [LOG, SETTINGS, super::tip::NAME].map(|name| self.path.join(name));
-        let named =
-            named.into_iter().filter(|file| file.exists()).chain(self.legacy_rewritten_log());
+        let named = named.into_iter().filter(|file| file.exists());
         Ok(named.chain(self.snapshots()?).chain(blob_files(&self.path)?).collect())
     }
 
     /// The size of the store's own files.
     pub(super) fn bytes(&self) -> io::Result<u64> {
-        self.files()?
-            .iter()
-            .map(|file| Ok(file.metadata().map_err(cannot("find", file))?.len()))
-            .sum()
+        self.files()?.iter().map(|file| file_bytes(file)).sum()
     }
 
     /// Lists the existing files that are needed to recover from `source`. Each is paired with the
@@ -356,17 +334,7 @@ impl StoreDirectory {
         files_in(&self.path, is_snapshot_name)
     }
 
-    /// The candidate paths for a temporary directory. There are several, because another user may
-    /// have left a directory there that this user cannot remove.
-    fn workspace_paths(&self, workspace: Workspace) -> [PathBuf; 3] {
-        let name = match workspace {
-            Workspace::Rewrite => "rewrite",
-            Workspace::Trial => "trial",
-        };
-        ["", "-2", "-3"].map(|number| self.log.with_added_extension(format!("{name}{number}")))
-    }
-
-    /// The complete log that version 0.1.7 has staged, if any. See [`RecoverySource::Rewritten`].
+    /// The log that version 0.1.7 may have staged. See [`RecoverySource::Rewritten`].
     pub(super) fn legacy_rewritten_log(&self) -> Option<PathBuf> {
         Some(self.legacy_rewritten_log_path()).filter(|path| begins_with_segment(path))
     }
@@ -402,8 +370,13 @@ pub(super) fn blob_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(ignore_not_found(found)?.unwrap_or_default())
 }
 
+/// Whether sled takes this name for a position in its log.
 pub(super) fn is_blob_name(name: &[u8]) -> bool {
-    name.iter().all(u8::is_ascii_digit)
+    str::from_utf8(name).is_ok_and(|name| name.parse::<i64>().is_ok())
+}
+
+pub(super) fn file_bytes(file: &Path) -> io::Result<u64> {
+    Ok(file.metadata().map_err(cannot("find", file))?.len())
 }
 
 pub(super) fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<PathBuf>> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::directory::{StoreDirectory, Workspace};
+use super::directory::StoreDirectory;
 use super::errors::{cannot, catch_panic, catch_panic_as_corruption, unusable_store_error};
 use super::journal::{Durability, Journal, MaintenanceCause};
 use super::layout::LogRecord;
@@ -17,6 +17,7 @@ use super::opening;
 use super::rewrite::LogRewrite;
 use super::space::{self, DiskUsage};
 use super::tools::{Contents, require_store};
+use super::workspace::Workspace;
 use crate::backend::Error;
 use crate::engine::SpaceClass;
 
@@ -152,6 +153,8 @@ impl DiskJournal {
         std::mem::swap(&mut new.path, &mut old.path);
         let old = self.log.take();
         self.directory.finish_swap()?;
+        // With an empty tip, a copy of this store would look like a release's unfinished rewrite.
+        drop(new.tip.write(self.live.revision));
         tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
         self.log = Some(new);
         self.failed = None;
@@ -170,7 +173,8 @@ impl DiskJournal {
     fn clear_rewrite(&mut self) {
         drop(catch_panic(|| {
             self.rewrite = None;
-            self.directory.remove_workspace(Workspace::Rewrite)
+            Workspace::Rewrite.remove(&self.directory);
+            Ok(())
         }));
     }
 

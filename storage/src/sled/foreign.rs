@@ -1,19 +1,21 @@
 //! Recognises files that this server did not write, at paths that sled or the store would overwrite
 //! or delete. A store's directory may have other files of the user.
+//!
+//! When sled opens a store, it writes to `db` and `conf`, deletes every `snap.*` but its newest, and
+//! deletes the files in `blobs` whose names are numbers beyond the end of its log.
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt as _;
-use std::path::Path;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
 
 use super::directory::{
-    BLOBS, LINK, LOG, SETTINGS, StoreDirectory, blob_files, files_in, ignore_not_found,
-    is_blob_name, is_snapshot_name,
+    BLOBS, LOG, SETTINGS, StoreDirectory, blob_files, file_bytes, files_in, ignore_not_found,
+    is_snapshot_name,
 };
 use super::errors::cannot;
 use super::log::SEGMENT_BYTES;
-use super::scan::{SEGMENT_HEADER_BYTES, read_blob};
-use super::tip;
+use super::scan::{BLOB_KINDS, SEGMENT_HEADER_BYTES, read_blob};
 
 /// The error for a file that is left alone.
 pub(super) fn refusal(file: &Path) -> io::Error {
@@ -44,13 +46,88 @@ pub(super) fn check_directory(directory: &StoreDirectory) -> io::Result<()> {
         return Err(refusal(file));
     }
 
-    // A crash can leave half a blob file, but not before the log has been written to.
-    if directory.is_log_empty()
-        && let Some(file) = blob_files(&directory.path)?.iter().find(|it| read_blob(it).is_err())
-    {
+    // sled panics on such a name.
+    let not_text = files_in(&directory.path.join(BLOBS), |name| str::from_utf8(name).is_err());
+    if let Some(file) = ignore_not_found(not_text)?.unwrap_or_default().first() {
         return Err(refusal(file));
     }
+
+    // A crash can leave half a blob file or snapshot, but not before the log has been written to.
+    for file in unverified_files(directory)? {
+        if directory.is_log_empty() || (is_in_blobs(&file) && !begins_like_blob(&file)?) {
+            return Err(refusal(&file));
+        }
+    }
     Ok(())
+}
+
+/// Saves the files that a crash may have torn, since they could also be the user's.
+pub(super) fn keep_unverified_files(directory: &StoreDirectory) -> io::Result<()> {
+    unverified_files(directory)?.iter().try_for_each(|file| keep_under_second_name(file))
+}
+
+/// Lets the content of a file outlast its deletion or replacement.
+pub(super) fn keep_under_second_name(file: &Path) -> io::Result<()> {
+    let found = file.metadata().map_err(cannot("find", file))?;
+    if found.len() == 0 {
+        return Ok(());
+    }
+    // Files that had the same name at different times must get different second names.
+    let name = file.file_name().unwrap_or_default().display();
+    let kept = file.with_file_name(format!("kept-{}-{}-{name}", found.ino(), found.mtime()));
+    match fs::hard_link(file, &kept) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+            let copied = fs::copy(file, &kept).inspect_err(|_| drop(fs::remove_file(&kept)));
+            copied.map_err(cannot("keep a copy of", file))?;
+        }
+        _ => {}
+    }
+    tracing::warn!(
+        file = %file.display(),
+        kept = %kept.display(),
+        "this file is damaged or was not written by this server, so it is kept under a second name"
+    );
+    Ok(())
+}
+
+/// Lists the snapshots and blob files that do not match their checksums.
+fn unverified_files(directory: &StoreDirectory) -> io::Result<Vec<PathBuf>> {
+    let mut unverified = Vec::new();
+    for file in directory.snapshots()?.into_iter().chain(blob_files(&directory.path)?) {
+        if !has_valid_checksum(&file)? {
+            unverified.push(file);
+        }
+    }
+    Ok(unverified)
+}
+
+/// Whether a file with the name of a snapshot or blob file is provably sled's.
+pub(super) fn has_valid_checksum(file: &Path) -> io::Result<bool> {
+    if !file.is_file() {
+        return Ok(false);
+    }
+    if is_in_blobs(file) {
+        return Ok(begins_like_blob(file)? && read_blob(file).is_ok());
+    }
+    // A snapshot ends with the length of its content, and the checksum of that content.
+    let bytes = fs::read(file).map_err(cannot("read", file))?;
+    let Some((content, ending)) = bytes.split_last_chunk::<12>() else { return Ok(false) };
+    Ok(ending[..8] == (content.len() as u64).to_le_bytes()
+        && ending[8..] == crc32fast::hash(content).to_le_bytes())
+}
+
+fn is_in_blobs(file: &Path) -> bool {
+    !is_snapshot_name(file.file_name().unwrap_or_default().as_encoded_bytes())
+}
+
+/// A blob file begins with a checksum and a type tag. After a crash, the tag can be missing or zero.
+fn begins_like_blob(file: &Path) -> io::Result<bool> {
+    let mut tag = [0];
+    if file.is_file() && file_bytes(file)? > 4 {
+        let read = File::open(file).and_then(|open| open.read_exact_at(&mut tag, 4));
+        read.map_err(cannot("read", file))?;
+    }
+    Ok(file.is_file() && (tag == [0] || BLOB_KINDS.contains(&tag[0])))
 }
 
 /// Whether this is what sled writes to its settings file, or what a crash has left of that.
@@ -70,28 +147,4 @@ pub(super) fn is_torn_first_write(directory: &StoreDirectory, log: &File) -> boo
         Err(error) => error.kind() == io::ErrorKind::UnexpectedEof,
     };
     lacks_header && directory.path.join(SETTINGS).exists()
-}
-
-/// Fails unless `path` is a directory with nothing but the files of a trial or a rewrite.
-pub(super) fn check_workspace(path: &Path) -> io::Result<()> {
-    if !path.symlink_metadata()?.is_dir() {
-        return Err(io::ErrorKind::NotADirectory.into());
-    }
-    let is_foreign = |name: &[u8]| {
-        let is_named = [LOG, SETTINGS, tip::NAME, BLOBS, LINK].map(str::as_bytes).contains(&name);
-        !is_named && !is_snapshot_name(name) && !is_temporary(name)
-    };
-    let mut foreign = files_in(path, is_foreign)?;
-    let blobs = files_in(&path.join(BLOBS), |name| !is_blob_name(name) && !is_temporary(name));
-    foreign.extend(ignore_not_found(blobs)?.unwrap_or_default());
-    match foreign.first() {
-        Some(file) => Err(io::Error::other(format!("{} is no file of a store", file.display()))),
-        None => Ok(()),
-    }
-}
-
-/// The names that `tempfile` gives a file for a moment, and that NFS and FUSE give a deleted file
-/// while it is open.
-fn is_temporary(name: &[u8]) -> bool {
-    [".tmp", ".nfs", ".fuse_hidden"].iter().any(|prefix| name.starts_with(prefix.as_bytes()))
 }

@@ -5,9 +5,12 @@ use std::path::Path;
 
 use tempfile::{TempDir, tempdir};
 
+use super::directory::{StoreDirectory, files_in};
 use super::disk::DiskJournal;
-use super::rewrite_tests::{TestStore, copy_of};
+use super::rewrite::LogRewrite;
+use super::rewrite_tests::{TestStore, copy_of, copy_over};
 use super::tools;
+use super::workspace::{MARKER, Workspace};
 
 const NOTES: &[u8] = b"These are the notes of the user, and are no part of a store.";
 
@@ -15,6 +18,12 @@ fn write(directory: &Path, name: &str, content: &[u8]) {
     let path = directory.join(name);
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, content).unwrap();
+}
+
+/// The contents of the files that have got a second name.
+pub(super) fn kept_files(directory: &Path) -> Vec<Vec<u8>> {
+    let files = files_in(directory, |name| name.starts_with(b"kept-")).unwrap();
+    files.iter().map(|file| fs::read(file).unwrap()).collect()
 }
 
 fn small_store() -> TempDir {
@@ -28,7 +37,7 @@ fn a_foreign_file_that_opening_would_destroy_is_named_and_kept() {
     let empty = tempdir().unwrap();
     let store = small_store();
     let after_zeros = [&[0; 4096][..], NOTES].concat();
-    let rows: [(&TempDir, &str, &[u8]); 12] = [
+    let rows: [(&TempDir, &str, &[u8]); 17] = [
         (&empty, "db", NOTES),
         (&empty, "db", b"a"),
         (&empty, "db", &after_zeros),
@@ -36,6 +45,11 @@ fn a_foreign_file_that_opening_would_destroy_is_named_and_kept() {
         (&empty, "tip", NOTES),
         (&empty, "blobs/2024", NOTES),
         (&empty, "snap.tar", NOTES),
+        (&empty, "blobs/1", b"a"),
+        (&empty, "snap.2024010112000000", NOTES),
+        (&store, "blobs/2024", NOTES),
+        (&store, "blobs/20240101", NOTES),
+        (&store, "blobs/+4912345678", NOTES),
         (&store, "db", NOTES),
         (&store, "conf", b"a=1"),
         (&store, "snap.", NOTES),
@@ -65,6 +79,81 @@ fn other_foreign_files_outlast_a_start_and_a_rewrite() {
     tools::compact(folder.path()).unwrap();
     for name in names {
         assert_eq!(fs::read(folder.path().join(name)).expect(name), NOTES, "{name}");
+    }
+}
+
+#[test]
+fn a_file_that_a_crash_may_have_torn_is_kept_and_stops_no_start() {
+    let store = small_store();
+    let rows: [(&str, &[u8]); 4] = [
+        ("blobs/20240101", b"mine"),
+        ("blobs/20240101", b"2024\tnotes"),
+        ("snap.2024010112000000", NOTES),
+        ("snap.0000000000000001.txt~", NOTES),
+    ];
+    for (name, content) in rows {
+        let folder = copy_of(store.path());
+        write(folder.path(), name, content);
+        tools::compact(folder.path()).expect(name);
+        assert_eq!(kept_files(folder.path().join(name).parent().unwrap()), [content], "{name}");
+    }
+}
+
+#[test]
+fn a_rewrite_spares_files_that_were_added_after_the_start() {
+    let folder = small_store();
+    let mut subject = TestStore::open(folder.path());
+    let names = ["blobs/2024", "snap.2024010112000000"];
+    names.iter().for_each(|name| write(folder.path(), name, NOTES));
+    subject.rewrite();
+    for name in names {
+        assert_eq!(fs::read(folder.path().join(name)).expect(name), NOTES, "{name}");
+    }
+}
+
+#[test]
+fn a_copy_of_a_store_is_kept_under_any_name() {
+    let [fresh, restarted, compacted] = [(); 3].map(|()| small_store());
+    drop(TestStore::open(restarted.path()));
+    fs::remove_file(compacted.path().join("tip")).unwrap();
+    tools::compact(compacted.path()).unwrap();
+    for original in [&fresh, &restarted, &compacted] {
+        let folder = copy_of(original.path());
+        let log = fs::read(original.path().join("db")).unwrap();
+        for name in ["db.trial", "db.trial-3", "db.rewrite"] {
+            copy_over(original.path(), &folder.path().join(name));
+        }
+        write(folder.path(), "db.rewrite-3/db", &log);
+        write(folder.path(), "db.rewritten", &log);
+
+        tools::read(folder.path()).unwrap();
+        tools::compact(folder.path()).unwrap();
+        for name in
+            ["db.trial/db", "db.trial-3/db", "db.rewrite/db", "db.rewrite-3/db", "db.rewritten"]
+        {
+            assert!(fs::read(folder.path().join(name)).expect(name) == log, "{name}");
+        }
+    }
+}
+
+#[test]
+fn what_a_crash_leaves_of_a_workspace_is_removed() {
+    let store = small_store();
+    let directory = StoreDirectory::lock(store.path()).unwrap();
+    let _rewrite = LogRewrite::begin(&directory).unwrap();
+    copy_over(small_store().path(), &Workspace::Trial.create(&directory).unwrap());
+    // These were killed before they got a marker.
+    fs::create_dir(store.path().join("db.trial-2")).unwrap();
+    fs::create_dir_all(store.path().join("db.rewrite-2/blobs")).unwrap();
+
+    for is_released in [false, true] {
+        let folder = copy_of(store.path());
+        if is_released {
+            fs::remove_file(folder.path().join("db.rewrite").join(MARKER)).unwrap();
+        }
+        drop(TestStore::open(folder.path()));
+        let left = files_in(folder.path(), |name| name.starts_with(b"db.")).unwrap();
+        assert!(left.is_empty(), "{left:?}");
     }
 }
 

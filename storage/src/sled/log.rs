@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
 
-use super::directory::{BLOBS, LOG, ignore_not_found, sync_directory};
+use super::directory::{BLOBS, LOG, ignore_not_found, is_blob_name, sync_directory};
 use super::errors::{cannot, unusable_store_error};
 use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
@@ -87,7 +87,7 @@ impl BlobFiles {
         self.listing.rewind();
         for entry in &mut self.listing {
             let name = entry.map_err(cannot("list", &self.path))?.file_name().to_owned();
-            if name.as_bytes().iter().all(u8::is_ascii_digit) && !self.synced.contains(&name) {
+            if is_blob_name(name.as_bytes()) && !self.synced.contains(&name) {
                 let flags = OFlags::RDONLY | OFlags::CLOEXEC;
                 let opened = openat(&self.directory, &name, flags, Mode::empty());
                 if let Some(file) =

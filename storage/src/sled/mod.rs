@@ -35,6 +35,7 @@ mod stall;
 pub(crate) mod starting;
 mod tip;
 pub mod tools;
+mod workspace;
 mod writer;
 
 use std::path::Path;

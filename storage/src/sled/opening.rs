@@ -6,11 +6,10 @@
 mod memory_copy;
 mod temp_copy;
 
-use std::io;
 use std::path::Path;
 
-use self::temp_copy::TempStoreCopy;
-use super::directory::{StoreDirectory, Workspace};
+use self::temp_copy::{CopyFolder, TempStoreCopy};
+use super::directory::StoreDirectory;
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
 use super::foreign;
 use super::live::LiveRecords;
@@ -18,6 +17,7 @@ use super::log::SledLog;
 use super::source::{RecoverySource, RecoverySources};
 use super::space::OPENING_BYTES;
 use super::tools::require_store;
+use super::workspace::Workspace;
 use crate::backend::Error;
 
 /// Opens a store for writing, after checking that it can be read.
@@ -29,7 +29,7 @@ pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords),
     let source = if directory.files().map_err(failed)?.is_empty() {
         RecoverySource::LogAlone
     } else {
-        try_sources(directory, |copy| read(copy).map(drop), |()| true)?.0
+        try_sources(directory, CopyFolder::BesideLog, |copy| read(copy).map(drop), |()| true)?.0
     };
     read_in_place(directory, &source, read)
 }
@@ -45,7 +45,7 @@ pub(super) fn with_copy<T>(
     let failed = |error| unusable_store_error(path, &error);
     require_store(path)?;
     let directory = StoreDirectory::lock(path).map_err(failed)?;
-    let source = match try_sources(&directory, &read, is_valid)? {
+    let source = match try_sources(&directory, CopyFolder::Anywhere, &read, is_valid)? {
         (_, Some(result)) => return Ok(result),
         (source, None) => source,
     };
@@ -77,6 +77,7 @@ fn read_in_place<T>(
 /// without a result, or an error if it may be damaged.
 fn try_sources<T>(
     directory: &StoreDirectory,
+    folder: CopyFolder,
     read: impl Fn(&Path) -> Result<T, Error>,
     is_valid: fn(&T) -> bool,
 ) -> Result<(RecoverySource, Option<T>), Error> {
@@ -85,8 +86,16 @@ fn try_sources<T>(
     let sources = RecoverySources::find(directory, log.as_ref()).map_err(failed)?;
     let read_copy =
         |copy: TempStoreCopy| catch_panic_as_corruption(&directory.name, || read(&copy.path));
+    let create_copy = |source: &RecoverySource| TempStoreCopy::create(directory, source, folder);
 
-    let first = match create_first_copy(directory, &sources.likeliest) {
+    // Take the room of an interrupted rewrite only if there is no other, so that a store which is
+    // refused keeps all its files.
+    let mut copy = create_copy(&sources.likeliest);
+    if matches!(copy, Ok(None)) {
+        Workspace::Rewrite.remove(directory);
+        copy = create_copy(&sources.likeliest);
+    }
+    let first = match copy {
         Ok(Some(copy)) => read_copy(copy),
         // A lack of room is no reason to prefer a less likely source.
         Ok(None) => {
@@ -98,27 +107,13 @@ fn try_sources<T>(
 
     if !first.as_ref().is_ok_and(is_valid) {
         for source in sources.others {
-            let Ok(Some(copy)) = TempStoreCopy::create(directory, &source) else { continue };
+            let Ok(Some(copy)) = create_copy(&source) else { continue };
             if let Some(result) = read_copy(copy).ok().filter(is_valid) {
                 return Ok((source, Some(result)));
             }
         }
     }
     Ok((sources.likeliest, Some(first?)))
-}
-
-/// Takes the room of an interrupted rewrite only if there is no other, so that a store which is
-/// refused keeps all its files.
-fn create_first_copy(
-    directory: &StoreDirectory,
-    source: &RecoverySource,
-) -> io::Result<Option<TempStoreCopy>> {
-    if let Some(copy) = TempStoreCopy::create(directory, source)? {
-        return Ok(Some(copy));
-    }
-    // Ignore a failed removal: leftover files are reported when the store is opened.
-    drop(directory.remove_workspace(Workspace::Rewrite));
-    TempStoreCopy::create(directory, source)
 }
 
 fn no_room(directory: &StoreDirectory) -> Error {

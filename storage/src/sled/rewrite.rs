@@ -9,12 +9,13 @@ use std::path::PathBuf;
 
 use tuning::Tunable;
 
-use super::directory::{StoreDirectory, Workspace};
+use super::directory::StoreDirectory;
 use super::grouping::is_large;
 use super::layout::LogRecord;
 use super::live::LiveRecords;
 use super::log::SledLog;
 use super::space::GROWTH_FACTOR;
+use super::workspace::Workspace;
 use crate::backend::Revision;
 
 /// The minimum number of bytes that one step of a rewrite copies. A write may have to wait for one
@@ -43,7 +44,7 @@ pub(super) struct LogRewrite {
 
 impl LogRewrite {
     pub(super) fn begin(directory: &StoreDirectory) -> io::Result<Self> {
-        let workspace = directory.create_workspace(Workspace::Rewrite)?;
+        let workspace = Workspace::Rewrite.create(directory)?;
         directory.check_replaceable(&workspace)?;
         let log = SledLog::create(&workspace, directory.durability)?;
         Ok(Self {

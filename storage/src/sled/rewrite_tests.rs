@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use tempfile::{TempDir, tempdir};
 
 use super::directory::blob_files;
+use super::foreign_tests::kept_files;
 use super::journal::MaintenanceCause;
 use super::layout::{LogRecord, chunk_key};
 use super::*;
@@ -78,7 +79,7 @@ impl TestStore {
         let opened = Self::open(path);
         assert_eq!(opened.revision, self.revision);
         assert!(opened.entries == self.entries, "other keys or values");
-        for leftover in ["db.rewrite", "db.rewritten", "db.trial"] {
+        for leftover in ["db.rewrite", "db.trial"] {
             assert!(!path.join(leftover).exists(), "{leftover}");
         }
     }
@@ -175,8 +176,11 @@ fn a_legacy_rewritten_log_is_used_only_if_the_main_log_is_unusable() {
     let without = copy_of(folder.path());
     fs::rename(without.path().join("db"), without.path().join("db.rewritten")).unwrap();
     fs::write(without.path().join("db"), "must not be used").unwrap();
+    let rewritten = fs::read(without.path().join("db.rewritten")).unwrap();
     subject.assert_stored_in(without.path());
     subject.assert_opens_in(without.path());
+    assert!(fs::read(without.path().join("db.rewritten")).unwrap() == rewritten);
+    assert_eq!(kept_files(without.path()), [b"must not be used"]);
 }
 
 #[test]

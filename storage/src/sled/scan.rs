@@ -23,7 +23,7 @@ pub(super) const SEGMENT_HEADER_BYTES: usize = 20;
 /// with padding.
 const UNUSED_BYTES_MAX: u64 = 32;
 /// sled's type tags for log messages whose body is in a blob file.
-const BLOB_KINDS: [u8; 3] = [7, 9, 11];
+pub(super) const BLOB_KINDS: [u8; 3] = [7, 9, 11];
 
 /// The result of scanning a log: which parts have valid checksums, and what damage was found.
 #[derive(Default)]

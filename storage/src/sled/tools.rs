@@ -6,13 +6,14 @@ use std::path::Path;
 
 use tuning::Tunable;
 
-use super::directory::{LOG, StoreDirectory, Workspace};
+use super::directory::{LOG, StoreDirectory};
 use super::disk::DiskJournal;
 use super::errors::{catch_panic, unusable_store_error};
 use super::journal::Durability;
 use super::layout::LogRecord;
 use super::log::SledLog;
 use super::opening::with_copy;
+use super::workspace::Workspace;
 use crate::backend::{Error, KeyValue, Revision};
 
 pub use super::inspection::{Checked, check};
@@ -74,15 +75,14 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         return Err(taken(file));
     }
     let built = catch_panic(|| {
-        let workspace = locked.create_workspace(Workspace::Rewrite)?;
+        let workspace = Workspace::Rewrite.create(&locked)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.bulk_load(batch))?;
         log.store_revision_and_sync(contents.revision)?;
         log.tip.write(contents.revision)?;
         locked.install_first_log(&workspace)
     });
-    // Ignore a failed removal: leftover files are reported when the store is opened.
-    drop(locked.remove_workspace(Workspace::Rewrite));
+    Workspace::Rewrite.remove(&locked);
     built.map_err(|error| error_with_path(directory, &error))
 }
 

@@ -1,25 +1,35 @@
 //! Makes a temporary copy of a store, even if its disk is full.
 //!
-//! Outside the store's directory, the copy of the log is a file without a name. So a killed process
-//! leaves no Secrets there.
+//! Outside the store's directory, the copy of the log is a file without a name, so a killed process
+//! does not leave it behind.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::slice;
 
 #[cfg(target_os = "linux")]
 use super::memory_copy::{create_memory_file, would_exhaust_memory};
 use crate::os::{DESCRIPTORS, disk_space};
-use crate::sled::directory::{BLOBS, LOG, StoreDirectory, Workspace};
+use crate::sled::directory::{BLOBS, LOG, StoreDirectory, file_bytes};
 use crate::sled::errors::cannot;
 use crate::sled::source::RecoverySource;
 use crate::sled::space::{OPENING_BYTES, RESERVE_BYTES};
+use crate::sled::workspace::{Workspace, remove_marker_last};
 
 /// A log is at least this many times as large as its snapshot.
 const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
+
+/// Where the directory of a copy may be. When sled reads a store from 0.1.6 or earlier, it can write
+/// objects into new blob files there.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CopyFolder {
+    /// For a store that is opened for writing, which needs room on its own disk anyway.
+    BesideLog,
+    /// Lets a store be read even if its disk is read-only, or has not one free byte.
+    Anywhere,
+}
 
 #[derive(Clone, Copy)]
 enum CopyMethod<'a> {
@@ -29,6 +39,17 @@ enum CopyMethod<'a> {
     SpaceSaving,
     /// Copies the log to a file without a name on the disk of this directory.
     LogOnDiskOf(&'a Path),
+}
+
+impl CopyMethod<'_> {
+    fn copies_log_unnamed(self) -> bool {
+        match self {
+            Self::Full { .. } => false,
+            // A clone has a name, unlike a file in memory.
+            Self::SpaceSaving => cfg!(target_os = "linux"),
+            Self::LogOnDiskOf(_) => true,
+        }
+    }
 }
 
 /// A temporary copy of the store's files. Its directory is removed on drop.
@@ -43,25 +64,25 @@ impl TempStoreCopy {
     pub(super) fn create(
         directory: &StoreDirectory,
         source: &RecoverySource,
+        folder: CopyFolder,
     ) -> io::Result<Option<Self>> {
         use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
         let files = directory.files_to_copy(source)?;
-        let store_bytes = directory.bytes()?;
+        let store_bytes =
+            files.iter().map(|(file, _)| file_bytes(file)).sum::<io::Result<u64>>()?;
 
-        // Each method comes with the places for its folder, if that cannot be beside the log.
         let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
-        // A clone has a name, unlike a file in memory, so it must stay beside the log.
-        let space_saving_places = if cfg!(target_os = "linux") { &elsewhere[..] } else { &[] };
-        let first_attempts: [(CopyMethod<'_>, &[PathBuf]); 3] = [
-            (CopyMethod::Full { spare_bytes: RESERVE_BYTES }, &[]),
-            (CopyMethod::SpaceSaving, space_saving_places),
-            (CopyMethod::Full { spare_bytes: OPENING_BYTES }, &[]),
+        let first_methods = [
+            CopyMethod::Full { spare_bytes: RESERVE_BYTES },
+            CopyMethod::SpaceSaving,
+            CopyMethod::Full { spare_bytes: OPENING_BYTES },
         ];
-        let on_other_disks =
-            elsewhere.iter().map(|place| (CopyMethod::LogOnDiskOf(place), slice::from_ref(place)));
+        let on_other_disks = elsewhere.iter().map(|place| CopyMethod::LogOnDiskOf(place));
 
-        for (method, places) in first_attempts.into_iter().chain(on_other_disks) {
-            let beside = std::iter::once(directory.create_workspace(Workspace::Trial));
+        for method in first_methods.into_iter().chain(on_other_disks) {
+            let may_be_elsewhere = folder == CopyFolder::Anywhere && method.copies_log_unnamed();
+            let places: &[PathBuf] = if may_be_elsewhere { &elsewhere } else { &[] };
+            let beside = std::iter::once(Workspace::Trial.create(directory));
             let folders = beside.chain(places.iter().map(|place| create_private_temp_dir(place)));
             for path in folders.flatten() {
                 let mut copy = Self { path, log: None };
@@ -117,7 +138,7 @@ impl TempStoreCopy {
 
 impl Drop for TempStoreCopy {
     fn drop(&mut self) {
-        drop(fs::remove_dir_all(&self.path));
+        drop(remove_marker_last(&self.path));
         // Free its room now, even if one of sled's threads still has the log open.
         if let Some(log) = &self.log {
             drop(log.set_len(0));
