@@ -44,7 +44,8 @@ struct ResourceCount {
     objects: u64,
     /// The size of the stored JSON.
     json_bytes: u64,
-    /// The estimated size that the objects would have in kube-apiserver's storage.
+    /// The estimated size that the objects would have in kube-apiserver's storage; 0 if
+    /// kube-apiserver would not know it.
     bytes: u64,
 }
 
@@ -76,7 +77,9 @@ impl ObjectCounts {
             let objects = u64::try_from(objects).unwrap_or(u64::MAX);
             let group = &store.resource.kind.group;
             let plural = &store.resource.described.plural;
+            let is_measured = upstream_measures(group, plural);
             let bytes = match self.latest_count(group, plural) {
+                _ if !is_measured => 0,
                 Some(last) if last.json_bytes == json_bytes => last.bytes,
                 _ if json_bytes <= ONE_SEAT_BYTES || !upstream_stores_as_protobuf(store) => {
                     json_bytes
@@ -85,7 +88,12 @@ impl ObjectCounts {
             };
             let count = ResourceCount { at: Instant::now(), objects, json_bytes, bytes };
             counts.entry(group.clone()).or_default().insert(plural.clone(), count);
-            metrics.note_objects(group, plural, objects, bytes);
+            metrics.note_counted(
+                group,
+                plural,
+                objects,
+                (is_measured || objects == 0).then_some(bytes),
+            );
         }
         for (group, resources) in self.latest.load().iter() {
             let still = |plural| counts.get(group).is_some_and(|now| now.contains_key(plural));
@@ -98,6 +106,12 @@ impl ObjectCounts {
     fn latest_count(&self, group: &str, resource: &str) -> Option<ResourceCount> {
         self.latest.load().get(group)?.get(resource).copied()
     }
+}
+
+/// Whether kube-apiserver knows the size of a resource's objects. It measures only the resources
+/// that have a watch cache, which are all but Events.
+fn upstream_measures(group: &str, resource: &str) -> bool {
+    (group, resource) != ("", "events")
 }
 
 /// Whether kube-apiserver would store this resource as protobuf. It does so for all built-in

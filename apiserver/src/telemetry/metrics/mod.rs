@@ -200,10 +200,15 @@ impl Metrics {
 
     /// Records the number and total size of a resource's stored objects.
     pub fn note_objects(&self, group: &str, resource: &str, count: u64, bytes: u64) {
+        self.note_counted(group, resource, count, Some(bytes));
+    }
+
+    /// Like [`Self::note_objects`], but the size may be unknown, which is shown as -1.
+    pub(crate) fn note_counted(&self, group: &str, resource: &str, count: u64, bytes: Option<u64>) {
         let labels = || labels([("group", group), ("resource", resource)]);
         self.families.gauge(OBJECTS, labels()).get().set(float(count));
         self.families.gauge(table::LEGACY_OBJECTS, labels()).get().set(float(count));
-        self.families.gauge(OBJECTS_BYTES, labels()).get().set(float(bytes));
+        self.families.gauge(OBJECTS_BYTES, labels()).get().set(bytes.map_or(-1.0, float));
     }
 
     /// Removes the object gauges of a resource that is no longer served.

@@ -163,6 +163,38 @@ fn the_release_and_its_gates_choose_the_estimator() {
     table.assert_all_passed();
 }
 
+/// kube-apiserver does not measure Events, and assumes 1.5 MB for each.
+#[test]
+fn a_list_of_small_events_takes_the_seats_of_the_largest_objects() {
+    const EVENTS: &str = "/api/v1/namespaces/default/events";
+    let mut table = Table::default();
+    for (release, from_cache, from_storage, capped) in
+        [("1.33", 1, 1, 1), ("1.34", 10, 30, 8), ("1.37", 10, 30, 8)]
+    {
+        let cluster = start(&[&format!("--emulated-version={release}")]);
+        table.row(&format!("{release}, no Events"), || assert_seats(&cluster, UNCAPPED, EVENTS, 1));
+
+        let event =
+            json!({ "involvedObject": { "kind": "Pod", "namespace": "default", "name": "a" } });
+        cluster.store(EVENTS, "a", event.clone());
+        cluster.store(EVENTS, "b", event);
+        for (name, user, path, seats) in [
+            ("a list", UNCAPPED, EVENTS, from_cache),
+            ("a list from storage", UNCAPPED, &format!("{EVENTS}?{FROM_STORAGE}"), from_storage),
+            ("the cap of global-default", "anybody", &format!("{EVENTS}?limit=1"), capped),
+            ("the group that has no count", UNCAPPED, "/apis/events.k8s.io/v1/events", 1),
+        ] {
+            table.row(&format!("{release}, {name}"), || assert_seats(&cluster, user, path, seats));
+        }
+
+        table.row(&format!("{release}, the metric of their size"), || {
+            let size = r#"apiserver_resource_size_estimate_bytes{group="",resource="events"}"#;
+            assert_eq!(cluster.metric(size), (release != "1.33").then_some(-1.0));
+        });
+    }
+    table.assert_all_passed();
+}
+
 fn open_watches(
     cluster: &Cluster,
     protocol: Protocol,
