@@ -8,7 +8,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{field_path, internal_schema, list_types};
-use crate::rules::{self, Checked};
+use crate::rules::{self, Checked, StoredExpressions};
 use crate::schema::{Kind, META, Node};
 
 /// The limits on the estimated cost of one CEL rule, and of all rules of a schema.
@@ -26,8 +26,9 @@ pub(super) fn validate(
     root: Option<&Node>,
     path: &Path,
     is_stored: bool,
+    expressions: &StoredExpressions<'_>,
 ) -> ErrorList {
-    let mut walker = Walker { is_stored, ..Walker::default() };
+    let mut walker = Walker { is_stored, expressions, total: 0, expensive: Vec::new() };
     let scope = Scope {
         is_root: true,
         no_defaults: None,
@@ -103,15 +104,15 @@ impl Errors {
 }
 
 /// Walks a schema and sums the estimated cost of its CEL rules.
-#[derive(Default)]
-struct Walker {
+struct Walker<'s> {
     /// As in kube-apiserver, an unchanged schema has no limit for single rules, but keeps that on the total.
     is_stored: bool,
+    expressions: &'s StoredExpressions<'s>,
     total: u64,
     expensive: Vec<(u64, Path)>,
 }
 
-impl Walker {
+impl Walker<'_> {
     fn walk(&mut self, schema: &Value, path: &Path, scope: &Scope<'_>) -> Errors {
         let mut found = Errors::default();
         if !schema.is_object() {
@@ -202,7 +203,7 @@ impl Walker {
         if rules.is_empty() || !found.schema.is_empty() {
             return;
         }
-        match rules::check(node, scope.is_root || node.embedded) {
+        match rules::check(node, scope.is_root || node.embedded, self.expressions) {
             Err(problem) => found.rules.push(Error::internal(&path, problem)),
             Ok(checked) => {
                 for (index, (rule, checked)) in rules.iter().zip(checked).enumerate() {

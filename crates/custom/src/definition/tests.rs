@@ -166,6 +166,56 @@ fn only_an_unchanged_schema_may_exceed_the_cost_limit_of_a_rule_but_not_the_tota
     }
 }
 
+/// A CRD with one rule, and two fields that have this schema.
+fn with_two_fields(field: &Value, rule: &Value) -> Value {
+    let spec = json!({"type": "object", "properties": {"a": field, "b": field},
+        "x-kubernetes-validations": [rule]});
+    definition(&json!({"versions": [{"name": "v1", "served": true, "storage": true,
+        "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}}]}))
+}
+
+fn update_errors(new: &Value, old: &Value, release: &str) -> String {
+    let mut errors = ErrorList::default();
+    validate_update_in(&mut errors, new, old, Release::containing(release).unwrap());
+    errors.iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn only_an_expression_that_already_mixed_objects_may_still_do_so() {
+    let (object, number) = (json!({"type": "object"}), json!({"type": "integer"}));
+    let described = json!({"type": "object", "description": "changed"});
+    for (rule, changed) in [
+        (json!({"rule": "self.a != self.b"}), json!({"rule": "self.b != self.a"})),
+        (
+            json!({"rule": "true", "messageExpression": "self.a == self.b ? 'a' : 'b'"}),
+            json!({"rule": "true", "messageExpression": "self.a == self.b ? 'b' : 'a'"}),
+        ),
+    ] {
+        let stored = with_two_fields(&object, &rule);
+        assert_eq!(update_errors(&stored, &stored, "1.37"), "");
+        assert_eq!(update_errors(&with_two_fields(&described, &rule), &stored, "1.37"), "");
+
+        for errors in [
+            errors_of(&stored).concat(),
+            update_errors(&with_two_fields(&object, &changed), &stored, "1.37"),
+            update_errors(&stored, &with_two_fields(&number, &rule), "1.37"),
+        ] {
+            assert!(errors.contains("found no matching overload"), "{rule}: {errors}");
+        }
+    }
+}
+
+#[test]
+fn only_a_stored_expression_may_call_a_function_that_the_release_does_not_offer_yet() {
+    let list = json!({"type": "array", "maxItems": 4, "items": {"type": "integer"}});
+    let with_rule = |rule: &str| with_two_fields(&list, &json!({"rule": rule}));
+    let stored = with_rule("self.a.sort() == self.b");
+    assert_eq!(update_errors(&stored, &stored, "1.34"), "");
+
+    let errors = update_errors(&with_rule("self.b.sort() == self.a"), &stored, "1.34");
+    assert!(errors.contains("undeclared reference to 'sort'"), "{errors}");
+}
+
 #[test]
 fn an_unchanged_default_must_pass_transition_rules() {
     let of = |rule: &str| {

@@ -14,6 +14,7 @@ use super::{
     approval, columns, conversion, defaults, internal_schema, metadata, names, schema_validation,
     structural,
 };
+use crate::rules::StoredExpressions;
 use crate::schema::Node;
 
 const SCOPES: [&str; 2] = ["Cluster", "Namespaced"];
@@ -49,9 +50,20 @@ struct Context<'d> {
     release: Release,
     /// The schemas before an update, by the name of their version.
     stored: BTreeMap<&'d str, &'d Value>,
+    expressions: StoredExpressions<'d>,
 }
 
-impl Context<'_> {
+impl<'d> Context<'d> {
+    /// `before` is the `spec` before an update, and null for a new CRD.
+    fn new(before: &'d Value, release: Release) -> Self {
+        let versions = before.items("versions").iter();
+        let stored: BTreeMap<_, _> =
+            versions.map(|version| (version.text("name"), openapi_schema(version))).collect();
+        let expressions =
+            StoredExpressions::new(stored.values().copied(), all_schemas(before), release);
+        Self { release, stored, expressions }
+    }
+
     fn stores_schema_of(&self, version: &Value) -> bool {
         self.stored.get(version.text("name")) == Some(&openapi_schema(version))
     }
@@ -62,7 +74,7 @@ impl Context<'_> {
 pub fn validate_create_in(errors: &mut ErrorList, definition: &Value, release: Release) {
     let spec = definition.member("spec");
     metadata::validate_name(definition, errors);
-    validate_spec(errors, spec, &Path::new("spec"), &Context { release, stored: BTreeMap::new() });
+    validate_spec(errors, spec, &Path::new("spec"), &Context::new(&Value::Null, release));
     validate_status(errors, definition);
     approval::validate(errors, definition);
     validate_preserve(errors, spec);
@@ -77,8 +89,7 @@ pub fn validate_update_in(
     release: Release,
 ) {
     let (spec, before, path) = (definition.member("spec"), old.member("spec"), Path::new("spec"));
-    let stored = before.items("versions").iter().map(|it| (it.text("name"), openapi_schema(it)));
-    validate_spec(errors, spec, &path, &Context { release, stored: stored.collect() });
+    validate_spec(errors, spec, &path, &Context::new(before, release));
     let conditions = old.member("status").items("conditions");
     let established = conditions
         .iter()
@@ -334,7 +345,8 @@ fn validate_schema(
     let path = path.child("openAPIV3Schema");
     if let Some(problem) = structural::unconvertible(schema) {
         // Most such keywords get a more specific error from `schema_validation`; prefer that one.
-        let found = schema_validation::validate(schema, None, &path, is_stored);
+        let found =
+            schema_validation::validate(schema, None, &path, is_stored, &context.expressions);
         errors.extend(found.is_empty().then(|| Error::invalid(&path, "", problem)));
         errors.extend(found);
         return;
@@ -345,7 +357,13 @@ fn validate_schema(
     let found = node.as_ref().map(|node| defaults::validate(node, &path)).unwrap_or_default();
     let node = node.filter(|_| found.is_empty());
     errors.extend(found);
-    errors.extend(schema_validation::validate(schema, node.as_ref(), &path, is_stored));
+    errors.extend(schema_validation::validate(
+        schema,
+        node.as_ref(),
+        &path,
+        is_stored,
+        &context.expressions,
+    ));
 }
 
 /// Checks the root of a schema that has the status subresource. A status update is validated only

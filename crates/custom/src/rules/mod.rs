@@ -1,6 +1,8 @@
 //! Compiles the CEL validation rules of a schema (`x-kubernetes-validations`).
 
+mod compiler;
 mod evaluate;
+mod stored;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timing;
@@ -8,10 +10,12 @@ mod types;
 
 use std::collections::BTreeMap;
 
-use expressions::cel::{Dialect, Program, Type, Variable, check_release};
+use expressions::cel::{Program, Type, check_release};
 use expressions::internal::with_url_alphabet;
-use features::{Change, Release};
+use features::Change;
 
+use self::compiler::{Compiler, Part};
+pub(crate) use self::stored::StoredExpressions;
 use self::timing::RuleWork;
 use crate::schema::{Node, RuleSpec, SchemaError};
 
@@ -55,77 +59,41 @@ pub(crate) struct Checked {
 
 const OLD_SELF: usize = 1;
 
-/// Declares the variables `self` and `oldSelf`.
-fn variables(value_type: &Type, optional_old_self: bool) -> [Variable; 2] {
-    let old = if optional_old_self {
-        Type::Optional(value_type.clone().into())
-    } else {
-        value_type.clone()
-    };
-    let variable = |name: &str, value_type| Variable { name: name.to_owned(), value_type };
-    [variable("self", value_type.clone()), variable("oldSelf", old)]
-}
-
-fn compile_rule(spec: &RuleSpec, value_type: &Type, release: Release) -> Result<Program, String> {
-    let program = Program::compile_as(
-        &spec.rule,
-        &variables(value_type, spec.optional_old_self),
-        Dialect::Plain,
-        release,
-    )
-    .map_err(|error| error.to_string())?;
-    match program.result_type {
-        Type::Bool => Ok(program),
-        _ => Err("cel expression must evaluate to a bool".to_owned()),
-    }
-}
-
-fn compile_message(
-    spec: &RuleSpec,
-    value_type: &Type,
-    release: Release,
-) -> Option<Result<Program, String>> {
-    if spec.message_expression.trim().is_empty() {
-        return None;
-    }
-    let program = Program::compile_as(
-        &spec.message_expression,
-        &variables(value_type, spec.optional_old_self),
-        Dialect::Plain,
-        release,
-    );
-    let program = program.map_err(|error| format!("messageExpression {error}"));
-    Some(program.and_then(|program| match program.result_type {
-        Type::Text(_) => Ok(program),
-        _ => Err("messageExpression must evaluate to a string".to_owned()),
-    }))
-}
-
 /// Compiles the rules of one schema node for CRD validation; returns one result per rule.
-pub(crate) fn check(node: &Node, is_resource: bool) -> Result<Vec<Checked>, String> {
-    let Some((value_type, bytes_min)) = types::of(node, is_resource) else {
+pub(crate) fn check(
+    node: &Node,
+    is_resource: bool,
+    stored: &StoredExpressions<'_>,
+) -> Result<Vec<Checked>, String> {
+    let Some(compiler) = Compiler::new(node, is_resource) else {
         return Err("internal error: failed to construct type information for \
                     x-kubernetes-validations rules: unable to convert structural schema to CEL \
                     declarations"
             .to_owned());
     };
     let _timer = timing::start(RuleWork::Compilation);
-    let cardinality_max = types::REQUEST_BYTES_MAX / (bytes_min + 1);
-    let available =
-        |text: &str| check_release(text, node.release).map_err(|error| error.to_string());
-    let checked = |spec: &RuleSpec| match available(&spec.rule)
-        .and_then(|()| compile_rule(spec, &value_type, node.release))
-    {
+    let cardinality_max = types::REQUEST_BYTES_MAX / (compiler.bytes_min + 1);
+
+    let compile = |spec: &RuleSpec, part: Part| {
+        let text = part.of(spec);
+        if !stored.contains(part, text) {
+            check_release(text, node.release).map_err(|error| part.problem(&error))?;
+            return compiler.compile(spec, part);
+        }
+        compiler.compile(spec, part).or_else(|problem| {
+            let program = compiler.compile_loosely(spec, part);
+            program.filter(|_| stored.mixes_objects(part, text)).ok_or(problem)
+        })
+    };
+    let checked = |spec: &RuleSpec| match compile(spec, Part::Rule) {
         Ok(program) => Checked {
             cost: program.cost_max,
             cardinality_max,
             uses_old_self: program.uses(OLD_SELF),
             problem: None,
-            message: compile_message(spec, &value_type, node.release).map(|program| {
-                available(&spec.message_expression)
-                    .map_err(|error| format!("messageExpression {error}"))?;
-                program.map(|program| program.cost_max)
-            }),
+            message: Part::Message
+                .is_in(spec)
+                .then(|| compile(spec, Part::Message).map(|program| program.cost_max)),
         },
         Err(problem) => Checked { problem: Some(problem), ..Checked::default() },
     };
@@ -149,8 +117,7 @@ impl RuleNode {
         if !exist(node, is_resource) {
             return Ok(None);
         }
-        let value_type = (!node.rules.is_empty()).then(|| types::of(node, is_resource)).flatten();
-        let value_type = value_type.map(|(value_type, _)| value_type);
+        let compiler = (!node.rules.is_empty()).then(|| Compiler::new(node, is_resource)).flatten();
         let below = |node: &Node| Self::compile(node, node.embedded);
         let boxed = |node: Option<&Node>| -> Result<Option<Box<Self>>, SchemaError> {
             Ok(node.map(below).transpose()?.flatten().map(Box::new))
@@ -161,12 +128,12 @@ impl RuleNode {
                 properties.insert(name.clone(), rule_node);
             }
         }
-        let timer = value_type.as_ref().and_then(|_| timing::start(RuleWork::Compilation));
-        let rules = node.rules.iter().filter(|spec| !spec.rule.trim().is_empty());
-        let rules =
-            rules.filter_map(|spec| Some(Rule::compile(spec, value_type.as_ref()?, node.release)));
+        let timer = compiler.as_ref().and_then(|_| timing::start(RuleWork::Compilation));
+        let rules = node.rules.iter().filter(|spec| Part::Rule.is_in(spec));
+        let rules = rules.filter_map(|spec| Some(Rule::compile(spec, compiler.as_ref()?)));
         let rules = rules.collect::<Result<_, _>>()?;
         drop(timer);
+        let value_type = compiler.map(|compiler| compiler.value_type);
         let older = value_type.as_ref().filter(|_| !node.release.has(Change::CelStandardBase64));
         let value_type = older.and_then(with_url_alphabet).or(value_type);
         Ok(Some(Self {
@@ -180,12 +147,16 @@ impl RuleNode {
 }
 
 impl Rule {
-    fn compile(spec: &RuleSpec, value_type: &Type, release: Release) -> Result<Self, SchemaError> {
+    fn compile(spec: &RuleSpec, compiler: &Compiler<'_>) -> Result<Self, SchemaError> {
+        let compile = |part| {
+            let program = compiler.compile(spec, part);
+            program.or_else(|problem| compiler.compile_loosely(spec, part).ok_or(problem))
+        };
         let failed = |reason| SchemaError::Rule { rule: spec.rule.clone(), reason };
         Ok(Self {
-            program: compile_rule(spec, value_type, release).map_err(failed)?,
+            program: compile(Part::Rule).map_err(failed)?,
             // If `messageExpression` does not compile, the rule falls back to its static message.
-            message: compile_message(spec, value_type, release).and_then(Result::ok),
+            message: Part::Message.is_in(spec).then(|| compile(Part::Message).ok()).flatten(),
             spec: spec.clone(),
         })
     }

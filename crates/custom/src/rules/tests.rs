@@ -42,6 +42,19 @@ fn failed_rules_give_the_recorded_messages() {
 }
 
 #[test]
+fn a_stored_rule_that_mixes_objects_from_two_places_is_still_enforced() {
+    let reference = json!({"type": "object", "properties": {"name": {"type": "string"}}});
+    let rule = json!({"rule": "self.a != self.b", "messageExpression": "[self.a, self.b][1].name"});
+    let schema = compile(&json!({"type": "object", "x-kubernetes-validations": [rule],
+        "properties": {"a": reference, "b": reference}}));
+
+    let errors =
+        |name: &str| errors_of(&schema, &json!({"a": {"name": "x"}, "b": {"name": name}}), None);
+    assert_eq!(errors("x"), ["spec: Invalid value: x"]);
+    assert_eq!(errors("y"), Vec::<String>::new());
+}
+
+#[test]
 fn rules_have_reasons_fields_and_messages() {
     let schema = with_rules(&json!([
         {"rule": "self.size > 1", "reason": "FieldValueForbidden", "fieldPath": ".size", "messageExpression": "'no ' + string(self.size)"},
@@ -221,7 +234,9 @@ fn estimate(value: &Value, rule: &str) -> u64 {
 fn estimate_in(release: features::Release, value: &Value, rule: &str) -> u64 {
     let mut schema = value.clone();
     schema["x-kubernetes-validations"] = json!([{ "rule": rule }]);
-    super::check(&crate::schema::Node::parse(&schema, release).unwrap(), false).unwrap()[0].cost
+    let node = crate::schema::Node::parse(&schema, release).unwrap();
+    let stored = super::StoredExpressions::new(std::iter::empty(), std::iter::empty(), release);
+    super::check(&node, false, &stored).unwrap()[0].cost
 }
 
 #[test]

@@ -23,10 +23,20 @@ const DATE_TIME_BYTES_MIN: u64 = 21;
 /// Returns a schema's CEL type and the minimum JSON size of its values, like Kubernetes'
 /// `SchemaDeclType`; `None` if the values are not accessible from CEL.
 pub(super) fn of(node: &Node, is_resource: bool) -> Option<(Type, u64)> {
-    // The type name appears in error messages. kube-apiserver also makes it unique with a number.
+    // Each object's type is named after its place in the schema. kube-apiserver also adds a number.
     static NEXT: AtomicU32 = AtomicU32::new(1);
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
     named(&format!("selfType{number}"), node, is_resource)
+}
+
+/// Like [`of`], but without names, so that objects with the same fields have one type.
+pub(super) fn unnamed(node: &Node, is_resource: bool) -> Option<Type> {
+    named("", node, is_resource).map(|(value_type, _)| value_type)
+}
+
+/// The name of a type inside the type `name`.
+fn inner_name(name: &str, step: &str) -> String {
+    if name.is_empty() { String::new() } else { format!("{name}.{step}") }
 }
 
 /// Whether [`of`] would return a type; cheaper than building it.
@@ -84,7 +94,7 @@ fn text(node: &Node) -> (Type, u64) {
 
 fn list(name: &str, node: &Node) -> Option<(Type, u64)> {
     let items = node.items.as_deref()?;
-    let (item, bytes_min) = named(&format!("{name}.@idx"), items, items.embedded)?;
+    let (item, bytes_min) = named(&inner_name(name, "@idx"), items, items.embedded)?;
     let fitting = (REQUEST_BYTES_MAX - BRACKETS_BYTES) / (bytes_min + 1);
     let keys = match &node.list {
         ListKind::Atomic => None,
@@ -96,7 +106,7 @@ fn list(name: &str, node: &Node) -> Option<(Type, u64)> {
 }
 
 fn map(name: &str, node: &Node, schema: &Node) -> Option<(Type, u64)> {
-    let (value, bytes_min) = named(&format!("{name}.@elem"), schema, schema.embedded)?;
+    let (value, bytes_min) = named(&inner_name(name, "@elem"), schema, schema.embedded)?;
     let fitting = (REQUEST_BYTES_MAX - BRACKETS_BYTES) / (bytes_min + 6);
     let max = bound(node.constraints.max_properties).unwrap_or(fitting);
     // A schema cannot bound the length of map keys, and kube-apiserver estimates it as 0.
@@ -109,7 +119,7 @@ fn object(type_name: &str, node: &Node, is_resource: bool) -> (Type, u64) {
     let mut bytes_min = BRACKETS_BYTES;
     let required = node.required();
     for (name, property) in &node.properties {
-        let field_type = format!("{type_name}.{name}");
+        let field_type = inner_name(type_name, escaped(name).as_deref().unwrap_or(name));
         let Some((value_type, property_min)) = named(&field_type, property, property.embedded)
         else {
             continue;
@@ -139,7 +149,7 @@ fn object(type_name: &str, node: &Node, is_resource: bool) -> (Type, u64) {
             &mut fields,
             "metadata",
             Type::Object(Arc::new(ObjectType {
-                name: format!("{type_name}.metadata").into(),
+                name: inner_name(type_name, "metadata").into(),
                 fields: metadata,
             })),
         );

@@ -180,7 +180,7 @@ impl Node {
         Ok(node)
     }
 
-    fn children(&self) -> impl Iterator<Item = &Self> {
+    pub(crate) fn children(&self) -> impl Iterator<Item = &Self> {
         self.properties.values().chain(&self.items).map(Box::as_ref).chain(self.additional_schema())
     }
 

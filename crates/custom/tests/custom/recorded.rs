@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use custom::definition::validate_create_in;
 use custom::schema::KindName;
 use custom::{Schema, validate_create};
 use expressions::cel::{self, ListType, Program, Type, Variable};
@@ -200,6 +201,45 @@ fn compile_errors_are_reported_as_recorded() {
     for case in &lines("compile-errors.jsonl") {
         let definition = definition(&with_rule(schema, case));
         diff.compare(&case.to_string(), &errors_of(&definition), &strings(&case["definition"]));
+    }
+    diff.assert_none();
+}
+
+/// Removes the number from each type name such as `selfType123.a`, because it is random.
+fn without_type_numbers(error: &str) -> String {
+    let parts = error.split("selfType");
+    let parts = parts.map(|part| part.trim_start_matches(|each: char| each.is_ascii_digit()));
+    Vec::from_iter(parts).join("selfType")
+}
+
+/// These cases are recorded from Kubernetes 1.34.3.
+#[test]
+fn each_place_in_a_schema_has_its_own_type() {
+    // We find no type error in these, because the empty or dynamic operand makes the result `dyn`.
+    let known = [
+        "(self.ok ? optional.none() : self.?a) == self.?b",
+        "(self.la + []) == self.lb",
+        "([] + self.la) == self.lb",
+        "(self.la + dyn(self.lb)) == self.lb",
+        "(dyn(self.la) + self.lb) == self.la",
+        "(self.la + dyn(self.lb))[0] == self.b",
+    ];
+    let cases = lines("object-types.jsonl");
+    let release = features::Release::containing("1.34").unwrap();
+    let mut diff = Mismatches::default();
+    for case in &cases[1..] {
+        let mut schema = cases[0]["schema"].clone();
+        schema["x-kubernetes-validations"] = json!([case["validation"]]);
+        let mut errors = ErrorList::default();
+        validate_create_in(&mut errors, &defaulted(&definition(&schema)), release);
+
+        let ours = Vec::from_iter(messages(&errors).iter().map(|it| without_type_numbers(it)));
+        let (validation, theirs) = (&case["validation"], strings(&case["definition"]));
+        if known.iter().any(|rule| validation["rule"] == *rule) {
+            assert_ne!(ours, theirs, "{validation} no longer differs");
+        } else {
+            diff.compare(&validation.to_string(), &ours, &theirs);
+        }
     }
     diff.assert_none();
 }

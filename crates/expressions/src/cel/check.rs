@@ -60,8 +60,8 @@ pub(super) struct Checker<'p> {
     /// The selected fields of variables, by variable index.
     members: BTreeSet<(usize, String)>,
     problems: Vec<(Stage, u32, String)>,
-    /// Whether a list literal may mix types, as the arguments of `format` do.
-    mixed: bool,
+    /// Whether list and map literals may mix types, as they may anywhere in a call of `format`.
+    pub(super) mixed: bool,
     /// The item types of the list that was checked last.
     pub(super) formatted: Vec<Type>,
     /// An error that prevents instantiating the program although its types check.
@@ -295,10 +295,9 @@ impl<'p> Checker<'p> {
     }
 
     fn list(&mut self, list: &ListExpr) -> Option<Checked> {
-        let mixed = std::mem::take(&mut self.mixed);
         let mut items = Vec::new();
         let mut item_type = None;
-        let mut written = if mixed { Agreed::Anything } else { Agreed::Unknown };
+        let mut written = Agreed::Unknown;
         let mut types = Vec::new();
         let mut cost = cost::LIST;
         for (index, parsed) in list.elements.iter().enumerate() {
@@ -368,12 +367,15 @@ impl<'p> Checker<'p> {
         let (name, target) = self.callee(call);
         let is_member = target.is_some();
         let is_logical = matches!(&*name, operators::LOGICAL_AND | operators::LOGICAL_OR);
+        let was_mixed = self.mixed;
+        self.mixed |= is_member && name == "format";
         let mut args = Vec::new();
         args.extend(target.map(|target| self.or_error(target)));
         for arg in &call.args {
-            self.mixed = is_member && name == "format" && matches!(arg.expr, Parsed::List(_));
             args.push(if is_logical { self.truth(arg) } else { self.or_error(arg) });
         }
+        self.mixed = was_mixed;
+
         self.resolve(id, &name, is_member, args, call)
     }
 

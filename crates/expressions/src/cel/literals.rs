@@ -32,6 +32,7 @@ impl Checker<'_> {
     /// Checks that the items of a literal all have one type.
     pub(super) fn agree(&mut self, id: u64, agreed: &mut Agreed, ty: &Type) {
         let before = match std::mem::replace(agreed, Agreed::Anything) {
+            _ if self.mixed => return,
             Agreed::Anything => return,
             Agreed::Unknown => None,
             Agreed::On(before) => Some(before),
@@ -142,6 +143,12 @@ impl Checker<'_> {
 
 /// Whether two items of a literal count as being of one type.
 fn are_alike(one: &Type, other: &Type) -> bool {
+    if let (Type::Type(Some(one)), Type::Type(Some(other))) = (one, other)
+        && let (Type::Object(one), Type::Object(other)) = (&**one, &**other)
+    {
+        return one.name == other.name;
+    }
+
     let has_empty = one.is_empty_literal() || other.is_empty_literal();
     one.is_open() == other.is_open()
         && (one.has_any() == other.has_any() || has_empty)

@@ -1,10 +1,12 @@
 //! Size estimates for arguments and results.
 
+use std::sync::Arc;
+
 use ::cel::common::ast::operators;
 
 use super::cost::{self, Model, UNKNOWN};
 use super::expr::{Checked, Expr};
-use super::types::Type;
+use super::types::{NOTHING, Type};
 use super::value::Value;
 
 /// The argument sizes that the cost model uses.
@@ -57,6 +59,7 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
         (Type::List(list), Model::One) if name == operators::ADD => {
             Type::list(list.item.clone(), sum)
         }
+        (Type::Optional(_), _) if name == "optional.none" => Type::Optional(Arc::clone(&NOTHING)),
         (ty, _) => ty,
     }
 }

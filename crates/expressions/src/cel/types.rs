@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::cost::UNKNOWN;
+use super::sizes::with_size;
 
 /// The type of a value, with a bound on its size for cost estimation.
 #[derive(Debug, Clone)]
@@ -78,7 +79,7 @@ pub struct MapType {
 /// The type of an object.
 #[derive(Debug, Clone)]
 pub struct ObjectType {
-    /// The name in error messages.
+    /// The name. Objects with different names have different types, even if their fields are equal.
     pub name: Arc<str>,
     /// The fields, by escaped name.
     pub fields: BTreeMap<String, FieldType>,
@@ -108,6 +109,9 @@ pub(super) const PATH_CHECK: &str = "kubernetes.authorization.PathCheck";
 pub(super) const GROUP_CHECK: &str = "kubernetes.authorization.GroupCheck";
 pub(crate) const RESOURCE_CHECK: &str = "kubernetes.authorization.ResourceCheck";
 pub(super) const DECISION: &str = "kubernetes.authorization.Decision";
+
+/// The type inside `optional.none()`. It is shown as `dyn`, but does not turn another type into `dyn`.
+pub(super) static NOTHING: LazyLock<Arc<Type>> = LazyLock::new(|| Arc::new(Type::anything()));
 
 impl Type {
     pub(crate) fn list(item: Self, max: u64) -> Self {
@@ -174,7 +178,8 @@ impl Type {
             }
             (Self::Optional(asked), Self::Optional(given)) => asked.accepts(given, bound),
             (Self::Object(asked), Self::Object(given)) => {
-                Arc::ptr_eq(asked, given) || asked.fields.keys().eq(given.fields.keys())
+                Arc::ptr_eq(asked, given)
+                    || (asked.name == given.name && asked.fields.keys().eq(given.fields.keys()))
             }
             (Self::Opaque(asked), Self::Opaque(given)) => asked == given,
             (Self::Made(asked), Self::Made(given)) => asked == given,
@@ -189,6 +194,26 @@ impl Type {
         match self {
             Self::List(list) => list.max == 0 || list.item.is_empty_literal(),
             Self::Map(map) => map.max == 0,
+            _ => false,
+        }
+    }
+
+    /// Whether this type has `dyn` where `other` has an object, or a container of objects.
+    fn hides_object_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Dyn(_), Self::Object(_)) => true,
+            (Self::Dyn(_), Self::List(other)) => self.hides_object_of(&other.item),
+            (Self::Dyn(_), Self::Map(other)) => self.hides_object_of(&other.value),
+            (Self::Dyn(_), Self::Optional(other)) => self.hides_object_of(other),
+            (Self::List(own), Self::List(other)) => {
+                own.max > 0 && own.item.hides_object_of(&other.item)
+            }
+            (Self::Map(own), Self::Map(other)) => {
+                own.max > 0 && own.value.hides_object_of(&other.value)
+            }
+            (Self::Optional(own), Self::Optional(other)) => {
+                !Arc::ptr_eq(own, &NOTHING) && own.hides_object_of(other)
+            }
             _ => false,
         }
     }
@@ -230,9 +255,19 @@ pub(super) fn joined(before: Option<Type>, ty: Type) -> Type {
         Some(before) if !before.accepts(&ty, &mut []) => Type::anything(),
         Some(before) => {
             let is_wider = before.is_empty_literal() || matches!(ty, Type::Null | Type::Error);
-            if is_wider || ty.size_max() > before.size_max() { ty } else { before }
+            let hidden = without_object(&before, &ty);
+            let is_larger = ty.size_max() > before.size_max();
+            hidden.unwrap_or(if is_wider || is_larger { ty } else { before })
         }
     }
+}
+
+/// The common type of two matching types, if it loses the object type that one of them has. Such a
+/// value can then be compared with any object.
+fn without_object(first: &Type, second: &Type) -> Option<Type> {
+    let mut orders = [(first, second), (second, first)].into_iter();
+    let (general, _) = orders.find(|(one, other)| one.hides_object_of(other))?;
+    Some(with_size(general.clone(), first.size_max().max(second.size_max())))
 }
 
 fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
@@ -243,8 +278,18 @@ fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
             }
             true
         }
+        // Kubernetes keeps the type `null`, which matches every object.
+        Some(Type::Null) if matches!(given, Type::Object(_)) => {
+            bound[index] = Some(Type::Dyn(1));
+            true
+        }
         Some(before) => {
             let fits = before.accepts(given, &mut []) || given.accepts(&before, &mut []);
+            if fits && let Some(general) = without_object(&before, given) {
+                bound[index] = Some(general);
+                return true;
+            }
+
             let larger = given.size_max() > before.size_max();
             let is_wider = matches!(given, Type::Dyn(_) | Type::Opaque(ANY) | Type::Type(_))
                 || matches!(before, Type::Null);
