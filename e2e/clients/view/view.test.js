@@ -218,12 +218,14 @@ test("a click on a level shows its charts on a small screen, with whole labels a
   assert.equal(await page.locator(".levels + .legend .full").textContent(), "all seats in use");
   await page.locator(".findings").getByText("list-without-watch").waitFor();
   await page.getByLabel("Pause").check();
+  assert.match(await page.locator(".state").textContent(), /^paused, /);
   await page.locator('[data-level="ci"]').click();
   await eventually(async () => {
     const { y, height } = await page.locator("#detail").boundingBox();
     assert.ok(y >= 0 && y + height <= viewport.height, `the charts span ${y} to ${y + height}`);
     assert.match(await page.locator(".about").textContent(), /such as a user, can wait in 4 queues/);
   });
+  assert.match(await page.locator(".state").textContent(), /^paused, /);
 
   for (const width of [viewport.width, 400]) {
     await page.setViewportSize({ ...viewport, width });

@@ -78,6 +78,18 @@ function message(error) {
   return error instanceof Error ? error.message : String(error);
 }
 
+/**
+ * The program does not know of a pause, so it renders the state as live. The next refresh after the
+ * pause restores that.
+ * @returns {void}
+ */
+function showPause() {
+  const state = content.querySelector(".state.live");
+  if (!pause.checked || !state) return;
+  state.classList.replace("live", "paused");
+  state.textContent = (state.textContent ?? "").replace("live", "paused");
+}
+
 /** @returns {Promise<void>} */
 async function refresh() {
   try {
@@ -87,6 +99,7 @@ async function refresh() {
     // A late response must not undo a click.
     if (requested !== level) return;
     patchChildren(content, template.content);
+    showPause();
     lost.hidden = true;
   } catch (error) {
     lost.textContent = message(error);
@@ -94,6 +107,8 @@ async function refresh() {
   }
   content.classList.toggle("lost", !lost.hidden);
 }
+
+pause.addEventListener("change", showPause);
 
 content.addEventListener("click", async ({ target }) => {
   const row = target instanceof Element ? target.closest("[data-level]") : null;
