@@ -17,6 +17,7 @@ use system::manifests::objects::{self, Object};
 use validation::text::go_quote;
 
 use super::inputs::{self, Inputs};
+use super::validate::object::with_successor;
 use super::{Findings, output, release};
 
 pub(super) const NAME: &str = "convert";
@@ -175,7 +176,8 @@ impl Conversion<'_> {
         let Decoded { value: mut object, problems } =
             decode(from.type_def(), object.tree).map_err(|mismatch| mismatch.to_string())?;
         if !problems.is_empty() {
-            return Err(problems.join(", "));
+            let problems = problems.into_iter().map(|problem| with_successor(from, problem));
+            return Err(Vec::from_iter(problems).join(", "));
         }
         set_type_meta(&mut object, &from.kind);
         from.apply_defaults(&mut object);

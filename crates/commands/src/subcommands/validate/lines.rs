@@ -22,7 +22,7 @@ pub(in crate::subcommands) fn of(problem: &Problem, document: &Outline, items: &
 /// Finds the field of a decoding error, which names it only in the message.
 fn in_message<'o>(message: &str, object: &'o Outline) -> Option<&'o Outline> {
     if let Some((_, quoted)) = message.split_once(" field \"") {
-        return Some(object.nearest(quoted.trim_end_matches('"')));
+        return Some(object.nearest(quoted.rsplit_once('"').map_or(quoted, |(path, _)| path)));
     }
     let (found, location) =
         message.strip_prefix("json: cannot unmarshal ")?.split_once(" into Go struct field ")?;

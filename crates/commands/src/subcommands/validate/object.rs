@@ -42,7 +42,19 @@ pub(in crate::subcommands) fn validate(
         field: cause.field,
         ..Problem::whole(cause.message)
     });
-    (Some(object), problems.into_iter().map(Problem::whole).chain(dropped).chain(invalid).collect())
+    let problems = problems.into_iter().map(|problem| with_successor(resource, problem));
+    (Some(object), problems.map(Problem::whole).chain(dropped).chain(invalid).collect())
+}
+
+/// Adds the new name to the error about a field that old guides still show.
+pub(in crate::subcommands) fn with_successor(resource: &Resource, problem: String) -> String {
+    let is_renamed = resource.kind.kind == "PriorityLevelConfiguration"
+        && problem == r#"unknown field "spec.limited.assuredConcurrencyShares""#;
+    if is_renamed {
+        problem + " (since v1beta3 it is called nominalConcurrencyShares)"
+    } else {
+        problem
+    }
 }
 
 /// Prepares a new object for validation, as the server does on create.
