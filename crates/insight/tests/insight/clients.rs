@@ -84,6 +84,7 @@ fn the_development_loads_are_predicted() {
             "workers-queue",
             "retries-seats",
             "retries-jail",
+            "script-seats",
             "script-queue",
             "informers-queue",
             "informers-jail",
@@ -93,7 +94,7 @@ fn the_development_loads_are_predicted() {
     );
     // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
     assert_eq!(shortfalls.outside_range, ["retries-jail"]);
-    assert_eq!(shortfalls.outside_throughput_range, ["script-seats", "script-queue"]);
+    assert_eq!(shortfalls.outside_throughput_range, ["script-queue"]);
     assert_eq!(
         shortfalls.wrong_throughput,
         [

@@ -177,12 +177,10 @@ impl SlowdownCurve {
                 .hypot(self.speed_variation.max(SPEED_VARIATION_MIN));
         match estimate {
             ServiceTimeEstimate::Likely(stretch) => likely * stretch,
-            // Derive the optimistic estimate from `likely`, because more requests never make a
-            // CPU-bound server faster. The errors of the curve and of `extra_slowdown` are
-            // independent, so they are combined as a root sum of squares.
-            ServiceTimeEstimate::Short if beyond > 1.0 => {
-                likely / margin.ln().hypot(extra_slowdown.ln()).exp()
-            }
+            // The log does not show whether the concurrency caused the slowness, or the slowness
+            // caused the concurrency, as when a webhook or etcd slows down. In the second case,
+            // more requests at once are no slower than the slowest in the log.
+            ServiceTimeEstimate::Short if concurrency > most => factor / margin,
             ServiceTimeEstimate::Short => followed(known) * beyond / margin,
             ServiceTimeEstimate::Long => followed(known) * beyond.max(1.0) * margin,
         }
