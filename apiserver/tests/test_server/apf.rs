@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use flate2::read::GzDecoder;
 use serde_json::Value;
 
 const DATA: &str = "crates/insight/tests/data";
@@ -90,6 +91,46 @@ fn old_versions_are_converted_and_reported() {
     assert_eq!(findings("-", &old), ["1 removed-version", "3 unused-level"]);
     let (_, text) = apf("lint -", &old);
     assert!(text.lines().any(|line| line.split_whitespace().take(2).eq(["a", "7"])), "{text}");
+}
+
+#[test]
+fn the_old_name_of_the_shares_gets_a_hint_in_each_tool() {
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(level("v1", "{name: a}", "assuredConcurrencyShares: 7").as_bytes()).unwrap();
+    for (tool, line) in [
+        ("apf lint", ":7:"),
+        ("validate", ":7:"),
+        ("convert --output-version flowcontrol.apiserver.k8s.io/v1", ":1:"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_apiserver"));
+        let output = command.args(tool.split(' ')).arg("-f").arg(file.path()).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(text.contains("it is called nominalConcurrencyShares"), "{tool}: {text}");
+        assert!(!output.status.success() && text.contains(line), "{tool}: {text}");
+    }
+}
+
+#[test]
+fn the_command_that_a_simulation_names_writes_its_level() {
+    let folder = tempfile::tempdir().unwrap();
+    let base = folder.path().join("base.json");
+    let recording = std::fs::File::open(root().join(DATA).join("controllers/kubectl.json.gz"));
+    let state: Value = serde_json::from_reader(GzDecoder::new(recording.unwrap())).unwrap();
+    std::fs::write(&base, state["objects"].to_string()).unwrap();
+    let metrics = state["metrics"].as_str().unwrap();
+
+    let log = format!("{DATA}/controllers/kubectl.audit.jsonl.gz");
+    let simulate = format!("simulate --base {} --metrics - --audit {log}", base.display());
+    let (_, report) = apf(&simulate, metrics);
+    assert!(report.contains("with 2 seats (2 shares) and a queue of 50."), "{report}");
+    let command = report.lines().find_map(|line| line.strip_prefix("    apiserver apf ")).unwrap();
+
+    let (code, manifests) = apf(&command.replace("length 50", "length 51"), metrics);
+    assert_eq!(code, 0, "{manifests}");
+    for part in ["to 2 seats on each", "nominalConcurrencyShares: 2\n", "queueLengthLimit: 51\n"] {
+        assert!(manifests.contains(part), "{manifests}");
+    }
+    assert!(manifests.contains("In the log") || manifests.contains("429s before"), "{manifests}");
 }
 
 #[test]
@@ -213,7 +254,7 @@ fn a_simulation_is_repeatable_and_its_expectations_set_the_exit_code() {
 fn seats_that_differ_from_the_metrics_are_simulated_as_a_change() {
     let simulate = format!("simulate --audit {DATA}/one-level-p3.audit.jsonl.gz");
     let (_, text) = apf(&format!("{simulate} --metrics - --seats 90"), METRICS);
-    assert!(text.contains("1 server of 30 seats (new: 90)") && text.contains("gains"), "{text}");
+    assert!(text.contains("1 server of 30 seats (new: 90)"), "{text}");
     assert_eq!(apf(&format!("{simulate} --seats 30 --new-seats 90"), "").1, text);
 }
 

@@ -21,6 +21,8 @@
 mod compat;
 mod configuration;
 pub mod explain;
+#[doc(hidden)]
+pub mod internal;
 pub mod lint;
 pub mod live;
 mod metrics;

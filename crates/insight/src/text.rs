@@ -14,6 +14,12 @@ pub(crate) fn write_line(out: &mut fmt::Formatter<'_>, text: &str) -> fmt::Resul
     writeln!(out, "{}", printable(text.trim_end()))
 }
 
+/// Writes lines and a blank line after them, or nothing if there are no lines.
+pub(crate) fn write_paragraph(out: &mut fmt::Formatter<'_>, lines: &[String]) -> fmt::Result {
+    lines.iter().try_for_each(|line| write_line(out, line))?;
+    if lines.is_empty() { Ok(()) } else { writeln!(out) }
+}
+
 /// Writes aligned rows. `alignment` has `<` or `>` for each column.
 pub(crate) fn write_table(
     out: &mut fmt::Formatter<'_>,

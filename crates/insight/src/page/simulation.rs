@@ -30,33 +30,43 @@ pub fn forecast(forecast: &Forecast) -> String {
     let start = report.start.as_ref().map(|start| format!(", from {start}")).unwrap_or_default();
     let mut body =
         format!("<h1>{TITLE}</h1>\n<p class=\"scope\">{}{start}</p>\n", forecast.summary_line());
-    for why in &report.distrust {
-        body += &format!("<p class=\"alert\"><b>Cannot be trusted:</b> {}</p>\n", escape(why));
+    let class = if forecast.is_trusted() { "answer" } else { "alert" };
+    let answer: Vec<_> = forecast.answer().iter().map(|line| escape(line)).collect();
+    body += &format!("<p class=\"{class}\">{}</p>\n", answer.join("<br>"));
+    for doubt in forecast.further_doubts() {
+        body += &format!("<p class=\"alert\">{}</p>\n", escape(&doubt));
     }
     for judged in &report.expectations {
-        let (class, verdict) = if judged.met { ("met", "Met") } else { ("alert", "Not met") };
-        let (expectation, found) = (escape(&judged.expectation), escape(&judged.found));
+        let (is_met, reason) = forecast.judgement(judged);
+        let (class, verdict) = if is_met { ("met", "Met") } else { ("alert", "Not met") };
+        let (expectation, reason) = (escape(&judged.expectation), escape(reason));
         body += &format!(
-            "<p class=\"{class}\"><b>{verdict}:</b> <code>{expectation}</code> ({found})</p>\n"
+            "<p class=\"{class}\"><b>{verdict}:</b> <code>{expectation}</code> ({reason})</p>\n"
         );
     }
-    body += &render_changes(forecast);
-    body += &render_worker_pools(&forecast.worker_pools);
-    body += &render_totals(forecast);
-    let (range, beyond) = (forecast.describe_rejection_range(), forecast.extrapolation.as_deref());
-    body += &format!("<p class=\"note\">{range}. {}</p>\n", escape(beyond.unwrap_or_default()));
     if let Some(fix) = &forecast.fix {
-        body += &format!("<p class=\"note\">{}</p>\n", escape(&fix.to_string()));
+        body += &format!(
+            "<p class=\"answer\">{}<br><code>{}</code></p>\n",
+            escape(&fix.to_string()),
+            escape(&fix.command())
+        );
+    }
+
+    if forecast.is_trusted() {
+        body += &render_prediction(forecast);
     }
     if !forecast.top.is_empty() {
         body += "<h2>Who used the seats in the log</h2>\n";
         body.extend(forecast.top.iter().map(render_seat_usage));
     }
-    body += "<h2>Levels</h2>\n";
-    body.extend(report.levels.iter().take(LEVELS).map(|row| render_level(report, row)));
-    body += &render_omitted_count(report.levels.len(), LEVELS, "more level");
+    if forecast.is_trusted() {
+        body += "<h2>Levels</h2>\n";
+        body.extend(report.levels.iter().take(LEVELS).map(|row| render_level(report, row)));
+        body += &render_omitted_count(report.levels.len(), LEVELS, "more level");
+    }
     body += &format!("<h2>Flows</h2>\n{}", render_flows(forecast));
     body += &render_omitted_count(report.flows.len(), FLOWS, "more flow");
+
     for (heading, items) in
         [("Input", &forecast.notes_on_input()), ("Limits of this simulation", &report.limits)]
     {
@@ -67,6 +77,17 @@ pub fn forecast(forecast: &Forecast) -> String {
         );
     }
     document(TITLE, &body)
+}
+
+fn render_prediction(forecast: &Forecast) -> String {
+    format!(
+        "{}{}{}<p class=\"note\">{}. {}</p>\n",
+        render_changes(forecast),
+        render_worker_pools(&forecast.worker_pools),
+        render_totals(forecast),
+        forecast.describe_rejection_range(),
+        escape(forecast.extrapolation.as_deref().unwrap_or_default())
+    )
 }
 
 /// Renders an HTML table. Each row comes with a CSS class, which applies to all cells but the first
@@ -97,6 +118,7 @@ fn render_changes(forecast: &Forecast) -> String {
         return String::new();
     }
     let rows = shown.iter().map(|change| match change.verdict {
+        Verdict::Gains if change.is_in_jail => ("same", change.cells()),
         Verdict::Gains => ("better", change.cells()),
         Verdict::Loses => ("worse", change.cells()),
         Verdict::Jailed => ("same", change.cells()),
@@ -141,11 +163,12 @@ fn comparison_css_class(base: f64, new: f64) -> &'static str {
 
 fn render_totals(forecast: &Forecast) -> String {
     let FlowRow { base, new, logged_rejected, .. } = &forecast.report.total;
+    let has_jail = forecast.changes.iter().any(|change| change.verdict == Verdict::Jailed);
     let figure = |name: &str, value: fn(&Outcomes) -> f64, text: fn(f64) -> String| {
         let after = new.iter().map(|new| {
             format!(
                 " → <span class=\"{}\">{}</span>",
-                comparison_css_class(value(base), value(new)),
+                if has_jail { "same" } else { comparison_css_class(value(base), value(new)) },
                 text(value(new))
             )
         });
@@ -158,14 +181,13 @@ fn render_totals(forecast: &Forecast) -> String {
     };
     let logged = logged_rejected
         .map(|it| format!("<div><dt>429s <small>logged</small></dt><dd>{it}</dd></div>\n"));
-    // A level that throttles a user on purpose (a "jail") can raise the total of 429s, so the
-    // throttled users are counted separately.
-    if let Some(([was, is], new)) = forecast.rejections_of_throttled_flows().zip(*new) {
-        let (before, after) = (base.rejected - was, new.rejected - is);
+    // A level that throttles a user on purpose (a "jail") can raise the total of 429s, so only the
+    // other users are counted.
+    if let Some(others) = forecast.outside_jail() {
+        let (before, after) = (others.base, others.new);
         return format!(
             "<dl>\n{}<div><dt>429s outside the jail <small>simulated, base → new</small></dt>\
-             <dd>{before} → <span class=\"{}\">{after}</span></dd></div>\n\
-             <div><dt>429s of the jailed <small>simulated, base → new</small></dt><dd>{was} → {is}</dd></div>\n</dl>\n",
+             <dd>{before} → <span class=\"{}\">{after}</span></dd></div>\n</dl>\n",
             logged.unwrap_or_default(),
             comparison_css_class(before as f64, after as f64),
         );
@@ -211,18 +233,18 @@ fn render_level(report: &Report, row: &LevelRow) -> String {
 
 fn render_flows(forecast: &Forecast) -> String {
     let report = &forecast.report;
-    let jailed = forecast.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
+    let jailed = forecast.changes.iter().filter(|change| change.is_in_jail);
     // The levels whose rows are not coloured as better or worse, because they throttle a user on
     // purpose. The empty name stands for the row of totals, which includes those users.
     let jails: BTreeSet<&str> = jailed.flat_map(|change| [change.level.as_str(), ""]).collect();
-    let columns = report.columns();
+    let columns = forecast.flow_columns();
     let groups = columns.chunk_by(|a, b| a.0 == b.0);
     let groups: String =
         groups.map(|it| format!("<th colspan=\"{}\">{}</th>", it.len(), it[0].0)).collect();
     let names: String =
         columns.iter().map(|(_, name)| format!("<th>{}</th>", name.to_lowercase())).collect();
     let row = |flow: &FlowRow| {
-        let cells = flow.cells().into_iter().zip(&columns).map(|(cell, column)| {
+        let cells = forecast.flow_cells(flow).into_iter().zip(&columns).map(|(cell, column)| {
             let (base, new) = (flow.base, flow.new.unwrap_or(flow.base));
             let class = match column {
                 _ if jails.contains(flow.level.as_str()) => "same",

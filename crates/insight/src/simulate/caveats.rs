@@ -3,17 +3,20 @@
 
 use std::collections::BTreeSet;
 
-use super::ServiceTimes;
 use super::habits::InferredClients;
 use super::plan::RoutingPlan;
 use super::summary::{ComparedRuns, group_classes_by, logged_rejections};
 use super::tally::RunResults;
+use super::{Doubt, ServiceTimes};
 use crate::text::{count_with_noun, join_first_names};
-use crate::trace::{Outcome, SECOND, Trace};
+use crate::trace::{Outcome, RequestClass, SECOND, Trace};
 
 /// Two counts of 429s that differ by at most this much are treated as equal, and cause no warning.
 pub(super) const REJECTION_TOLERANCE: u64 = 5;
 
+const CHECK_BASE: &str = "Check --base, --seats, --servers and --metrics. If they are right, use a \
+    log from a period in which the server's speed did not change.";
+const CHECK_TIMEOUT: &str = "Check --request-timeout, or use a log in which no client gave up.";
 const LOAD: &str =
     "Service times stay the same under any load. More seats do not add CPU or make etcd faster.";
 const BORROWING: &str =
@@ -26,14 +29,17 @@ pub(super) fn replay_mismatch_warnings(
     trace: &Trace,
     base: &RoutingPlan<'_>,
     replayed: u64,
-) -> Vec<String> {
+) -> Vec<Doubt> {
     let logged: u64 = logged_rejections(trace).iter().sum();
     let rejections = (logged.abs_diff(replayed) > REJECTION_TOLERANCE.max(logged / 5)).then(|| {
         let hint = cancelled_requests_hint(trace, base, logged.saturating_sub(replayed));
-        format!(
-            "the replay of the base configuration has {replayed} 429s, but the log has {logged}. {}",
-            hint.as_deref().unwrap_or("Check --base, --seats, --servers and --metrics.")
-        )
+        let cause = format!(
+            "the replay of the base configuration has {replayed} 429s, but the log has {logged}."
+        );
+        match hint {
+            Some(hint) => Doubt { details: vec![hint], ..Doubt::new(cause, CHECK_TIMEOUT) },
+            None => Doubt::new(cause, CHECK_BASE),
+        }
     });
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
     let mut others = requests.filter_map(|request| {
@@ -42,11 +48,12 @@ pub(super) fn replay_mismatch_warnings(
         (logged != ours).then_some((logged, ours))
     });
     let schemas = others.next().map(|(logged, ours)| {
-        format!(
+        let cause = format!(
             "the server's log has other FlowSchemas than the base configuration for {}, such as \
-             {logged} for {ours}. Check --base.",
+             {logged} for {ours}.",
             count_with_noun(1 + others.count() as u64, "request")
-        )
+        );
+        Doubt::new(cause, "Check --base.")
     });
     rejections.into_iter().chain(schemas).collect()
 }
@@ -74,34 +81,36 @@ fn cancelled_requests_hint(trace: &Trace, base: &RoutingPlan<'_>, missing: u64) 
 }
 
 /// Warns if the metrics were taken under a configuration other than the base.
-pub(super) fn metrics_mismatch_warning(base: &RoutingPlan<'_>) -> Option<String> {
+pub(super) fn metrics_mismatch_warning(base: &RoutingPlan<'_>) -> Option<Doubt> {
     base.configuration.seating.levels().iter().find_map(|(name, level)| {
         let (measured, ours) =
             (base.metrics.levels.get(name)?.nominal as u64, level.limits.nominal);
         (measured > 0 && measured.abs_diff(ours) > 1 + ours / 50).then(|| {
-            format!(
+            let cause = format!(
                 "level {name} has {measured} seats in the metrics, but {ours} in the base \
-                 configuration. Check --base and --seats."
-            )
+                 configuration."
+            );
+            Doubt::new(cause, "Check --base and --seats.")
         })
     })
 }
 
-pub(super) fn request_limit_warning(runs: &ComparedRuns<'_>) -> Option<String> {
+pub(super) fn request_limit_warning(runs: &ComparedRuns<'_>) -> Option<Doubt> {
     let (_, run) = [&runs.base, runs.new_or_base()]
         .into_iter()
         .find(|(_, run)| run.exceeded_request_limit())?;
-    Some(format!(
+    let cause = format!(
         "the simulation stopped after {} requests, because workers would send far more than in \
-         the log. Take a shorter log.",
+         the log.",
         run.requests
-    ))
+    );
+    Some(Doubt::new(cause, "Take a shorter log."))
 }
 
 /// Warns if the new configuration serves many lists that the base configuration rejects. Clients
 /// would start a watch after each of these lists, but the log does not contain those watches, and
 /// the replay adds them only for client-go informers.
-pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String> {
+pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<Doubt> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
     let shape = |class: &usize| &plan.classes[*class].shape;
     let resources =
@@ -125,10 +134,11 @@ pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String>
     });
     let users = user_names(plan, informers.flatten().copied());
     (!users.is_empty()).then(|| {
-        format!(
+        let cause = format!(
             "many more lists of {} would be served, and the log lacks the watches that follow them.",
             join_first_names(&users)
-        )
+        );
+        Doubt::new(cause, "Describe these clients in a file for `apf simulate --workload`.")
     })
 }
 
@@ -137,25 +147,35 @@ pub(super) fn missing_watches_warning(runs: &ComparedRuns<'_>) -> Option<String>
 pub(super) fn dependent_bursts_warning(
     habits: &InferredClients,
     runs: &ComparedRuns<'_>,
-) -> Option<String> {
+) -> Option<Doubt> {
     let (plan, new) = runs.new.as_ref()?;
     let classes = Vec::from_iter(habits.classes_with_dependent_bursts());
     (new.outcomes(&classes).rejected > REJECTION_TOLERANCE.max(new.rejected() / 10)).then(|| {
-        format!(
+        let cause = format!(
             "each burst of {} waits for the one before, but is replayed at its logged time.",
             join_first_names(&user_names(plan, classes.into_iter()))
+        );
+        Doubt::new(
+            cause,
+            "Give it seats or queue places for a whole burst, and check on the cluster.",
         )
     })
 }
 
 /// Returns sentences that explain why the seat times and waits computed from a log are inexact.
-pub(crate) fn seat_usage_caveats(base: &RoutingPlan<'_>, is_timed: bool) -> Vec<String> {
+/// `counted` are the classes of the requests that the report counts.
+pub(crate) fn seat_usage_caveats<'c>(
+    base: &RoutingPlan<'_>,
+    counted: impl IntoIterator<Item = &'c RequestClass>,
+    is_timed: bool,
+) -> Vec<String> {
     if !is_timed {
         return vec!["The log has no durations, so seat times and waits are unknown.".to_owned()];
     }
     let inferred =
         "Levels, and waits that are not logged, follow from the configuration and its seats.";
-    [Some(inferred.to_owned()), unknown_object_sizes_caveat(base), metrics_mismatch_warning(base)]
+    let mismatch = metrics_mismatch_warning(base).map(|doubt| doubt.to_string());
+    [Some(inferred.to_owned()), unknown_object_sizes_caveat(base, counted), mismatch]
         .into_iter()
         .flatten()
         .collect()
@@ -179,21 +199,28 @@ pub(super) fn log_replay_caveats(
     });
     let always = [
         "Except for worker pools and informers, requests start as logged. A client that repeats its 429s sooner than Retry-After may get more than the range.",
-        "Service times follow the number of executing requests as they did in the log, whatever the cause was.",
+        "Service times follow the number of executing requests as they did in the log. The low end of the range allows for another cause, such as a slow webhook.",
         "What the audit policy drops is missing; compare with apiserver_flowcontrol_dispatched_requests_total.",
         BORROWING,
     ];
-    let particular = [loops, unknown_object_sizes_caveat(base), means].into_iter().flatten();
+    let particular =
+        [loops, unknown_object_sizes_caveat(base, base.classes), means].into_iter().flatten();
     particular.chain(always.map(str::to_owned)).collect()
 }
 
 pub(super) fn workload_caveats(base: &RoutingPlan<'_>) -> Vec<String> {
     let always = ["Only the described clients send requests.", LOAD, BORROWING];
-    unknown_object_sizes_caveat(base).into_iter().chain(always.map(str::to_owned)).collect()
+    unknown_object_sizes_caveat(base, base.classes)
+        .into_iter()
+        .chain(always.map(str::to_owned))
+        .collect()
 }
 
-fn unknown_object_sizes_caveat(plan: &RoutingPlan<'_>) -> Option<String> {
-    let has_lists = plan.classes.iter().any(|class| matches!(&*class.shape.verb, "list" | "watch"));
+fn unknown_object_sizes_caveat<'c>(
+    plan: &RoutingPlan<'_>,
+    classes: impl IntoIterator<Item = &'c RequestClass>,
+) -> Option<String> {
+    let has_lists = classes.into_iter().any(|class| matches!(&*class.shape.verb, "list" | "watch"));
     let text = "The sizes of objects are unknown, so lists take one seat; give --metrics.";
     (has_lists && !plan.metrics.has_object_counts()).then(|| text.to_owned())
 }

@@ -11,6 +11,7 @@
 mod backoff;
 mod caveats;
 mod clients;
+mod doubt;
 mod engine;
 mod expectation;
 mod forecast;
@@ -34,9 +35,10 @@ use self::tally::RunResults;
 use crate::trace::{REQUESTS_MAX, RequestClass, Trace};
 use crate::{Configuration, Metrics};
 pub(crate) use caveats::seat_usage_caveats;
+pub(crate) use doubt::Doubt;
 pub use expectation::{Expectation, Judged};
-pub(crate) use forecast::PoolRow;
 pub use forecast::{Change, Forecast, Range, Slowed, Verdict};
+pub(crate) use forecast::{Intent, PoolRow};
 pub(crate) use plan::RoutingPlan;
 pub(crate) use replayer::LogReplayer;
 pub use report::{FlowRow, LevelRow, Outcomes, Report, Sensitivity, ServiceTimes};
@@ -101,7 +103,7 @@ pub enum Error {
 pub fn log(simulation: &Simulation<'_>, trace: &Trace) -> Result<Report, Error> {
     let (base, new) = simulation.routing_plans(simulation.metrics, &trace.classes);
     let mut replayer = LogReplayer::new(trace, &base, simulation.seed)?;
-    let (_, report) = replayer.compare_configurations(simulation, &base, new.as_ref())?;
+    let (_, report, _) = replayer.compare_configurations(simulation, &base, new.as_ref())?;
     Ok(report)
 }
 

@@ -9,8 +9,10 @@ use super::service::{self, InferredServiceTimes};
 use super::slowdown::{ExecutingRequests, ServiceTimeEstimate};
 use super::summary::ComparedRuns;
 use super::tally::RunResults;
-use super::{Error, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector};
-use crate::trace::{REQUESTS_MAX, Trace};
+use super::{
+    Doubt, Error, Outcomes, Report, Simulation, caveats, engine, run_base_and_new, selector,
+};
+use crate::trace::{REQUESTS_MAX, Trace, WHOLE_LOG};
 
 /// Limits the size of a run, because workers with very short pauses could send an enormous number
 /// of requests. A run stops after `GROWTH_MAX * logged calls + SPARE_REQUESTS` requests.
@@ -94,14 +96,14 @@ impl<'t> LogReplayer<'t> {
         [run.outcomes(&own), run.outcomes(&others)]
     }
 
-    /// Simulates both configurations and builds the report. First applies `simulation.scales`,
-    /// which also affects all later runs.
+    /// Simulates both configurations and builds the report, with the doubts that its `distrust`
+    /// lists. First applies `simulation.scales`, which also affects all later runs.
     pub(super) fn compare_configurations<'p>(
         &mut self,
         simulation: &Simulation<'_>,
         base: &'p RoutingPlan<'p>,
         new: Option<&'p RoutingPlan<'p>>,
-    ) -> Result<(ComparedRuns<'p>, Report), Error> {
+    ) -> Result<(ComparedRuns<'p>, Report, Vec<Doubt>), Error> {
         let mut unscaled = None;
         if let Some(factors) =
             selector::scale_factors_by_class(simulation.scales, new.unwrap_or(base))?
@@ -111,17 +113,19 @@ impl<'t> LogReplayer<'t> {
         }
         let runs = run_base_and_new(base, new, |plan, estimate| Ok(self.run(plan, estimate)))?;
         let mut report = runs.report(Some(self.trace), simulation.expectations)?;
-        report.distrust = caveats::replay_mismatch_warnings(
+
+        let mut doubts = caveats::replay_mismatch_warnings(
             self.trace,
             base,
             unscaled.unwrap_or(report.total.base.rejected),
         );
-        report.distrust.extend(caveats::request_limit_warning(&runs));
-        report.distrust.extend(self.trace.untimed_streaming_lists_warning(base.configuration));
+        doubts.extend(caveats::request_limit_warning(&runs));
+        doubts.extend(self.trace.untimed_streaming_lists_warning(base.configuration, &WHOLE_LOG));
+        report.distrust = doubts.iter().map(Doubt::to_string).collect();
+
         report.limits = caveats::log_replay_caveats(&self.habits, base, &self.inferred.sources);
-        report.limits.extend(self.trace.untimed_watches_warning(base.configuration));
-        report.limits.extend(self.trace.averaged_streaming_lists_warning(base.configuration));
+        report.limits.extend(self.trace.watch_caveats(base.configuration, &WHOLE_LOG));
         report.service_times = Some(self.inferred.sources);
-        Ok((runs, report))
+        Ok((runs, report, doubts))
     }
 }

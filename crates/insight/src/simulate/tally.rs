@@ -73,6 +73,16 @@ impl RunResults {
         self.tallies.iter().flat_map(|tally| tally.rejected).sum()
     }
 
+    pub(super) fn rejected_among(&self, classes: &[usize]) -> u64 {
+        classes.iter().flat_map(|class| self.tallies[*class].rejected).sum()
+    }
+
+    pub(super) fn requests_among(&self, classes: &[usize]) -> u64 {
+        let tallies = classes.iter().map(|class| &self.tallies[*class]);
+        let served: usize = tallies.map(|tally| tally.immediate + tally.waits.len()).sum();
+        served as u64 + self.rejected_among(classes)
+    }
+
     /// The combined outcomes of these classes.
     pub(super) fn outcomes(&self, classes: &[usize]) -> Outcomes {
         let tallies = || classes.iter().map(|class| &self.tallies[*class]);

@@ -29,34 +29,78 @@ impl Report {
             .chain(self.log.iter().flat_map(|log| log.notes_on_input()))
             .collect()
     }
+}
 
-    /// The column headings for [`FlowRow::cells`], each as (heading, subheading), such as
-    /// `("429s", "base")`.
-    pub(crate) fn columns(&self) -> Vec<(&'static str, &'static str)> {
-        let sides = &["base", "new"][..1 + usize::from(self.total.new.is_some())];
+impl Forecast {
+    /// The column headings for [`Self::flow_cells`], each as (heading, subheading), such as
+    /// `("429s", "base")`. An untrusted report has only the logged numbers.
+    pub(crate) fn flow_columns(&self) -> Vec<(&'static str, &'static str)> {
+        let sides = &["base", "new"][..self.shown_sides(&self.report.total).len()];
         let mut columns = vec![("", "FLOW"), ("", "LEVEL")];
-        for group in ["requests", "429s", "median wait", "p99 wait"] {
-            let logged = (group == "429s" && self.log.is_some()).then_some(&"logged");
+        for (group, is_logged) in [
+            ("requests", !self.logged_requests.is_empty()),
+            ("429s", self.report.log.is_some()),
+            ("median wait", false),
+            ("p99 wait", false),
+        ] {
+            let logged = is_logged.then_some(&"logged");
             columns.extend(logged.into_iter().chain(sides).map(|side| (group, *side)));
         }
         columns
     }
-}
 
-impl FlowRow {
-    pub(crate) fn cells(&self) -> Vec<String> {
-        let level = match self.level == self.base_level {
-            true => self.level.clone(),
-            false => format!("{} (was {})", self.level, self.base_level),
+    pub(crate) fn flow_cells(&self, flow: &FlowRow) -> Vec<String> {
+        let level = match flow.level == flow.base_level {
+            true => flow.level.clone(),
+            false => format!("{} (was {})", flow.level, flow.base_level),
         };
-        let sides = || [self.base].into_iter().chain(self.new);
-        let mut cells = row![self.name(), level];
-        cells.extend(sides().map(|side| side.requests.to_string()));
-        let rejected = self.logged_rejected.into_iter().chain(sides().map(|side| side.rejected));
-        cells.extend(rejected.map(|count| count.to_string()));
-        cells.extend(sides().map(|side| format_seconds(side.median_wait_seconds)));
-        cells.extend(sides().map(|side| format_seconds(side.p99_wait_seconds)));
+        let sides = self.shown_sides(flow);
+        let requests =
+            self.logged_requests_of(flow).into_iter().chain(sides.iter().map(|side| side.requests));
+        let rejected =
+            flow.logged_rejected.into_iter().chain(sides.iter().map(|side| side.rejected));
+
+        let mut cells = row![flow.name(), level];
+        cells.extend(requests.chain(rejected).map(|count| count.to_string()));
+        cells.extend(sides.iter().map(|side| format_seconds(side.median_wait_seconds)));
+        cells.extend(sides.iter().map(|side| format_seconds(side.p99_wait_seconds)));
         cells
+    }
+
+    fn shown_sides(&self, flow: &FlowRow) -> Vec<Outcomes> {
+        match self.is_trusted() {
+            true => [flow.base].into_iter().chain(flow.new).collect(),
+            false => Vec::new(),
+        }
+    }
+
+    fn logged_requests_of(&self, flow: &FlowRow) -> Option<u64> {
+        if self.logged_requests.is_empty() {
+            return None;
+        }
+        let is_total = flow.schema.is_empty();
+        if is_total {
+            return Some(self.logged_requests.values().sum());
+        }
+        let key = [&flow.schema, &flow.distinguisher, &flow.level, &flow.base_level];
+        Some(self.logged_requests.get(&key.map(String::clone)).copied().unwrap_or(0))
+    }
+
+    pub(super) fn write_flows(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Report { flows, total, .. } = &self.report;
+        let columns = self.flow_columns();
+        let groups = columns.iter().map(|(group, _)| group.trim_end_matches(" wait").to_owned());
+        let mut rows =
+            vec![groups.collect(), columns.iter().map(|(_, name)| (*name).to_owned()).collect()];
+        let shown = if out.alternate() { flows.len() } else { flows.len().min(FLOWS) };
+        rows.extend(flows[..shown].iter().chain([total]).map(|flow| self.flow_cells(flow)));
+
+        write_table(out, &format!("<<{}", ">".repeat(columns.len() - 2)), &rows)?;
+        if shown < flows.len() {
+            let hidden = count_with_noun((flows.len() - shown) as u64, "more flow");
+            writeln!(out, "{hidden}; --all shows them")?;
+        }
+        Ok(())
     }
 }
 
@@ -92,21 +136,6 @@ impl fmt::Display for Report {
 }
 
 impl Report {
-    pub(super) fn write_flows(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let columns = self.columns();
-        let groups = columns.iter().map(|(group, _)| group.trim_end_matches(" wait").to_owned());
-        let mut rows =
-            vec![groups.collect(), columns.iter().map(|(_, name)| (*name).to_owned()).collect()];
-        let shown = if out.alternate() { self.flows.len() } else { self.flows.len().min(FLOWS) };
-        rows.extend(self.flows[..shown].iter().chain([&self.total]).map(FlowRow::cells));
-        write_table(out, &format!("<<{}", ">".repeat(columns.len() - 2)), &rows)?;
-        if shown < self.flows.len() {
-            let hidden = count_with_noun((self.flows.len() - shown) as u64, "more flow");
-            writeln!(out, "{hidden}; --all shows them")?;
-        }
-        Ok(())
-    }
-
     pub(super) fn write_levels(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut rows = vec![row!["LEVEL", "", "SEATS", "429s"]];
         let new = self.timelines.new.as_deref().unwrap_or_default();

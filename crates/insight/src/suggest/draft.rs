@@ -25,6 +25,8 @@ pub(super) struct SuggestionDraft<'a> {
     pub(super) precedence: i32,
     /// The precedence of the separate FlowSchema for Leases, if there is one.
     pub(super) lease_precedence: Option<i32>,
+    /// `None` for the usual length of the goal.
+    pub(super) queue_length: Option<u32>,
 }
 
 fn build_manifest(kind: &str, name: &str, spec: &Value) -> Value {
@@ -72,6 +74,7 @@ impl SuggestionDraft<'_> {
             }
             Goal::Protect => PROTECTED_QUEUE_LENGTH,
         };
+        let length = self.queue_length.unwrap_or(length);
         let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": length });
         limited["limitResponse"] = json!({ "type": "Queue", "queuing": queuing });
         let spec = json!({ "type": "Limited", "limited": limited });

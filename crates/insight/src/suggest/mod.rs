@@ -1,21 +1,21 @@
 //! Generates a dedicated priority level and FlowSchemas for one user, to throttle ("jail") or to
 //! protect that user.
 
+pub(crate) mod build;
 mod draft;
 mod place;
 mod size;
 
 use std::fmt;
 
-use features::Release;
 use serde::Serialize;
 use serde_json::Value;
 
+use self::build::{GivenSize, suggest_with_size};
 use self::draft::SuggestionDraft;
-use crate::Configuration;
-use crate::lint::{self, Policy};
+use crate::lint;
 use crate::simulate::{self, Forecast, Simulation};
-use crate::text::{count_with_noun, write_line};
+use crate::text::{count_with_noun, write_line, write_paragraph};
 use crate::trace::Trace;
 
 /// The purpose of giving a user a dedicated priority level.
@@ -98,47 +98,7 @@ pub fn suggest(
     simulation: &Simulation<'_>,
     trace: Option<&Trace>,
 ) -> Result<Suggestion, Error> {
-    if user.trim().is_empty() || user.contains('*') {
-        return Err(Error::Name(user.to_owned()));
-    }
-    let before = simulation.new.unwrap_or(simulation.base);
-    let mut notes = Vec::new();
-    let draft = place::choose_name_and_precedences(goal, user, before, trace, &mut notes)?;
-    let shares = match trace {
-        Some(trace) => size::best_shares_by_simulation(&draft, simulation, trace)?,
-        None => {
-            notes.push(
-                "The size is a guess: --audit sizes the level and predicts its effect.".into(),
-            );
-            size::default_shares(&draft)?
-        }
-    };
-    let new = draft.resulting_configuration(shares)?;
-    notes.extend(new_lint_findings(simulation.metrics.release, before, &new)?);
-    let simulation = Simulation { new: Some(&new), ..*simulation };
-    Ok(Suggestion {
-        goal,
-        user: user.to_owned(),
-        objects: draft.manifests(shares),
-        seats: draft.seats(&new),
-        notes,
-        forecast: trace.map(|trace| Forecast::of_log(&simulation, trace)).transpose()?,
-    })
-}
-
-/// The lint findings that the suggestion causes, such as an older FlowSchema that is now shadowed.
-fn new_lint_findings(
-    release: Release,
-    before: &Configuration,
-    new: &Configuration,
-) -> Result<Vec<String>, Error> {
-    let findings = |configuration| {
-        lint::run::lint_in(release, configuration, before, &Policy::default()).map(|it| it.findings)
-    };
-    let key = |finding: &lint::Finding| (finding.rule, finding.name.clone());
-    let known: std::collections::BTreeSet<_> = findings(before)?.iter().map(key).collect();
-    let added = findings(new)?.into_iter().filter(|finding| !known.contains(&key(finding)));
-    Ok(added.map(|it| format!("lint will report {}: {}", it.rule.id(), it.message)).collect())
+    suggest_with_size(goal, user, GivenSize::default(), simulation, trace)
 }
 
 impl fmt::Display for Suggestion {
@@ -148,9 +108,12 @@ impl fmt::Display for Suggestion {
             Goal::Jail => format!("Limits {user} to {seats} on each server."),
             Goal::Protect => format!("Keeps {seats} on each server for {user}."),
         };
-        [&title].into_iter().chain(&self.notes).try_for_each(|text| write_line(out, text))?;
-        let Some(forecast) = &self.forecast else { return Ok(()) };
-        writeln!(out)?;
+        let Some(forecast) = &self.forecast else {
+            return [&title].into_iter().chain(&self.notes).try_for_each(|it| write_line(out, it));
+        };
+
+        write_paragraph(out, &forecast.answer_after(title))?;
+        write_paragraph(out, &self.notes)?;
         forecast.write_summary(out)?;
         let mut remarks = forecast.report.log.iter().flat_map(|log| log.notes_on_input());
         remarks.try_for_each(|remark| write_line(out, &remark))

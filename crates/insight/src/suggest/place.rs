@@ -78,7 +78,15 @@ pub(super) fn choose_name_and_precedences<'a>(
     } else {
         Some(next()?)
     };
-    Ok(SuggestionDraft { goal, user, before, name, precedence, lease_precedence })
+    Ok(SuggestionDraft {
+        goal,
+        user,
+        before,
+        name,
+        precedence,
+        lease_precedence,
+        queue_length: None,
+    })
 }
 
 fn subjects(schema: &FlowSchema) -> impl Iterator<Item = SubjectMatcher> {

@@ -32,6 +32,12 @@ pub struct Top {
     pub log: Reading,
     /// Sentences for the user that explain why the seat times and waits are inexact.
     pub limits: Vec<String>,
+    /// Whether the query selects only a part of the log's time.
+    #[serde(skip)]
+    has_window: bool,
+    /// Whether streaming lists held seats for an unknown time, so that the order may be wrong.
+    #[serde(skip)]
+    has_unknown_seat_time: bool,
 }
 
 /// The totals of one group of requests. Times are `None` if the log has no durations.
@@ -76,16 +82,17 @@ pub fn log(
     metrics: &Metrics,
     query: &Query,
 ) -> Result<Top, QueryError> {
-    if query.time_window(trace).is_empty() {
+    let window = query.time_window(trace);
+    if window.is_empty() {
         return Err(QueryError::Backwards);
     }
     let plan = RoutingPlan::new(configuration, metrics, &trace.classes);
     let mut top = aggregate_requests(trace, &plan, &simulate::execution_times(trace, &plan), query);
-    if let Some(cause) = trace.untimed_streaming_lists_warning(configuration) {
+    if let Some(cause) = trace.untimed_streaming_lists_warning(configuration, &window) {
         top.limits.insert(0, format!("The shares may be wrong: {cause}"));
+        top.has_unknown_seat_time = true;
     }
-    top.limits.extend(trace.untimed_watches_warning(configuration));
-    top.limits.extend(trace.averaged_streaming_lists_warning(configuration));
+    top.limits.extend(trace.watch_caveats(configuration, &window));
     match top.total.requests {
         0 => Err(QueryError::Empty(
             timestamp_at_offset(trace, 0),
@@ -136,6 +143,7 @@ pub(crate) fn aggregate_requests(
     let mut rows: Vec<_> = rows.filter(|row| row.requests > 0).collect();
     let measure = |row: &Row| query.order.sort_value(row);
     rows.sort_by(|a, b| measure(b).total_cmp(&measure(a)).then(b.requests.cmp(&a.requests)));
+    let counted = trace.requests_in(&window).map(|request| &trace.classes[request.class as usize]);
     Top {
         by: query.by.clone(),
         start: timestamp_at_offset(trace, span.0),
@@ -143,7 +151,9 @@ pub(crate) fn aggregate_requests(
         rows,
         total: Row { level: String::new(), ..total.row(Vec::new(), is_timed) },
         log: trace.reading.clone(),
-        limits: simulate::seat_usage_caveats(plan, is_timed),
+        limits: simulate::seat_usage_caveats(plan, counted, is_timed),
+        has_window: query.after.is_some() || query.before.is_some(),
+        has_unknown_seat_time: false,
     }
 }
 

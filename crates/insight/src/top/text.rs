@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::{Row, Top};
 use crate::text::{count_with_noun, format_seconds, row, write_line, write_table};
+use crate::trace::Reading;
 
 /// How many rows are listed, unless the format is `{:#}`.
 const ROWS: usize = 20;
@@ -38,23 +39,53 @@ impl Top {
         ];
         names.map(str::to_owned).chain(measures).collect()
     }
-}
 
-/// The alternate form, `{:#}`, lists all rows.
-impl fmt::Display for Top {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let requests = count_with_noun(self.total.requests, "request");
-        writeln!(out, "{requests} from {:.0} to {:.0}", self.start, self.end)?;
-        self.log.notes_on_input().iter().try_for_each(|remark| write_line(out, remark))?;
-        writeln!(out)?;
-        let shown = if out.alternate() { self.rows.len() } else { self.rows.len().min(ROWS) };
+    /// Writes the first `most` rows, or all if the format is `{:#}`.
+    pub(crate) fn write_rows(&self, out: &mut fmt::Formatter<'_>, most: usize) -> fmt::Result {
+        let shown = if out.alternate() { self.rows.len() } else { self.rows.len().min(most) };
         let mut rows = vec![self.columns()];
         rows.extend(self.rows[..shown].iter().chain([&self.total]).map(|row| self.cells(row)));
         write_table(out, &format!("{}<>>>>>>", "<".repeat(self.by.len())), &rows)?;
         if let hidden @ 1.. = self.rows.len() - shown {
             writeln!(out, "{}; --all shows them", count_with_noun(hidden as u64, "more row"))?;
         }
+        Ok(())
+    }
+
+    /// Names the row that has more than half of the seat time, if there is one.
+    fn describe_heaviest(&self) -> Option<String> {
+        let all = self.total.seat_seconds.filter(|_| self.rows.len() > 1)?;
+        if self.has_unknown_seat_time {
+            return Some("The shares of the seat time may be wrong; see below.".to_owned());
+        }
+        let (row, own) = self
+            .rows
+            .iter()
+            .find_map(|row| row.seat_seconds.filter(|own| 2.0 * own > all).map(|own| (row, own)))?;
+        let names = self.cells(row)[..self.by.len()].join(" ");
+        Some(format!("Most of the seat time ({:.0}%) went to {names}.", 100.0 * own / all))
+    }
+}
+
+/// The alternate form, `{:#}`, lists all rows.
+impl fmt::Display for Top {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let requests = count_with_noun(self.total.requests, "request");
+        let rejected = self.total.rejected;
+        writeln!(
+            out,
+            "{requests} from {:.0} to {:.0}; {rejected} got a 429.",
+            self.start, self.end
+        )?;
+        self.describe_heaviest().iter().try_for_each(|text| write_line(out, text))?;
         writeln!(out)?;
-        self.limits.iter().try_for_each(|limit| write_line(out, limit))
+
+        self.write_rows(out, ROWS)?;
+        writeln!(out)?;
+
+        // The events that never reached flow control are counted only for the whole log.
+        let bypassed = if self.has_window { 0 } else { self.log.bypassed };
+        let notes = Reading { bypassed, ..self.log.clone() }.notes_on_input();
+        notes.iter().chain(&self.limits).try_for_each(|note| write_line(out, note))
     }
 }

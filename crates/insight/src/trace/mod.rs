@@ -7,6 +7,8 @@ mod servers;
 mod streaming_lists;
 mod watchers;
 
+use std::ops::Range;
+
 use serde::Serialize;
 
 pub use builder::{Builder, REQUESTS_MAX, SPAN_DAYS_MAX, TraceError};
@@ -16,6 +18,9 @@ use crate::text::count_with_noun;
 
 /// One second. Times and durations are whole microseconds, as in audit events.
 pub(crate) const SECOND: u64 = 1_000_000;
+
+/// The window of arrival times, in microseconds since the log's start, that has every request.
+pub(crate) const WHOLE_LOG: Range<i64> = i64::MIN..i64::MAX;
 
 /// The requests in a set of audit logs that reached flow control, grouped by API server.
 #[derive(Debug, Clone, PartialEq)]
@@ -30,6 +35,14 @@ pub struct Trace {
     /// index into this list.
     pub(crate) logged_schemas: Vec<String>,
     pub(crate) reading: Reading,
+}
+
+impl Trace {
+    /// The requests of all servers that arrived in `window`.
+    pub(crate) fn requests_in(&self, window: &Range<i64>) -> impl Iterator<Item = &LoggedRequest> {
+        let requests = self.servers.iter().flat_map(|server| &server.requests);
+        requests.filter(move |request| window.contains(&request.arrival.cast_signed()))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq)]

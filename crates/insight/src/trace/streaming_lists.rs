@@ -6,16 +6,19 @@
 //! total for each FlowSchema.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use apf::config::EXEMPT;
 
 use super::{LoggedRequest, Outcome, RequestShape, SECOND, ServiceTimeSource, Trace};
 use crate::metrics::ExecutionTime;
+use crate::simulate::Doubt;
 use crate::text::join_first_names;
 use crate::{Configuration, Metrics};
 
-const IS_UNKNOWN: &str = "is unknown, because an audit log does not show when their initial \
-    events were sent. Give --metrics, or --server-log for watches that have ended.";
+const IS_UNKNOWN: &str =
+    "is unknown, because an audit log does not show when their initial events were sent.";
+const HOW_TO_KNOW: &str = "Give --metrics, or --server-log for watches that have ended.";
 
 /// The served watches of one FlowSchema and level.
 #[derive(Default)]
@@ -64,63 +67,63 @@ impl Trace {
     pub(crate) fn untimed_streaming_lists_warning(
         &self,
         configuration: &Configuration,
-    ) -> Option<String> {
-        let users = self.matching_non_exempt_users(
-            configuration,
-            RequestShape::is_streaming_list,
-            |basis| !basis.includes_initial_events(),
-        )?;
-        Some(format!("the seat time of the streaming lists of {users} {IS_UNKNOWN}"))
-    }
-
-    /// Returns a warning that names the users whose watches held seats for an unknown time. Covers
-    /// watches that send initial events but are not streaming lists.
-    pub(crate) fn untimed_watches_warning(&self, configuration: &Configuration) -> Option<String> {
-        let is_ordinary =
-            |shape: &RequestShape| shape.sends_initial_events() && !shape.is_streaming_list();
-        let users = self.matching_non_exempt_users(configuration, is_ordinary, |basis| {
-            !basis.includes_initial_events()
+        window: &Range<i64>,
+    ) -> Option<Doubt> {
+        let users = self.matching_non_exempt_users(configuration, window, |shape, basis| {
+            shape.is_streaming_list() && !basis.includes_initial_events()
         })?;
-        Some(format!("The seat time of the watches of {users} {IS_UNKNOWN}"))
+        let cause = format!("the seat time of the streaming lists of {users} {IS_UNKNOWN}");
+        Some(Doubt::new(cause, HOW_TO_KNOW))
     }
 
-    /// Returns a warning that names the users whose streaming lists were given an average seat time
-    /// from the metrics.
-    pub(crate) fn averaged_streaming_lists_warning(
+    /// Returns the lesser warnings about seat times: one for other watches that held seats for an
+    /// unknown time, and one for streaming lists that were given an average from the metrics.
+    pub(crate) fn watch_caveats(
         &self,
         configuration: &Configuration,
-    ) -> Option<String> {
-        let users = self.matching_non_exempt_users(
-            configuration,
-            RequestShape::is_streaming_list,
-            |basis| basis == ServiceTimeSource::WatchMetrics,
-        )?;
-        Some(format!(
-            "The seat time of the streaming lists of {users} is their FlowSchema's average since \
-             the server started. A slow reader holds its seats longer; --server-log shows that."
-        ))
+        window: &Range<i64>,
+    ) -> Vec<String> {
+        let untimed = self.matching_non_exempt_users(configuration, window, |shape, basis| {
+            !basis.includes_initial_events()
+                && shape.sends_initial_events()
+                && !shape.is_streaming_list()
+        });
+        let untimed = untimed.map(|users| {
+            format!("The seat time of the watches of {users} {IS_UNKNOWN} {HOW_TO_KNOW}")
+        });
+
+        let averaged = self.matching_non_exempt_users(configuration, window, |shape, basis| {
+            basis == ServiceTimeSource::WatchMetrics && shape.is_streaming_list()
+        });
+        let averaged = averaged.map(|users| {
+            format!(
+                "The seat time of the streaming lists of {users} is their FlowSchema's average since \
+                 the server started. A slow reader holds its seats longer; --server-log shows that."
+            )
+        });
+        untimed.into_iter().chain(averaged).collect()
     }
 
-    /// Finds the successful, non-exempt requests that pass both filters, and formats their users'
-    /// names as a list. Returns `None` if there are no such requests.
+    /// Finds the successful, non-exempt watches in `window` that pass the filter, and formats their
+    /// users' names as a list. Returns `None` if there are no such watches.
     fn matching_non_exempt_users(
         &self,
         configuration: &Configuration,
-        shape_filter: impl Fn(&RequestShape) -> bool,
-        source_filter: impl Fn(ServiceTimeSource) -> bool,
+        window: &Range<i64>,
+        filter: impl Fn(&RequestShape, ServiceTimeSource) -> bool,
     ) -> Option<String> {
         let mut is_selected = vec![false; self.classes.len()];
-        for request in self.servers.iter().flat_map(|server| &server.requests) {
-            if request.outcome == Outcome::Served && source_filter(request.basis) {
-                is_selected[request.class as usize] = true;
+        for request in self.requests_in(window).filter(|it| it.outcome == Outcome::Served) {
+            let class = request.class as usize;
+            let shape = &self.classes[class].shape;
+            if !is_selected[class] && shape.is_watch() && filter(shape, request.basis) {
+                is_selected[class] = true;
             }
         }
+
         let mut users = BTreeSet::new();
         for (class, is_selected) in self.classes.iter().zip(is_selected) {
-            if is_selected
-                && shape_filter(&class.shape)
-                && configuration.classify(&class.digest()).level_name() != EXEMPT
-            {
+            if is_selected && configuration.classify(&class.digest()).level_name() != EXEMPT {
                 users.insert(class.user.name.as_str());
             }
         }

@@ -1,11 +1,11 @@
 //! Slowdowns, ranges, and who gains, on logs whose truth is known.
 
-use insight::simulate::{Forecast, Simulation, Verdict};
+use insight::simulate::{Forecast, Simulation, Verdict, Workload};
 use insight::{Metrics, Server, page};
 use serde_json::{Value, json};
 
 use crate::support::{
-    event, level, lines, on_bootstrap, one_level, recording, rejected, schema, simulation, trace,
+    event, level, lines, on_bootstrap, one_level, rejected, schema, simulation, trace,
 };
 
 /// Predicts one seat and a queue of 25, from a log in which no request had to wait.
@@ -27,6 +27,15 @@ fn bursts(alone: Option<f64>) -> impl Iterator<Item = Value> {
     (0..40).map(|round| f64::from(round) * 3.0).flat_map(move |start| {
         let burst = (0..20).map(move |number| event("dev", start + f64::from(number) / 1e3, 1.0));
         burst.chain(alone.map(|seconds| event("dev", start + 1.5, seconds)))
+    })
+}
+
+/// Eight workers whose requests state their timeout, so that the log leaves little open.
+fn patient_workers(user: &str) -> impl Iterator<Item = Value> {
+    (0..400).map(move |number| {
+        let mut event = event(user, f64::from(number) / 8.0, 0.99);
+        event["requestURI"] = "/api/v1/namespaces/shop/pods?timeout=1m".into();
+        event
     })
 }
 
@@ -56,55 +65,56 @@ fn a_log_that_cannot_tell_the_two_apart_says_so() {
     let forecast = at_one_seat(bursts(None), "rejected>100");
     let (range, text) = (forecast.range.unwrap(), forecast.to_string());
     assert!(range.least == 0 && range.most > 650, "{text}");
-    assert!(text.starts_with("CANNOT BE TRUSTED") && text.contains("The log does not cover the"));
-    assert!(text.contains("Expect 0 with the shortest service times"), "{text}");
+    assert!(text.starts_with("CANNOT BE TRUSTED") && forecast.extrapolation.is_some());
+    assert!(text.contains("fewer 429s with the shortest service times"), "{text}");
     // A client that retries gets more 429s than it has requests.
     assert!(!forecast.passes() && at_one_seat(bursts(None), "rejected<2000").passes(), "{text}");
 }
 
 #[test]
-fn a_closed_loop_pays_with_throughput_and_latency_instead_of_429s() {
+fn a_closed_loop_may_give_up_in_a_queue() {
     let workers = (0..400).map(|number| event("dev", f64::from(number) / 8.0, 0.99));
     let forecast = at_one_seat(workers, "p99<8s");
+    let text = forecast.to_string();
+    let doubt = "fewer 429s if dev waits as long as it takes, and more if it gives up after 1.0s.";
+    assert!(text.contains(doubt) && !text.contains("7.9/s"), "{text}");
+    assert!(forecast.passes() && text.contains("met: p99<8s (it holds in the whole"), "{text}");
+}
+
+#[test]
+fn a_closed_loop_that_states_its_timeout_pays_with_throughput_and_latency_instead_of_429s() {
+    let forecast = at_one_seat(patient_workers("dev"), "rejected<1");
+    assert!(forecast.passes() && forecast.report.distrust.is_empty(), "{forecast}");
+
     let words =
         Vec::from_iter(forecast.to_string().split_whitespace().map(str::to_owned)).join(" ");
     // Eight workers share one seat, so each waits for the seven others.
     assert!(words.contains("dev unknown 8 10ms 7.9/s -> 1.0/s ("), "{forecast}");
     assert!(words.contains(") 990ms -> 7."), "{forecast}");
-    assert!(words.contains("Expect 0 if dev waits as long as it takes, about "), "{forecast}");
-    assert!(words.contains(" if it gives up after 1.0s."), "{forecast}");
     assert!(words.contains("429s before: 0 logged, 0 simulated"), "{forecast}");
-    assert!(forecast.passes() && page::forecast(&forecast).contains("7.9/s → 1.0/s"));
-}
-
-#[test]
-fn a_client_that_states_its_timeout_does_not_give_up_sooner() {
-    let workers = (0..400).map(|number| {
-        let mut event = event("dev", f64::from(number) / 8.0, 0.99);
-        event["requestURI"] = "/api/v1/namespaces/shop/pods?timeout=1m".into();
-        event
-    });
-    let forecast = at_one_seat(workers, "rejected<1");
-    assert!(forecast.passes() && forecast.report.distrust.is_empty(), "{forecast}");
+    assert!(page::forecast(&forecast).contains("7.9/s → 1.0/s"));
 }
 
 #[test]
 fn a_jail_is_no_harm_but_a_smaller_level_is() {
-    let jailed = at_one_seat(bursts(Some(1.0)), "rejected>0");
-    let metrics = Metrics::default();
-    let (base, new) = (one_level(3), one_level(2));
-    let trace = trace(recording("one-level-p3.audit.jsonl"), &metrics);
-    let shrunk = Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace).unwrap();
+    let jailed = at_one_seat(patient_workers("dev"), "rejected<1");
+    let client = json!({
+        "as": "ann", "groups": ["dev"], "request": "GET /api/v1/pods", "service": "100ms", "rate": 30,
+    });
+    let workload = Workload::from_json(&json!({ "duration": "10s", "clients": [client] })).unwrap();
+    let (base, new, metrics) = (one_level(4), one_level(2), Metrics::default());
+    let shrunk =
+        Forecast::of_workload(&simulation(&base, Some(&new), &metrics), &workload).unwrap();
+
     let shown =
         |it: &Forecast| (it.changes[0].verdict, page::forecast(it).contains("class=\"worse\""));
     assert_eq!([&jailed, &shrunk].map(shown), [(Verdict::Jailed, false), (Verdict::Loses, true)]);
 }
 
 #[test]
-fn a_name_stays_text_in_the_changes_and_the_top_users() {
-    let events = (0..60).map(|number| event("<img>", f64::from(number) / 4.0, 1.0));
-    let html = page::forecast(&at_one_seat(events, "rejected>0"));
-    assert_eq!((html.matches("<td>&lt;img&gt;</td>").count(), html.contains("<img")), (2, false));
+fn a_name_stays_text_in_the_changes_the_pools_and_the_top_users() {
+    let html = page::forecast(&at_one_seat(patient_workers("<img>"), "rejected<1"));
+    assert_eq!((html.matches("<td>&lt;img&gt;</td>").count(), html.contains("<img")), (3, false));
 }
 
 #[test]

@@ -4,6 +4,7 @@
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
+mod answers;
 mod clients;
 mod controller;
 mod crowds;

@@ -56,7 +56,7 @@ fn rejected_workers_cannot_fill_a_queue_that_holds_them_all() {
         assert_eq!(forecast.report.total.new.unwrap().rejected, 0, "{forecast}");
         // The workers would wait longer than the log shows, so only their deadline is in doubt.
         let doubts = forecast.report.distrust.concat();
-        assert!(doubts.contains("Expect 0 if ann waits as long as it takes, "), "{forecast}");
+        assert!(doubts.contains("fewer 429s if ann waits as long as it takes, "), "{forecast}");
     }
 }
 
@@ -73,7 +73,7 @@ fn random_or_rate_limited_requests_may_come_from_a_few_workers() {
         let (range, text) = (forecast.range.unwrap(), forecast.to_string());
         assert!(range.least == 0 && range.most > 1000, "{text}");
         assert!(
-            text.starts_with("CANNOT BE TRUSTED") && text.contains("Expect 0 if ann has only "),
+            text.starts_with("CANNOT BE TRUSTED") && text.contains("fewer 429s if ann has only "),
             "{text}"
         );
     }

@@ -93,7 +93,7 @@ fn a_wide_range_names_the_open_question() {
         ("healthy", "fewer", "has only 10 workers and retries", "sends on a schedule"),
     ] {
         let doubts = RecordedLoad::read(load).forecast(change, &[]).report.distrust.concat();
-        let (few, many) = doubts.split_once(", about ").unwrap();
+        let (few, many) = doubts.split_once(", and more if it ").unwrap();
         assert!(
             few.contains(CLIENT) && few.ends_with(if_few) && many.contains(if_many),
             "{doubts}"
@@ -117,6 +117,7 @@ fn the_named_fix_is_the_queue_that_ended_the_429s() {
     assert_eq!(json!(forecast)["fix"], fix, "{forecast}");
     for text in [forecast.to_string(), page::forecast(&forecast)] {
         assert!(text.contains("a level of its own with 2 seats (2 shares) and a queue of 50."));
+        assert!(text.contains(&format!("suggest --jail {CLIENT} --shares 2 --queue-length 50")));
     }
     assert_eq!(json!(load.forecast("queue", &[])).get("fix"), None);
 }
@@ -139,7 +140,6 @@ fn throughput_is_a_range_if_the_work_may_run_out() {
     let [least, most] = ["least", "most"].map(|end| range[end].as_f64().unwrap());
     // kube-apiserver served 387 requests in 20 s.
     assert!((least..most).contains(&(387.0 / 20.0)), "{forecast}");
-    assert!(forecast.to_string().contains(&format!("/s ({least:.1}..{most:.1})")), "{forecast}");
 }
 
 #[test]

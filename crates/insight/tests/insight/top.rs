@@ -122,6 +122,31 @@ fn the_users_of_streaming_lists_are_named_if_their_seat_time_is_unknown() {
 }
 
 #[test]
+fn the_answer_comes_first() {
+    let text = sum(|_| {}).unwrap().to_string();
+    let answer = "4 requests from 2026-03-02T10:00:00Z to 2026-03-02T10:01:00Z; 1 got a 429.\n\
+        Most of the seat time (91%) went to heavy.\n\n";
+    assert!(text.starts_with(answer), "{text}");
+}
+
+#[test]
+fn a_window_has_no_warning_about_requests_outside_it() {
+    let mut get = event("late", 90.0, 0.1);
+    (get["verb"], get["requestURI"]) = ("get".into(), "/version".into());
+    let watches = [watch("stream", "sendInitialEvents=true", 30.0), watch("latest", "", 30.0)];
+    let metrics = Metrics::default();
+    let trace = trace(lines(watches.concat().into_iter().chain([get])), &metrics);
+
+    for (after, is_warned) in [("10:00", true), ("10:01", false)] {
+        let mut query = Query::new(By::User);
+        query.after = after.parse().ok();
+        let text = top::log(&trace, &one_level(4), &metrics, &query).unwrap().to_string();
+        let warnings = ["lists of stream", "watches of latest", "sizes of objects"];
+        assert_eq!(warnings.map(|it| text.contains(it)), [is_warned; 3], "{text}");
+    }
+}
+
+#[test]
 fn the_seat_time_of_a_watch_without_a_revision_is_unknown_too() {
     let events = [
         watch("any", "resourceVersion=0", 30.0),

@@ -12,7 +12,7 @@ use system::manifests::files::{self, STDIN};
 use super::error::Error;
 use super::merge::StoredObjects;
 use super::source::{APF_IS_OFF, Base, Source, shows_apf_off};
-use super::{objects, vendor};
+use super::{flag_words, objects, vendor};
 use crate::remote::{self, Context, Kubectl};
 use crate::subcommands::inputs::Inputs;
 
@@ -101,6 +101,26 @@ impl Flags {
     /// Whether the base is a cluster's, and not the bootstrap objects.
     pub(super) fn has_base(&self) -> bool {
         !self.base.is_empty() || self.is_remote()
+    }
+
+    /// These flags as the words of another command. `--seats` is left out if it contradicts the
+    /// metrics, which only `simulate` accepts.
+    pub(super) fn words(&self, metrics: &Metrics) -> Vec<String> {
+        let seats = self.seats.filter(|given| metrics.seats().is_none_or(|it| it == *given));
+        let timeout = self.request_timeout.map(|timeout| format!("{}s", timeout.as_secs_f64()));
+        let version = Some(self.emulated_version).filter(|it| *it != Release::default());
+        [
+            flag_words("context", &self.context),
+            flag_words("kubeconfig", self.kubeconfig.iter().map(|path| path.display())),
+            flag_words("base", self.base.iter().map(|path| path.display())),
+            flag_words("filename", self.filename.iter().map(|path| path.display())),
+            Vec::from_iter(self.recursive.then(|| "--recursive".to_owned())),
+            flag_words("seats", seats),
+            flag_words("metrics", self.metrics.iter().map(|path| path.display())),
+            flag_words("request-timeout", timeout),
+            flag_words("emulated-version", version),
+        ]
+        .concat()
     }
 
     fn is_remote(&self) -> bool {

@@ -10,6 +10,7 @@ use system::manifests::files::STDIN;
 
 use super::cluster::Cluster;
 use super::error::Error;
+use super::flag_words;
 use super::progress::Progress;
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
@@ -52,6 +53,18 @@ impl TimedFlags {
 
     pub(super) fn files(&self) -> impl Iterator<Item = &PathBuf> {
         self.logs.audit.iter().chain(&self.server_log)
+    }
+
+    /// These flags as the words of another command.
+    pub(super) fn words(&self) -> Vec<String> {
+        let groups = self.logs.groups.iter().map(|(user, groups)| format!("{user}={groups}"));
+        [
+            flag_words("audit", self.logs.audit.iter().map(|path| path.display())),
+            flag_words("groups", groups),
+            flag_words("server-log", self.server_log.iter().map(|path| path.display())),
+            flag_words("servers", self.servers),
+        ]
+        .concat()
     }
 
     /// Reads logs that were written under the cluster's base configuration.

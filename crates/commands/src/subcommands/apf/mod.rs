@@ -111,6 +111,11 @@ impl Report {
     }
 }
 
+/// The words that give a flag each of these values on a command line.
+fn flag_words(flag: &str, values: impl IntoIterator<Item = impl Display>) -> Vec<String> {
+    values.into_iter().flat_map(|value| [format!("--{flag}"), value.to_string()]).collect()
+}
+
 impl Output {
     /// Renders a report. `all` includes the rows that the text format omits by default.
     fn render(self, report: &(impl Serialize + Display), all: bool) -> String {

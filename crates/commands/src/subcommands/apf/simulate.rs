@@ -71,10 +71,12 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         expectations: expect,
         seed: *seed,
     };
-    let report = match &arguments.workload {
+    let mut report = match &arguments.workload {
         Some(path) => Forecast::of_workload(&simulation, &workload(path, stdin)?)?,
         None => Forecast::of_log(&simulation, &logs.read(cluster, stdin)?)?,
     };
+    report.set_input_flags([arguments.cluster.words(metrics), logs.words()].concat());
+
     let text = match arguments.output {
         Format::Text => Output::Text.render(&report, arguments.all),
         Format::Json => Output::Json.render(&report, arguments.all),

@@ -2,12 +2,16 @@
 
 use std::io::Read;
 
+use insight::internal::{GivenSize, suggest_with_size};
 use insight::simulate::Simulation;
-use insight::suggest::{Goal, Suggestion, suggest};
+use insight::suggest::{Goal, Suggestion};
 
 use super::cluster::{self, Cluster};
 use super::{Error, Output, logs};
 use crate::subcommands::Findings;
+
+/// Far more than any level needs. The sum of all shares must fit into 32 bits.
+const SIZE_MAX: i64 = 10_000_000;
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
@@ -18,6 +22,12 @@ pub(crate) struct Arguments {
     /// Keep seats for this user that no other can take
     #[arg(long, value_name = "USER")]
     protect: Vec<String>,
+    /// The level's shares [chosen from the log]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=SIZE_MAX))]
+    shares: Option<u32>,
+    /// The length of the level's queue
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=SIZE_MAX))]
+    queue_length: Option<u32>,
     #[command(flatten)]
     cluster: cluster::Flags,
     #[command(flatten)]
@@ -38,7 +48,7 @@ enum Format {
 }
 
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
-    let Arguments { jail, protect, cluster, logs, all, output } = arguments;
+    let Arguments { jail, protect, shares, queue_length, cluster, logs, all, output } = arguments;
     let (goal, user) = match (&jail[..], &protect[..]) {
         ([user], []) => (Goal::Jail, user),
         ([], [user]) => (Goal::Protect, user),
@@ -48,7 +58,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     let trace = (!logs.is_empty()?).then(|| logs.read(cluster, stdin)).transpose()?;
     let simulation =
         Simulation { base, new: new.as_ref(), metrics, scales: &[], expectations: &[], seed: 0 };
-    let suggestion = suggest(goal, user, &simulation, trace.as_ref())?;
+    let size = GivenSize { shares: *shares, queue_length: *queue_length };
+    let suggestion = suggest_with_size(goal, user, size, &simulation, trace.as_ref())?;
     let text = match output {
         Format::Yaml => manifests(&suggestion, *all),
         Format::Json => Output::Json.render(&suggestion, *all),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::Range;
+use super::{Intent, Range, is_uncertain};
 use crate::simulate::Outcomes;
 use crate::simulate::summary::{ComparedRuns, group_classes_by};
 use crate::simulate::tally::RunResults;
@@ -36,6 +36,29 @@ pub struct Change {
     /// The range of 429s under the new configuration; `None` for a workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub range: Option<Range>,
+    /// The most requests in any run of the range. Retries can make them more than `new` has.
+    #[serde(skip)]
+    pub(super) most_requests: u64,
+    /// Whether the level seems to be made to limit the user, who can still gain from it.
+    #[serde(skip)]
+    pub(crate) is_in_jail: bool,
+    #[serde(skip)]
+    has_wide_range: bool,
+}
+
+impl Change {
+    /// Whether a trusted report may show the row's prediction. A jail is trusted by the others'
+    /// range, which says nothing about the jailed user's own 429s.
+    pub(super) fn is_certain(&self) -> bool {
+        !(self.is_in_jail && self.has_wide_range)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct UserComparison {
+    pub(super) changes: Vec<Change>,
+    /// The classes outside a jail, if there is a jail from which other users gain.
+    pub(super) outside_jail: Option<Vec<usize>>,
 }
 
 /// How the new configuration affects a user. It is judged by the rate of 429s, or by the p99 wait
@@ -56,8 +79,12 @@ pub enum Verdict {
 
 /// Compares each user's outcomes under the two configurations. `alternatives` are the runs under
 /// less likely assumptions, which give the range of 429s.
-pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, alternatives: &[RunResults]) -> Vec<Change> {
-    let Some((plan, run)) = &runs.new else { return Vec::new() };
+pub(super) fn compare_users(
+    runs: &ComparedRuns<'_>,
+    alternatives: &[RunResults],
+    intent: Intent<'_>,
+) -> UserComparison {
+    let Some((plan, run)) = &runs.new else { return UserComparison::default() };
     let flows = group_classes_by(plan, |class| {
         (runs.flow_key(class), plan.classes[class].user.name.as_str())
     });
@@ -66,39 +93,62 @@ pub(super) fn changes_by_user(runs: &ComparedRuns<'_>, alternatives: &[RunResult
         users.entry(level).or_default().insert(user);
     }
     let old_levels: BTreeSet<&str> = flows.keys().map(|([.., was], _)| *was).collect();
+
     let judged = flows.iter().filter_map(|((key, user), classes)| {
         let row = runs.flow_row(*key, classes, None);
-        Some((compare_outcomes(&row.base, &row.new?)?, row, user, classes))
+        Some((compare_outcomes(&row.base, &row.new?), row, *user, classes))
     });
     let judged: Vec<_> = judged.collect();
     let others_gain = judged
         .iter()
-        .any(|(verdict, row, ..)| *verdict == Verdict::Gains && row.level == row.base_level);
-    let changes = judged.into_iter().filter_map(|(verdict, row, user, classes)| {
-        let (base, new) = (row.base, row.new?);
+        .any(|(verdict, row, ..)| *verdict == Some(Verdict::Gains) && row.level == row.base_level);
+
+    let mut changes = Vec::new();
+    let mut outside_jail = Vec::new();
+    for (verdict, row, user, classes) in judged {
         let [was, is] = [runs.base.0, plan].map(|it| it.routes[classes[0]].placed.allotment.limits);
+        let is_custom =
+            plan.configuration.objects.levels.get(&row.level).is_some_and(|it| !it.is_built_in);
         let is_capped =
             users[row.level.as_str()].len() == 1 && is.max < plan.configuration.server.seats;
-        let is_jail = !old_levels.contains(row.level.as_str())
-            && plan.configuration.objects.levels.get(&row.level).is_some_and(|it| !it.is_built_in)
-            && (is_capped || (others_gain && is.nominal < was.nominal));
-        let pays = verdict == Verdict::Loses || new.p99_wait_seconds > base.p99_wait_seconds;
-        let verdict = if is_jail && pays { Verdict::Jailed } else { verdict };
-        let counts = alternatives.iter().chain([run]).map(|run| run.outcomes(classes).rejected);
-        let range = (!alternatives.is_empty()).then(|| Range::of(counts));
-        Some(Change {
-            verdict,
-            user: (*user).to_owned(),
+        let pays_for_others =
+            others_gain && is.nominal < was.nominal && verdict == Some(Verdict::Loses);
+        let is_in_jail = is_custom
+            && match intent {
+                Intent::Jail(jailed) => user == jailed,
+                Intent::Protect(_) => false,
+                Intent::Unknown => {
+                    !old_levels.contains(row.level.as_str()) && (is_capped || pays_for_others)
+                }
+            };
+        if !is_in_jail {
+            outside_jail.extend_from_slice(classes);
+        }
+
+        let Some((verdict, new)) = verdict.zip(row.new) else { continue };
+        let requests = alternatives.iter().map(|run| run.requests_among(classes));
+        let has_range = !alternatives.is_empty();
+        changes.push(Change {
+            verdict: if is_in_jail && verdict == Verdict::Loses {
+                Verdict::Jailed
+            } else {
+                verdict
+            },
+            user: user.to_owned(),
             flow: row.name(),
             level: row.level,
-            base,
+            base: row.base,
             new,
-            range,
-        })
-    });
-    let mut changes: Vec<_> = changes.collect();
+            range: has_range.then(|| Range::of(classes, run, alternatives)),
+            most_requests: requests.fold(new.requests, u64::max),
+            is_in_jail,
+            has_wide_range: has_range && is_uncertain(classes, run, alternatives),
+        });
+    }
+
     changes.sort_by_key(|it| (it.verdict, Reverse(it.base.rejected.abs_diff(it.new.rejected))));
-    changes
+    let has_jail = others_gain && outside_jail.len() < plan.classes.len();
+    UserComparison { changes, outside_jail: has_jail.then_some(outside_jail) }
 }
 
 fn compare_outcomes(base: &Outcomes, new: &Outcomes) -> Option<Verdict> {

@@ -12,7 +12,7 @@ use crate::simulate::plan::RoutingPlan;
 use crate::simulate::slowdown::ServiceTimeEstimate;
 use crate::simulate::summary::group_classes_by;
 use crate::simulate::tally::RunResults;
-use crate::text::count_with_noun;
+use crate::text::{count_with_noun, shell_quote};
 use crate::{Configuration, Objects};
 
 /// The name of the temporary FlowSchema and priority level used in the search. It is not a valid
@@ -32,6 +32,9 @@ pub(crate) struct DedicatedLevel {
     seats: u64,
     shares: u64,
     queue_length: usize,
+    /// The words of the flags that describe the cluster and its log.
+    #[serde(skip)]
+    pub(super) input_flags: Vec<String>,
 }
 
 impl DedicatedLevel {
@@ -74,8 +77,25 @@ impl DedicatedLevel {
                 && replayer
                     .run_alternative_assumptions(&trial, &likely)
                     .all(|(_, run)| holds(&run));
-            always_holds.then(|| Self { user: (*user).to_owned(), seats, shares, queue_length })
+            always_holds.then(|| Self {
+                user: (*user).to_owned(),
+                seats,
+                shares,
+                queue_length,
+                input_flags: Vec::new(),
+            })
         })
+    }
+
+    /// The command that writes this level, with the FlowSchemas that send the user there.
+    pub(crate) fn command(&self) -> String {
+        let Self { user, shares, queue_length, .. } = self;
+        let inputs: String =
+            self.input_flags.iter().map(|word| format!(" {}", shell_quote(word))).collect();
+        format!(
+            "apiserver apf suggest --jail {} --shares {shares} --queue-length {queue_length}{inputs}",
+            shell_quote(user)
+        )
     }
 }
 
@@ -125,7 +145,7 @@ impl fmt::Display for DedicatedLevel {
         write!(
             out,
             "In every reading of the log, {} gets no 429 in a level of its own with {} ({}) and \
-             a queue of {}.",
+             a queue of {}. This command writes it:",
             self.user,
             count_with_noun(self.seats, "seat"),
             count_with_noun(self.shares, "share"),

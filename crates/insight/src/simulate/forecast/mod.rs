@@ -1,24 +1,30 @@
 //! Extends a simulation's report with the users who gain or lose, and with the uncertainty of its
 //! numbers.
 
+mod answer;
 mod change;
 mod disagreement;
 mod fix;
+mod focus;
 mod pools;
 mod text;
+
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use self::fix::DedicatedLevel;
+use self::focus::Focus;
 use super::habits::{ClientAssumptions, WorkerPool};
 use super::plan::RoutingPlan;
 use super::slowdown::{ExecutionTotals, ServiceTimeEstimate, SlowdownModel};
 use super::summary::ComparedRuns;
 use super::tally::RunResults;
-use super::{Error, LogReplayer, Report, Simulation, Workload, caveats};
+use super::{Doubt, Error, Expectation, LogReplayer, Report, Simulation, Workload, caveats};
 use crate::top::{self, Top};
 use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
+pub(crate) use focus::Intent;
 pub(crate) use pools::PoolRow;
 
 /// A prediction is reported as unreliable if its relative error may exceed this value.
@@ -60,6 +66,17 @@ pub struct Forecast {
     /// The log's seat usage, as one table by user and one by resource.
     #[serde(skip)]
     pub(crate) top: Vec<Top>,
+    /// The number of logged requests of each flow, by `ComparedRuns::flow_key`.
+    #[serde(skip)]
+    pub(super) logged_requests: BTreeMap<[String; 4], u64>,
+    #[serde(skip)]
+    focus: Option<Focus>,
+    /// The doubts that the text shows, the most basic first.
+    #[serde(skip)]
+    doubts: Vec<Doubt>,
+    /// Whether there is a doubt other than a wide range, so that even the range means nothing.
+    #[serde(skip)]
+    is_range_unfounded: bool,
     #[serde(skip)]
     passes: bool,
 }
@@ -95,13 +112,23 @@ impl Forecast {
     ///
     /// [`Error`]
     pub fn of_log(simulation: &Simulation<'_>, trace: &Trace) -> Result<Self, Error> {
+        Self::of_log_with_intent(simulation, trace, Intent::Unknown)
+    }
+
+    pub(crate) fn of_log_with_intent(
+        simulation: &Simulation<'_>,
+        trace: &Trace,
+        intent: Intent<'_>,
+    ) -> Result<Self, Error> {
         let (base, new) = simulation.routing_plans(simulation.metrics, &trace.classes);
         let mut replayer = LogReplayer::new(trace, &base, simulation.seed)?;
         let top = [top::By::User, top::By::Resource].map(|by| {
             top::aggregate_requests(trace, &base, &replayer.inferred.executed, &top::Query::new(by))
         });
-        let (runs, report) = replayer.compare_configurations(simulation, &base, new.as_ref())?;
+        let (runs, mut report, mut doubts) =
+            replayer.compare_configurations(simulation, &base, new.as_ref())?;
         let (plan, likely) = runs.new_or_base();
+
         // Without a new configuration or scaled traffic, the log shows exactly what the clients do,
         // so no other assumptions about them are simulated.
         let (assumption_sets, mut alternatives) = if new.is_none() && simulation.scales.is_empty() {
@@ -111,53 +138,52 @@ impl Forecast {
         };
         alternatives.extend(replayer.run_extreme_service_times(plan));
         let all_runs = Vec::from_iter([likely].into_iter().chain(&alternatives));
-        let mut forecast = Self::new(report, &runs, &alternatives, &replayer.habits.worker_pools());
-        forecast.report.distrust.extend(caveats::metrics_mismatch_warning(&base));
-        forecast.report.distrust.extend(caveats::missing_watches_warning(&runs));
-        forecast.report.distrust.extend(caveats::dependent_bursts_warning(&replayer.habits, &runs));
-        let range = Range::of(alternatives.iter().chain([likely]).map(RunResults::rejected));
-        for (expectation, judged) in
-            simulation.expectations.iter().zip(&mut forecast.report.expectations)
-        {
-            for alternative in &alternatives {
-                let alternative_result = expectation.evaluate(plan, alternative)?;
-                if judged.met && !alternative_result.met {
-                    judged.found +=
-                        &format!("; elsewhere in the range, {}", alternative_result.found);
-                    judged.met = false;
-                }
-            }
-        }
-        // Decide pass or fail now, before the "range is too wide" warning is added to `distrust`
-        // below. That warning must not fail an expectation that holds across the whole range.
-        forecast.passes = forecast.report.passes();
-        if forecast.report.distrust.is_empty() {
+
+        doubts.extend(caveats::metrics_mismatch_warning(&base));
+        doubts.extend(caveats::missing_watches_warning(&runs));
+        doubts.extend(caveats::dependent_bursts_warning(&replayer.habits, &runs));
+        report.distrust = doubts.iter().map(Doubt::to_string).collect();
+        judge_across_range(simulation.expectations, &mut report, plan, &alternatives)?;
+
+        // This decides pass or fail, before a wide range is added to `distrust` below. A wide range
+        // must not fail an expectation that holds across all of it.
+        let pools = replayer.habits.worker_pools();
+        let mut forecast = Self::new(report, &runs, &alternatives, &pools, intent);
+        // A suggestion has a level of its own, and a second size would only confuse.
+        if doubts.is_empty() && intent == Intent::Unknown {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
         }
-        if range.is_too_wide_to_trust()
-            || alternatives.iter().any(|alternative| exceeds_error_tolerance(likely, alternative))
-        {
-            let service_times = disagreement::explain_service_time_uncertainty(
-                &alternatives[assumption_sets.len()..],
-            );
+
+        // A jail is meant to help the others, so only their range decides whether it is trusted.
+        let all_classes = Vec::from_iter(0..plan.classes.len());
+        let (whose, deciding) = match forecast.outside_jail() {
+            Some(others) => (" outside the jail", &others.classes),
+            None => ("", &all_classes),
+        };
+        if is_uncertain(deciding, likely, &alternatives) {
+            let extremes = &alternatives[assumption_sets.len()..];
             let assumption_sets = [ClientAssumptions::default()].into_iter().chain(assumption_sets);
-            let clients = disagreement::explain_client_uncertainty(
-                &replayer.habits,
-                plan,
-                &Vec::from_iter(assumption_sets.zip(all_runs)),
+            let readings = Vec::from_iter(assumption_sets.zip(all_runs));
+            let Range { least, most } = Range::of(deciding, likely, &alternatives);
+            let cause = format!(
+                "the range of 429s{whose}, from {least} to {most}, is too wide for a prediction."
             );
-            let Range { least, most } = range;
-            let mut doubt =
-                format!("the range of 429s, from {least} to {most}, is too wide for a prediction.");
-            doubt.extend(clients.into_iter().chain(service_times).map(|cause| format!(" {cause}")));
-            forecast.report.distrust.push(doubt);
+            let doubt =
+                disagreement::explain(cause, &replayer.habits, plan, deciding, &readings, extremes);
+            forecast.report.distrust.push(doubt.to_string());
+            if !forecast.is_range_unfounded {
+                doubts.push(doubt);
+            }
         }
+
         Ok(Self {
             server_names: trace.servers.iter().map(|server| server.name.clone()).collect(),
-            range: Some(range),
+            range: Some(Range::of(&all_classes, likely, &alternatives)),
             slowdowns: describe_slowdowns(&replayer.inferred.slowdown, &base),
             extrapolation: extrapolation_warning(likely.usage),
             top: top.into(),
+            logged_requests: count_logged_requests(trace, &runs),
+            doubts,
             ..forecast
         })
     }
@@ -169,7 +195,7 @@ impl Forecast {
     /// [`Error`]
     pub fn of_workload(simulation: &Simulation<'_>, workload: &Workload) -> Result<Self, Error> {
         super::run_workload(simulation, workload, |report, runs| {
-            Self::new(report, runs, &[], &workload.worker_pools())
+            Self::new(report, runs, &[], &workload.worker_pools(), Intent::Unknown)
         })
     }
 
@@ -178,13 +204,16 @@ impl Forecast {
         runs: &ComparedRuns<'_>,
         alternatives: &[RunResults],
         pools: &[WorkerPool],
+        intent: Intent<'_>,
     ) -> Self {
         let base_seats = runs.base.0.configuration.server.seats;
         let worker_pools = pools::rows_by_user(pools, runs, alternatives);
+        let comparison = change::compare_users(runs, alternatives, intent);
         Self {
             base_seats,
             worker_pools,
-            changes: change::changes_by_user(runs, alternatives),
+            changes: comparison.changes,
+            focus: Focus::find(intent, comparison.outside_jail, runs, alternatives),
             ..Self::from_report(report)
         }
     }
@@ -201,6 +230,10 @@ impl Forecast {
             worker_pools: Vec::new(),
             fix: None,
             top: Vec::new(),
+            logged_requests: BTreeMap::new(),
+            focus: None,
+            doubts: report.distrust.iter().map(|why| Doubt::new(why.clone(), "")).collect(),
+            is_range_unfounded: !report.distrust.is_empty(),
             passes: report.passes(),
             report,
         }
@@ -212,14 +245,31 @@ impl Forecast {
     pub fn passes(&self) -> bool {
         self.passes
     }
+
+    /// Sets the flags that describe the cluster and its log, for the command that writes the level
+    /// which the report names.
+    #[doc(hidden)]
+    pub fn set_input_flags(&mut self, words: Vec<String>) {
+        if let Some(fix) = &mut self.fix {
+            fix.input_flags = words;
+        }
+    }
+
+    /// The 429s of the other users, if the new configuration jails a user for their sake.
+    pub(crate) fn outside_jail(&self) -> Option<&Focus> {
+        self.focus.as_ref().filter(|focus| focus.protected_user.is_none())
+    }
 }
 
 impl Range {
-    /// Returns the range from the lowest to the highest count. Each bound is widened by its square
-    /// root, to allow for random variation.
-    fn of(counts: impl Iterator<Item = u64> + Clone) -> Self {
-        let (least, most) = (counts.clone().min().unwrap_or(0), counts.max().unwrap_or(0));
-        Self { least: least - least.isqrt(), most: most + most.isqrt() }
+    /// Returns the range of the 429s of `classes` over all runs. Each bound is widened by its square
+    /// root, to allow for random variation, but not beyond the number of requests.
+    fn of(classes: &[usize], likely: &RunResults, alternatives: &[RunResults]) -> Self {
+        let runs = || alternatives.iter().chain([likely]);
+        let least = runs().map(|run| run.rejected_among(classes)).min().unwrap_or(0);
+        let most = runs().map(|run| run.rejected_among(classes)).max().unwrap_or(0);
+        let requests = runs().map(|run| run.requests_among(classes)).max().unwrap_or(0);
+        Self { least: least - least.isqrt(), most: requests.min(most + most.isqrt()) }
     }
 
     fn is_too_wide_to_trust(self) -> bool {
@@ -229,13 +279,50 @@ impl Range {
     }
 }
 
-/// Whether the number of 429s in the predicted run (`likely`) is too far from the number in
-/// `alternative`. This can happen even if the range is narrow, because the prediction may lie at
-/// one end of the range.
-fn exceeds_error_tolerance(likely: &RunResults, alternative: &RunResults) -> bool {
-    let miss = likely.rejected().abs_diff(alternative.rejected());
-    miss > caveats::REJECTION_TOLERANCE.max(alternative.requests as u64 / 100)
-        && miss as f64 > RELATIVE_ERROR_MAX * alternative.rejected() as f64
+/// Whether the 429s of `classes` cannot be predicted. That can be so even if their range is narrow,
+/// because the prediction (`likely`) may lie at one end of it.
+fn is_uncertain(classes: &[usize], likely: &RunResults, alternatives: &[RunResults]) -> bool {
+    let predicted = likely.rejected_among(classes);
+    let is_too_far = |alternative: &RunResults| {
+        let rejected = alternative.rejected_among(classes);
+        let miss = predicted.abs_diff(rejected);
+        miss > caveats::REJECTION_TOLERANCE.max(alternative.requests_among(classes) / 100)
+            && miss as f64 > RELATIVE_ERROR_MAX * rejected as f64
+    };
+    Range::of(classes, likely, alternatives).is_too_wide_to_trust()
+        || alternatives.iter().any(is_too_far)
+}
+
+/// Fails each expectation that does not hold in one of the alternative runs.
+fn judge_across_range(
+    expectations: &[Expectation],
+    report: &mut Report,
+    plan: &RoutingPlan<'_>,
+    alternatives: &[RunResults],
+) -> Result<(), Error> {
+    for (expectation, judged) in expectations.iter().zip(&mut report.expectations) {
+        for alternative in alternatives {
+            let result = expectation.evaluate(plan, alternative)?;
+            if judged.met && !result.met {
+                judged.found += &format!("; elsewhere in the range, {}", result.found);
+                judged.met = false;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn count_logged_requests(trace: &Trace, runs: &ComparedRuns<'_>) -> BTreeMap<[String; 4], u64> {
+    let mut by_class = vec![0_u64; trace.classes.len()];
+    for request in trace.servers.iter().flat_map(|server| &server.requests) {
+        by_class[request.class as usize] += 1;
+    }
+
+    let mut by_flow = BTreeMap::new();
+    for (class, count) in by_class.into_iter().enumerate() {
+        *by_flow.entry(runs.flow_key(class).map(str::to_owned)).or_default() += count;
+    }
+    by_flow
 }
 
 fn describe_slowdowns(slowdown: &SlowdownModel, plan: &RoutingPlan<'_>) -> Vec<Slowed> {

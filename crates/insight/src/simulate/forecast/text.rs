@@ -3,8 +3,10 @@
 use std::fmt;
 
 use super::{Change, Forecast, PoolRow, Range, Slowed, Verdict};
+use crate::simulate::Judged;
 use crate::text::{
-    count_with_noun, format_seconds, join_first_names, row, write_line, write_table,
+    count_with_noun, format_seconds, join_first_names, row, write_line, write_paragraph,
+    write_table,
 };
 
 /// How many changes of each verdict are listed, unless the format is `{:#}`.
@@ -29,12 +31,24 @@ impl Change {
     pub(crate) fn cells(&self) -> Vec<String> {
         let Self { base, new, .. } = self;
         let flow = self.flow.strip_suffix(&format!("/{}", self.user)).unwrap_or(&self.flow);
+        // Retries count as requests, so each side needs its own number.
+        let mut requests = base.requests.to_string();
+        if self.range.is_some_and(|range| range.most > new.requests) {
+            requests += &format!(" -> up to {}", self.most_requests);
+        } else if new.requests != base.requests {
+            requests += &format!(" -> {}", new.requests);
+        }
+
+        let (verdict, rejected) = match self.is_certain() {
+            true => (self.verdict.as_str(), new.rejected.to_string()),
+            false => ("?", "?".to_owned()),
+        };
         row![
             self.user,
             flow,
-            self.verdict.as_str(),
-            new.requests,
-            format!("{} -> {}", base.rejected, new.rejected),
+            verdict,
+            requests,
+            format!("{} -> {rejected}", base.rejected),
             self.range.map_or("-".to_owned(), |it| format!("{}..{}", it.least, it.most)),
             format!(
                 "{} -> {}",
@@ -53,8 +67,12 @@ impl Forecast {
         seats
             .extend((report.seats != self.base_seats).then(|| format!(" (new: {})", report.seats)));
         let servers = count_with_noun(report.servers as u64, "server");
-        let requests = count_with_noun(report.total.base.requests, "simulated request");
-        format!("{servers} of {seats}, {}, {requests}", format_seconds(report.seconds))
+        let mut line = format!("{servers} of {seats}, {}", format_seconds(report.seconds));
+        if self.is_trusted() {
+            line +=
+                &format!(", {}", count_with_noun(report.total.base.requests, "simulated request"));
+        }
+        line
     }
 
     /// Notes about the input, such as its servers and slowdowns.
@@ -70,18 +88,23 @@ impl Forecast {
         servers.into_iter().chain(self.report.notes_on_input()).chain(slowdowns).collect()
     }
 
-    /// Sums the 429s of the flows that are throttled on purpose, as [base, new]. Returns `None` if
-    /// there are no such flows.
-    pub(crate) fn rejections_of_throttled_flows(&self) -> Option<[u64; 2]> {
-        let jailed = self.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
-        let counts = jailed.map(|change| [change.base.rejected, change.new.rejected]);
-        counts.reduce(|sum, it| [sum[0] + it[0], sum[1] + it[1]])
+    /// Whether to show an expectation as met, and the reason. An untrusted report gives no numbers.
+    pub(crate) fn judgement<'a>(&self, judged: &'a Judged) -> (bool, &'a str) {
+        match judged.met {
+            met if self.is_trusted() => (met, judged.found.as_str()),
+            _ if self.is_range_unfounded => (false, "the report cannot be trusted"),
+            true => (true, "it holds in the whole range"),
+            false => (false, "it does not hold in the whole range"),
+        }
     }
 
     pub(crate) fn describe_rejection_range(&self) -> String {
         let (total, sensitivity) = (&self.report.total, self.report.sensitivity);
         let (which, last) = total.new.map_or(("base", total.base), |new| ("new", new));
         match self.range {
+            Some(Range { least, most }) if !self.changes.iter().all(Change::is_certain) => {
+                format!("429s ({which}): from {least} to {most}")
+            }
             Some(Range { least, most }) => {
                 format!("429s ({which}): {}, in a range from {least} to {most}", last.rejected)
             }
@@ -112,15 +135,29 @@ impl Forecast {
         writeln!(out)
     }
 
-    /// Writes the top of the report: warnings, the users who gain or lose, worker pools and the
-    /// range of 429s.
+    /// Writes what follows the answer: the reasons for distrust, a level to try, and then either the
+    /// prediction or what the log shows.
     pub(crate) fn write_summary(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_paragraph(out, &self.further_doubts())?;
+        if let Some(fix) = &self.fix {
+            write_paragraph(out, &[fix.to_string(), format!("    {}", fix.command())])?;
+        }
+        writeln!(out, "{}", self.summary_line())?;
+
+        if self.is_trusted() {
+            writeln!(out)?;
+            self.write_prediction(out)
+        } else if let Some(by_user) = self.top.first() {
+            writeln!(out, "\nWho used the seats in the log:")?;
+            by_user.write_rows(out, CHANGES)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Writes the users who gain or lose, the worker pools and the range of 429s.
+    fn write_prediction(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let report = &self.report;
-        report
-            .distrust
-            .iter()
-            .try_for_each(|why| write_line(out, &format!("CANNOT BE TRUSTED: {why}")))?;
-        writeln!(out, "{}\n", self.summary_line())?;
         let shown =
             self.top_changes_per_verdict(if out.alternate() { usize::MAX } else { CHANGES });
         if !shown.is_empty() {
@@ -135,10 +172,9 @@ impl Forecast {
                 )?;
             }
             writeln!(out)?;
-        } else if report.total.new.is_some() && self.range.is_some() {
-            writeln!(out, "No flow gains or loses.")?;
         }
         self.write_pools(out)?;
+
         if let Some(logged) = report.total.logged_rejected {
             writeln!(
                 out,
@@ -146,14 +182,10 @@ impl Forecast {
                 report.total.base.rejected
             )?;
         }
-        if let Some(([base, new], total)) =
-            self.rejections_of_throttled_flows().zip(report.total.new)
-        {
-            let (base, new) = (report.total.base.rejected - base, total.rejected - new);
-            writeln!(out, "429s outside the jail: {base} -> {new} (simulated)")?;
+        if let Some(others) = self.outside_jail() {
+            writeln!(out, "429s outside the jail: {} -> {} (simulated)", others.base, others.new)?;
         }
         writeln!(out, "{}", self.describe_rejection_range())?;
-        self.fix.iter().try_for_each(|fix| write_line(out, &fix.to_string()))?;
         self.extrapolation.iter().try_for_each(|text| write_line(out, text))
     }
 }
@@ -161,15 +193,21 @@ impl Forecast {
 /// The alternate form, `{:#}`, lists all flows.
 impl fmt::Display for Forecast {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_paragraph(out, &self.answer())?;
         self.write_summary(out)?;
         for judged in &self.report.expectations {
-            let verdict = if judged.met { "met" } else { "NOT MET" };
-            write_line(out, &format!("{verdict}: {} ({})", judged.expectation, judged.found))?;
+            let (is_met, reason) = self.judgement(judged);
+            let verdict = if is_met { "met" } else { "NOT MET" };
+            write_line(out, &format!("{verdict}: {} ({reason})", judged.expectation))?;
         }
+
         writeln!(out)?;
-        self.report.write_flows(out)?;
-        writeln!(out)?;
-        self.report.write_levels(out)?;
+        self.write_flows(out)?;
+        if self.is_trusted() {
+            writeln!(out)?;
+            self.report.write_levels(out)?;
+        }
+
         for (heading, items) in
             [("Input", &self.notes_on_input()), ("Limits of this simulation", &self.report.limits)]
         {

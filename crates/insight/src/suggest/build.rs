@@ -1,0 +1,90 @@
+//! Puts a suggestion together: its place among the FlowSchemas, its size, its notes and its effect.
+
+use features::Release;
+
+use super::{Error, Goal, Suggestion, place, size};
+use crate::Configuration;
+use crate::lint::{self, Policy};
+use crate::simulate::{Forecast, Intent, Simulation};
+use crate::trace::Trace;
+
+/// The simulation starts from an idle server, so it does not see that the user's old level still has
+/// the seats that the new level would borrow.
+const BORROWED_SEATS_STAY: &str = "The user's old level keeps the seats that it has borrowed for \
+    some minutes. Until then the new level may be unable to borrow, and the user can still get 429s.";
+
+/// The parts of a level's size that the user chose.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct GivenSize {
+    /// `nominalConcurrencyShares`
+    pub shares: Option<u32>,
+    /// `queueLengthLimit`
+    pub queue_length: Option<u32>,
+}
+
+/// Like [`super::suggest`], for a level whose size is partly or wholly given.
+///
+/// # Errors
+///
+/// [`Error`]
+pub fn suggest_with_size(
+    goal: Goal,
+    user: &str,
+    given: GivenSize,
+    simulation: &Simulation<'_>,
+    trace: Option<&Trace>,
+) -> Result<Suggestion, Error> {
+    if user.trim().is_empty() || user.contains('*') {
+        return Err(Error::Name(user.to_owned()));
+    }
+    let before = simulation.new.unwrap_or(simulation.base);
+    let mut notes = Vec::new();
+    if goal == Goal::Protect {
+        notes.push(BORROWED_SEATS_STAY.to_owned());
+    }
+
+    let mut draft = place::choose_name_and_precedences(goal, user, before, trace, &mut notes)?;
+    draft.queue_length = given.queue_length;
+    let shares = match (given.shares, trace) {
+        (Some(shares), _) => shares,
+        (None, Some(trace)) => size::best_shares_by_simulation(&draft, simulation, trace)?,
+        (None, None) => {
+            notes.push(
+                "The size is a guess: --audit sizes the level and predicts its effect.".into(),
+            );
+            size::default_shares(&draft)?
+        }
+    };
+    let new = draft.resulting_configuration(shares)?;
+    notes.extend(new_lint_findings(simulation.metrics.release, before, &new)?);
+
+    let simulation = Simulation { new: Some(&new), ..*simulation };
+    let intent = match goal {
+        Goal::Jail => Intent::Jail(user),
+        Goal::Protect => Intent::Protect(user),
+    };
+    let forecast = trace.map(|trace| Forecast::of_log_with_intent(&simulation, trace, intent));
+    Ok(Suggestion {
+        goal,
+        user: user.to_owned(),
+        objects: draft.manifests(shares),
+        seats: draft.seats(&new),
+        notes,
+        forecast: forecast.transpose()?,
+    })
+}
+
+/// The lint findings that the suggestion causes, such as an older FlowSchema that is now shadowed.
+fn new_lint_findings(
+    release: Release,
+    before: &Configuration,
+    new: &Configuration,
+) -> Result<Vec<String>, Error> {
+    let findings = |configuration| {
+        lint::run::lint_in(release, configuration, before, &Policy::default()).map(|it| it.findings)
+    };
+    let key = |finding: &lint::Finding| (finding.rule, finding.name.clone());
+    let known: std::collections::BTreeSet<_> = findings(before)?.iter().map(key).collect();
+    let added = findings(new)?.into_iter().filter(|finding| !known.contains(&key(finding)));
+    Ok(added.map(|it| format!("lint will report {}: {}", it.rule.id(), it.message)).collect())
+}
