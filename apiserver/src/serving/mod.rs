@@ -1,5 +1,5 @@
 //! Serves a request: runs the filters and the handler, and builds the response. Start reading at
-//! `filters`.
+//! `router` for the paths, and at `filters` for what happens before a handler runs.
 
 pub(crate) mod cpu;
 pub mod draining;
@@ -13,10 +13,12 @@ pub mod nonresource;
 pub(crate) mod relayed;
 pub mod request;
 pub mod response;
+mod router;
 pub(crate) mod rules;
 pub(crate) mod server;
 pub(crate) mod skew;
 mod stream_limit;
+pub(crate) mod target;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]

@@ -15,7 +15,7 @@ use super::cut_off::count_if_terminated;
 use crate::connections::in_chunks;
 use crate::serving::request::RequestContext;
 use crate::serving::request::seats::HeldSeats;
-use crate::serving::response::{self, BodyDeadline, HandlerReply, RequestFailure, UnfinishedBody};
+use crate::serving::response::{self, BodyDeadline, RequestFailure, UnfinishedBody};
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Ending, Next, Part, Trail};
 use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
@@ -23,30 +23,32 @@ use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
 /// Responses up to this size fit in the connection's buffer, so their seats are released at once.
 const BUFFERED_BYTES: u64 = 256 * 1024;
 
-/// Encodes the handler's result, releases the seats, and records the metrics and the audit event.
+/// Encodes the response, releases the seats, and records the metrics and the audit event.
 /// `outcome` is an `Err` if the handler panicked, and `trail` is `None` without an audit log.
 pub(super) async fn complete(
     server: &Server,
     record: &RequestContext,
-    outcome: std::thread::Result<Result<HandlerReply, RequestFailure>>,
+    outcome: std::thread::Result<Response<Body>>,
     trail: Option<Trail>,
 ) -> Response<Body> {
     // Extract the data for the audit log and the metrics first, because encoding consumes
     // `outcome`.
     let ending = trail.is_some().then(|| match &outcome {
-        Ok(outcome) => Ending::of(outcome, &record.audit),
+        Ok(response) => Ending::of_response(response, &record.audit),
         Err(panic) => Ending::of_panic(&**panic),
     });
     let is_terminated = matches!(
-        outcome,
-        Ok(Err(RequestFailure::TooManyRequests { .. } | RequestFailure::TimedOut))
+        outcome.as_ref().ok().and_then(response::failure_of),
+        Some(RequestFailure::TooManyRequests { .. } | RequestFailure::TimedOut)
     );
+
     let begin = Instant::now();
     let mut response = match outcome {
-        Ok(outcome) => response::write(record, outcome),
+        Ok(response) => response::encode(record, response),
         Err(_panic) => response::write_panic(record),
     };
     record.audit.took(Part::SerializeResponseObject, begin.elapsed());
+
     release_seats(record.take_seats(), record.received + server.request_timeout, &mut response);
     record_metrics(server, record, record.received, is_terminated, &mut response);
     if let Some((trail, ending)) = trail.zip(ending) {

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use http::{Response, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
 use rehearsal::{Effect, Rehearsal, Stage};
 
 use crate::connections::AbortResponse;
@@ -12,7 +13,7 @@ use crate::serving::flow_control::FlowControl;
 use crate::serving::request::{
     AuthenticatedRequest, AuthorizedRequest, FAULT_ANNOTATION, RequestWithDeadline, caller,
 };
-use crate::serving::response::{HandlerReply, RequestFailure};
+use crate::serving::response::RequestFailure;
 
 /// Injects a 429 before flow control, so the request is not counted there and takes no seat.
 pub(super) async fn before_flow_control(
@@ -32,13 +33,11 @@ pub(super) async fn before_flow_control(
 
 /// Runs the handler, and injects any Fault that matches the authorized request. A Fault can delay
 /// the handler, replace it, or replace its response.
-pub(super) async fn around_handler<
-    Served: Future<Output = Result<HandlerReply, RequestFailure>>,
->(
+pub(super) async fn around_handler<Served: Future<Output = Response>>(
     faults: &Rehearsal,
     request: AuthorizedRequest,
     serve: impl FnOnce(AuthorizedRequest) -> Served,
-) -> Result<HandlerReply, RequestFailure> {
+) -> Response {
     let info = Arc::clone(&request.info);
     let Some(verdict) =
         faults.meet(Stage::Authorized, &caller(&request.parts, &info, &request.user)).await
@@ -60,11 +59,11 @@ pub(super) async fn around_handler<
         // The write takes effect, but the client gets the Fault's response instead.
         drop(serve(request).await);
     }
-    injected
+    injected.into_response()
 }
 
 /// Returns the response that a Fault injects, or `None` if the request should be served normally.
-fn response_for_effect(effect: Effect) -> Result<Option<HandlerReply>, RequestFailure> {
+fn response_for_effect(effect: Effect) -> Result<Option<Response>, RequestFailure> {
     match effect {
         Effect::Proceed => Ok(None),
         Effect::TooManyRequests(retry_after_seconds) => {
@@ -80,7 +79,7 @@ fn response_for_effect(effect: Effect) -> Result<Option<HandlerReply>, RequestFa
             let mut response = Response::new(Body::empty());
             *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
             response.extensions_mut().insert(AbortResponse);
-            Ok(Some(HandlerReply::Raw(Box::new(response))))
+            Ok(Some(response))
         }
     }
 }

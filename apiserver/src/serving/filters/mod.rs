@@ -1,5 +1,5 @@
 //! The filter chain that every request passes: deadline, authentication, impersonation, API
-//! Priority and Fairness, authorization, and then its handler. Start reading at `process`.
+//! Priority and Fairness, authorization, and then the router. Start reading at `process`.
 
 mod access_log;
 mod authentication;
@@ -10,7 +10,9 @@ mod deadline;
 mod dispatch;
 mod faults;
 mod impersonation;
+mod webhook_call;
 
+use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
@@ -21,12 +23,15 @@ use api::status::Status;
 use auth::authorize::Verdict;
 use auth::user::UNAUTHENTICATED_GROUP;
 use axum::body::Body;
+use axum::response::IntoResponse as _;
 use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, STRICT_TRANSPORT_SECURITY};
 use http::{Method, Request, Response, Version};
 use https::header_text;
 use registry::internal::work::{self, CpuCost};
 use tokio::time::Instant;
+use tower::{ServiceExt as _, service_fn};
+use tower_http::set_header::SetResponseHeader;
 use tracing::{Instrument as _, Span};
 
 use self::access_log::AccessLog;
@@ -39,16 +44,16 @@ use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHan
 use crate::identity::access::PoolFull;
 use crate::serving::draining::InFlightToken;
 use crate::serving::flow_control::SeatRequest;
-use crate::serving::handlers::{RequestRoute, changed_crd, route, unless_disabled};
-use crate::serving::nonresource;
+use crate::serving::handlers::changed_crd;
 use crate::serving::request::seats::HeldSeats;
 use crate::serving::request::{
     AuthenticatedRequest, AuthorizedRequest, NotAuthorized, ReceivedRequest, RequestContext,
     RequestWithDeadline, SeatedRequest,
 };
-use crate::serving::response::{self, HandlerReply, RequestFailure};
+use crate::serving::response::{self, RequestFailure};
 use crate::serving::rules::rule_wait_deadline;
 use crate::serving::server::Server;
+use crate::serving::target::Target;
 use crate::telemetry::audit::{AwaitedStep, Part, REASON, REASON_OF_FAILURE, Trail};
 use crate::telemetry::metrics::{Endpoint, Filter, LabelInputs};
 
@@ -69,7 +74,16 @@ impl RequestHandler for FilterChain {
         request: Request<IncomingBody>,
         connection: Arc<ConnectionInfo>,
     ) -> impl Future<Output = Response<Body>> {
-        serve(&self.0, ReceivedRequest::new(request, connection))
+        let server = &self.0;
+        let filters = service_fn(move |request: Request<IncomingBody>| {
+            let received = ReceivedRequest::new(request, Arc::clone(&connection));
+            // The future is boxed, so that the layer around it need not copy it.
+            Box::pin(serve(server, received)).map(Ok::<_, Infallible>)
+        });
+        let directives = server.strict_transport_security.clone();
+        SetResponseHeader::overriding(filters, STRICT_TRANSPORT_SECURITY, directives)
+            .oneshot(request)
+            .map(|Ok(response)| response)
     }
 
     fn handshake_failed(&self) {
@@ -81,7 +95,7 @@ impl RequestHandler for FilterChain {
     }
 }
 
-/// Serves one request: runs the filters and the handler, and turns their result into a response.
+/// Serves one request: runs the filters and the handler, and encodes their response.
 async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body> {
     let record = Arc::clone(&received.record);
     let is_head = received.parts.method == Method::HEAD;
@@ -96,12 +110,14 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     let outcome = AssertUnwindSafe(pin!(process(server, received, &span, &mut running)))
         .catch_unwind()
         .instrument(span.clone())
-        .await;
+        .await
+        .map(|result| result.into_response());
     unanswered.end();
 
     // Encoding a large response must not block the connection's thread. So the encoding is declared
     // as CPU-heavy work, and queues for a time slice.
-    let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
+    let is_long =
+        outcome.as_ref().is_ok_and(|response| response::cost(&record, response).is_long());
     let completing = pin!(complete(server, &record, outcome, trail));
     let mut response = if is_long && !record.is_forwarded_webhook_call() {
         let in_a_turn = pin!(async {
@@ -112,6 +128,7 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     } else {
         completing.await
     };
+
     if may_exceed_send_buffer(&response)
         && let Some(running) = running
     {
@@ -119,9 +136,6 @@ async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body
     }
     if let Some(log) = log {
         log.write(&record, &response);
-    }
-    if let Some(directives) = &server.strict_transport_security {
-        response.headers_mut().insert(STRICT_TRANSPORT_SECURITY, directives.clone());
     }
     if is_head {
         *response.body_mut() = Body::empty();
@@ -152,7 +166,7 @@ async fn process(
     received: ReceivedRequest,
     span: &Span,
     running: &mut Option<InFlightToken>,
-) -> Result<HandlerReply, RequestFailure> {
+) -> Result<Response<Body>, RequestFailure> {
     // Truncate the error message. It can echo the input of an unauthenticated client, and it stays
     // in memory until that client reads it.
     let (request, guard) = set_deadline(server, received).map_err(RequestFailure::truncated)?;
@@ -160,10 +174,9 @@ async fn process(
     span.record("verb", request.info.verb.as_str());
     let deadline = request.deadline;
     let record = Arc::clone(&request.received.record);
-    let (route, endpoint) = route_and_endpoint(server, &request);
-    if is_forwarded_webhook_call(server, &request, &route) {
-        record.mark_as_forwarded_webhook_call();
-    }
+    let target = Target::find(server, &request.received.connection, &request.info);
+    let endpoint = metric_labels(&request, &target);
+
     let timed_out = || {
         set_metric_labels(&record, &endpoint);
         record.audit.time_out();
@@ -174,24 +187,19 @@ async fn process(
         authenticate_for_audit(server, request, &record);
         return timed_out();
     }
-    let may_be_custom_resource = changed_crd::may_be_custom_resource(&request.info, &route);
-    let filters_and_handler = pin!(async {
-        let authorized =
-            run_filters(server, request, may_be_custom_resource, &endpoint, span).await;
-        let authorized = authorized.map_err(RequestFailure::truncated)?;
-        record.is_authorized.store(true, Ordering::Relaxed);
-        set_metric_labels(&record, &endpoint);
-        let Some(faults) = &server.rehearsal else {
-            return dispatch(server, authorized, route, &endpoint).await;
-        };
-        let handler = |request| dispatch(server, request, route, &endpoint);
-        Box::pin(faults::around_handler(faults, authorized, handler)).await
+
+    let serving = pin!(async {
+        if webhook_call::is_forwarded(server, &request, &target) {
+            return Box::pin(webhook_call::serve(server, request, target, &endpoint, span)).await;
+        }
+        let filters_and_handler = pin!(async {
+            let authorized = run_filters(server, request, &target, &endpoint, span).await;
+            let authorized = authorized.map_err(RequestFailure::truncated)?;
+            let handler = |request| dispatch(server, request, target, &endpoint);
+            Ok(with_faults(server, authorized, handler).await)
+        });
+        server.cpu.run(&*record, filters_and_handler).await
     });
-    let serving = if record.is_forwarded_webhook_call() {
-        filters_and_handler.left_future()
-    } else {
-        server.cpu.run(&*record, filters_and_handler).right_future()
-    };
     match deadline {
         None => serving.await,
         Some(deadline) => tokio::select! {
@@ -218,7 +226,7 @@ fn authenticate_for_audit(server: &Server, request: RequestWithDeadline, record:
 async fn run_filters(
     server: &Server,
     request: RequestWithDeadline,
-    may_be_custom_resource: bool,
+    target: &Target,
     endpoint: &Arc<Endpoint>,
     span: &Span,
 ) -> Result<AuthorizedRequest, RequestFailure> {
@@ -227,34 +235,40 @@ async fn run_filters(
     check_up_to_date(server, &authenticated, endpoint)?;
     apply_impersonation(server, &mut authenticated, &mut phases).await?;
     span.record("user", authenticated.user.name.as_str());
-    let AuthenticatedRequest { request, user } = &authenticated;
-    if let Some(faults) = &server.rehearsal {
-        let injected = faults::before_flow_control(faults, &server.flow_control, &authenticated);
-        Box::pin(injected)
-            .await
-            .inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
-    }
-    wait_for_rule_and_crd_changes(server, &authenticated, may_be_custom_resource)
+
+    inject_rejection(server, &authenticated, endpoint).await?;
+    wait_for_rule_and_crd_changes(server, &authenticated, target)
         .await
-        .inspect_err(|_| set_metric_labels(&request.received.record, endpoint))?;
-    // Restart the timer, so that the time spent in `wait_for_rule_and_crd_changes` is not counted
-    // as time in flow control's queues.
-    phases.lap();
+        .inspect_err(|_| set_metric_labels(&authenticated.request.received.record, endpoint))?;
     let seats = wait_for_seats(server, &authenticated, endpoint, &mut phases).await?;
     // The check is repeated, because the user may now be an impersonated one, and the replica may
     // have lost etcd while the request was queued.
     check_up_to_date(server, &authenticated, endpoint)?;
 
-    // Authorization may wait for a webhook. Seats limit how many requests do so, but long-running
-    // requests and anonymous health checks hold none, so a bounded pool limits those instead.
-    let may_hold_no_seat =
-        !request.info.is_subject_to_flow_control() || user.is_in(UNAUTHENTICATED_GROUP);
-    let pool = may_hold_no_seat.then(|| server.access.waiting.of(user));
-    let authorizing =
-        pin!(authorize(server, SeatedRequest::new(authenticated, seats), &mut phases));
-    match pool {
-        Some(pool) => pool.run(authorizing).await?,
-        None => authorizing.await,
+    authorize(server, authenticated, seats, endpoint, &mut phases).await
+}
+
+/// Lets a Fault reject the request before flow control, under `--enable-rehearsal`.
+async fn inject_rejection(
+    server: &Server,
+    authenticated: &AuthenticatedRequest,
+    endpoint: &Arc<Endpoint>,
+) -> Result<(), RequestFailure> {
+    let Some(faults) = &server.rehearsal else { return Ok(()) };
+    Box::pin(faults::before_flow_control(faults, &server.flow_control, authenticated))
+        .await
+        .inspect_err(|_| set_metric_labels(&authenticated.request.received.record, endpoint))
+}
+
+/// Runs the handler, which a Fault can delay or replace under `--enable-rehearsal`.
+async fn with_faults<Handled: Future<Output = Response<Body>>>(
+    server: &Server,
+    request: AuthorizedRequest,
+    handler: impl FnOnce(AuthorizedRequest) -> Handled,
+) -> Response<Body> {
+    match &server.rehearsal {
+        None => handler(request).await,
+        Some(faults) => Box::pin(faults::around_handler(faults, request, handler)).await,
     }
 }
 
@@ -263,13 +277,10 @@ async fn run_filters(
 async fn wait_for_rule_and_crd_changes(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
-    may_be_custom_resource: bool,
+    target: &Target,
 ) -> Result<(), Status> {
-    if request.received.record.is_forwarded_webhook_call() {
-        return Ok(());
-    }
     let give_up = rule_wait_deadline(request.deadline);
-    if may_be_custom_resource {
+    if changed_crd::may_be_custom_resource(&request.info, target) {
         changed_crd::wait(server, &request.info, &request.received.record, give_up).await?;
     }
     server.rules.wait(user, &request.info, give_up).await
@@ -283,9 +294,6 @@ fn check_up_to_date(
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,
     endpoint: &Arc<Endpoint>,
 ) -> Result<(), RequestFailure> {
-    if request.received.record.is_forwarded_webhook_call() {
-        return Ok(());
-    }
     if let Err(rejection) = server.health.following.check(user, &request.info) {
         set_metric_labels(&request.received.record, endpoint);
         return Err(rejection.into());
@@ -320,48 +328,9 @@ impl PhaseTimer {
     }
 }
 
-/// Resolves a path to its route, using the current CRDs and APIServices.
-fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> RequestRoute {
-    let served = server.catalog.peek();
-    let mut route = route(&served.resources, path);
-    // Requests from `--load` skip this check. Like the controllers, they may write objects such as
-    // namespaces even if the core group is disabled.
-    if !connection.is_loader {
-        route = unless_disabled(&served.resources, path, route);
-    }
-    // An APIService may have given this group version to an aggregated server.
-    if nonresource::is_served_by_aggregated_server(server, &route, path) {
-        RequestRoute::Other
-    } else {
-        route
-    }
-}
-
-/// Whether a request is a webhook call that this server passes on, to an aggregated server or
-/// through a `proxy` subresource.
-fn is_forwarded_webhook_call(
-    server: &Server,
-    request: &RequestWithDeadline,
-    route: &RequestRoute,
-) -> bool {
+/// The labels under which the metrics count a request.
+fn metric_labels(request: &RequestWithDeadline, target: &Target) -> Arc<Endpoint> {
     let RequestWithDeadline { received, info, .. } = request;
-    if received.connection.own_user.is_none() {
-        return false;
-    }
-    match route {
-        RequestRoute::Other => nonresource::api_service(server, &info.path).is_some(),
-        RequestRoute::Objects(_) => info.api_group.is_empty() && info.subresource == "proxy",
-        _ => false,
-    }
-}
-
-/// Finds the request's route, and the labels under which the metrics count it.
-fn route_and_endpoint(
-    server: &Server,
-    request: &RequestWithDeadline,
-) -> (RequestRoute, Arc<Endpoint>) {
-    let RequestWithDeadline { received, info, .. } = request;
-    let route = find_route(server, &received.connection, &info.path);
     let sent = LabelInputs {
         method: &received.parts.method,
         info,
@@ -369,8 +338,7 @@ fn route_and_endpoint(
         accept: &received.record.accept,
         watch: received.query.first("watch"),
     };
-    let endpoint = Endpoint::of(sent, received.query.all("dryRun"), route.metrics_target());
-    (route, Arc::new(endpoint))
+    Arc::new(Endpoint::of(sent, received.query.all("dryRun"), target.route_kind()))
 }
 
 /// Sets the request's metric labels. A request without labels is left out of the metrics, so
@@ -387,6 +355,8 @@ async fn wait_for_seats(
     endpoint: &Arc<Endpoint>,
     phases: &mut PhaseTimer,
 ) -> Result<HeldSeats, RequestFailure> {
+    // Restart the timer, so that earlier waits are not counted as time in flow control's queues.
+    phases.lap();
     let record = &authenticated.request.received.record;
     record.audit.waits_for(AwaitedStep::Seats, phases.phase_start);
     let waiting = server.metrics.requests.waiting(endpoint);
@@ -420,8 +390,33 @@ fn seat_request(authenticated: &AuthenticatedRequest, now: Instant) -> SeatReque
     }
 }
 
-/// Authorizes the request, and records the decision in the metrics and the audit log.
+/// Authorizes a request that has got its seats.
 async fn authorize(
+    server: &Server,
+    authenticated: AuthenticatedRequest,
+    seats: HeldSeats,
+    endpoint: &Arc<Endpoint>,
+    phases: &mut PhaseTimer,
+) -> Result<AuthorizedRequest, RequestFailure> {
+    // Authorization may wait for a webhook. Seats limit how many requests do so, but long-running
+    // requests and anonymous health checks hold none, so a bounded pool limits those instead.
+    let AuthenticatedRequest { request, user } = &authenticated;
+    let may_hold_no_seat =
+        !request.info.is_subject_to_flow_control() || user.is_in(UNAUTHENTICATED_GROUP);
+    let pool = may_hold_no_seat.then(|| server.access.waiting.of(user));
+    let deciding = pin!(ask_authorizers(server, SeatedRequest::new(authenticated, seats), phases));
+    let authorized = match pool {
+        Some(pool) => pool.run(deciding).await??,
+        None => deciding.await?,
+    };
+
+    authorized.record.is_authorized.store(true, Ordering::Relaxed);
+    set_metric_labels(&authorized.record, endpoint);
+    Ok(authorized)
+}
+
+/// Runs the authorizers, and records their decision in the metrics and the audit log.
+async fn ask_authorizers(
     server: &Server,
     request: SeatedRequest,
     phases: &mut PhaseTimer,

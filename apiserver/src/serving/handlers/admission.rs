@@ -21,7 +21,7 @@ pub(super) fn with_user_and_options<'a>(
     }
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// The admission attributes for a POST of an object of `kind` to a subresource.
     pub(super) fn attributes<'a>(
         &'a self,

@@ -11,12 +11,12 @@ const FINALIZERS_MAX: usize = 8;
 
 /// Remembers an object's state before a write, to record what the write changed.
 pub(super) struct WriteRecorder<'a> {
-    call: &'a ResourceRequest<'a>,
+    call: &'a ResourceRequest,
     record: &'a WriteRecord,
     before: Option<ObjectEntry>,
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Starts recording a write for the `stale-check` command. Returns `None` in a dry run, or
     /// without `--record-writes`.
     pub(super) fn write_recorder(&self, name: &str, dry_run: bool) -> Option<WriteRecorder<'_>> {

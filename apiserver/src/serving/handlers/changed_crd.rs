@@ -12,22 +12,23 @@ use registry::internal::crd_changes::{CrdRequirement, wait_for_crd, was_overtake
 use registry::internal::{check_servable, work};
 use tokio::time::Instant;
 
-use super::{RequestRoute, ResourceRequest, ResourceRoute};
+use super::ResourceRequest;
 use crate::serving::flow_control::SeatRequest;
 use crate::serving::request::{AuthorizedRequest, RequestContext};
 use crate::serving::response::RequestFailure;
 use crate::serving::rules::rule_wait_deadline;
 use crate::serving::server::Server;
+use crate::serving::target::Target;
 
 /// How long a request may wait for its CRD while it holds seats, which other requests need.
 const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
 /// Whether the request may be for a custom resource. This includes unknown resource paths, because
 /// they may belong to a CRD version that is about to be served.
-pub(crate) fn may_be_custom_resource(info: &RequestInfo, route: &RequestRoute) -> bool {
-    match route {
-        RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
-        RequestRoute::Objects(ResourceRoute::Review(_) | ResourceRoute::Components { .. }) => false,
+pub(crate) fn may_be_custom_resource(info: &RequestInfo, target: &Target) -> bool {
+    match target {
+        Target::Stored(stored) => !stored.resource.is_typed(),
+        Target::Review(_) | Target::Components { .. } => false,
         _ => info.is_resource_request && !info.api_group.is_empty(),
     }
 }
@@ -104,10 +105,10 @@ pub(crate) fn should_retry_write(
         && request.remaining().is_some_and(|remaining| remaining > 2 * began.elapsed())
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Switches the request to the resource and store of the CRD's new definition.
     pub(super) async fn switch_to_latest_crd(&mut self) -> Result<(), RequestFailure> {
-        wait_with_seats(self.server, &self.request).await?;
+        wait_with_seats(&self.server, &self.request).await?;
         let info = &self.request.info;
         let served = self.server.catalog.now();
         let resource = served.resources.find(&info.api_group, &info.api_version, &info.resource);

@@ -68,7 +68,7 @@ impl Strategy for ReadOnlyStrategy {
 }
 
 /// The component name in a path, empty for a list; `None` for other paths.
-pub(super) fn find(group: &str, version: &str, parts: &[&str]) -> Option<String> {
+pub(crate) fn find(group: &str, version: &str, parts: &[&str]) -> Option<String> {
     match (group, version, parts) {
         ("", "v1", [PLURAL]) => Some(String::new()),
         ("", "v1", [PLURAL, name]) if !name.is_empty() => Some((*name).to_owned()),

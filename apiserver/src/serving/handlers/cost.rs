@@ -2,16 +2,14 @@
 //! Anything not listed here is assumed to be expensive, so a new route cannot block that thread by
 //! accident.
 
-use http::Method;
+use registry::Subresource;
 use registry::catalog::Served;
 use registry::internal::work::CpuCost;
 use registry::objects::ObjectStore;
-use registry::resources::Resource;
 
-use super::action::SubresourceAction;
 use super::review::ReviewKind;
-use super::route::{PathKind, RequestRoute, ResourceRoute};
 use crate::serving::request::AuthorizedRequest;
+use crate::serving::target::{StoredObjects, Target};
 
 /// Paths whose responses are small and need no stored object.
 const CHEAP_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
@@ -26,49 +24,47 @@ const SLOW_GROUPS: [&str; 3] =
 pub(crate) fn expected_cost(
     served: &Served,
     request: &AuthorizedRequest,
-    route: &RequestRoute,
+    target: &Target,
 ) -> CpuCost {
-    match route {
-        RequestRoute::Objects(ResourceRoute::Stored { resource, namespace, name, kind }) => {
-            let Some(store) = served.stores.of(resource) else { return CpuCost::NONE };
-            let object_bytes = || {
-                let entry = store.cache.peek(&resource.key(namespace, name));
-                entry.map_or(0, |entry| entry.bytes)
-            };
-            match (kind, &request.parts.method) {
-                (
-                    PathKind::Collection | PathKind::AllNamespaces | PathKind::Watch,
-                    &Method::GET,
-                )
-                | (PathKind::Collection, &Method::DELETE) => selection_cost(store, request),
-                (PathKind::Object, &Method::GET) => CpuCost::NONE,
-                (PathKind::Subresource(_), &Method::GET) => CpuCost::scanning(object_bytes()),
-                _ if has_slow_writes(resource, *kind) => CpuCost::LONG,
-                (PathKind::Collection, _) => CpuCost::NONE,
-                (
-                    PathKind::Object
-                    | PathKind::Subresource(_)
-                    | PathKind::Action(
-                        SubresourceAction::Scale
-                        | SubresourceAction::Token
-                        | SubresourceAction::Bind,
-                    ),
-                    _,
-                ) => CpuCost::parsing(object_bytes()),
-                _ => CpuCost::LONG,
-            }
-        }
-        RequestRoute::Objects(ResourceRoute::Review(
+    match target {
+        Target::Stored(stored) => cost_for_stored_objects(served, request, stored),
+        Target::Review(
             ReviewKind::Token
             | ReviewKind::SelfSubject
             | ReviewKind::SelfSubjectAccess
             | ReviewKind::SubjectAccess
             | ReviewKind::LocalSubjectAccess(_),
-        )) => CpuCost::NONE,
-        RequestRoute::Other if is_cheap_path(&request.info.path) => CpuCost::NONE,
+        ) => CpuCost::NONE,
+        Target::NonResource if is_cheap_path(&request.info.path) => CpuCost::NONE,
         // These handlers queue for a CPU time slice themselves if their document is not cached yet.
-        RequestRoute::GroupVersion { .. } => CpuCost::NONE,
-        RequestRoute::Other if is_cached_document(&request.info.path) => CpuCost::NONE,
+        Target::GroupVersion { .. } => CpuCost::NONE,
+        Target::NonResource if is_cached_document(&request.info.path) => CpuCost::NONE,
+        _ => CpuCost::LONG,
+    }
+}
+
+fn cost_for_stored_objects(
+    served: &Served,
+    request: &AuthorizedRequest,
+    stored: &StoredObjects,
+) -> CpuCost {
+    let StoredObjects { resource, namespace, name, .. } = stored;
+    let Some(store) = served.stores.of(resource) else { return CpuCost::NONE };
+    let object_bytes = || {
+        let entry = store.cache.peek(&resource.key(namespace, name));
+        entry.map_or(0, |entry| entry.bytes)
+    };
+    let subresource = request.info.subresource.as_str();
+    let is_part_of_object = Subresource::find(subresource).is_some();
+
+    match (request.info.verb.as_str(), subresource) {
+        ("list" | "watch" | "deletecollection", _) => selection_cost(store, request),
+        ("get", "") => CpuCost::NONE,
+        ("get", _) if is_part_of_object => CpuCost::scanning(object_bytes()),
+        _ if has_slow_writes(stored, subresource) => CpuCost::LONG,
+        ("create", "") => CpuCost::NONE,
+        (_, "" | "scale" | "token" | "binding") => CpuCost::parsing(object_bytes()),
+        _ if is_part_of_object => CpuCost::parsing(object_bytes()),
         _ => CpuCost::LONG,
     }
 }
@@ -90,11 +86,15 @@ fn selection_cost(store: &ObjectStore, request: &AuthorizedRequest) -> CpuCost {
     CpuCost::copying(objects.saturating_mul(bytes_per_object))
 }
 
-fn has_slow_writes(resource: &Resource, kind: PathKind) -> bool {
+fn has_slow_writes(
+    StoredObjects { resource, name, .. }: &StoredObjects,
+    subresource: &str,
+) -> bool {
     // Updating a Namespace can be slow, because a new Pod Security level is checked against all of
     // its pods.
-    let updates_namespace =
-        kind == PathKind::Object && resource.key_prefix() == "/registry/namespaces/";
+    let updates_namespace = !name.is_empty()
+        && subresource.is_empty()
+        && resource.key_prefix() == "/registry/namespaces/";
     updates_namespace
         || resource.strategy.has_expressions()
         || SLOW_GROUPS.contains(&&*resource.kind.group)

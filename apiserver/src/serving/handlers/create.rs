@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use api::status::Status;
 use bytes::Bytes;
+use openapi::resource::Verb;
 use serde_json::Value;
 
 use super::options::{WriteQuery, WriteVerb, sent_field_validation};
-use super::{ResourceRequest, body_type};
+use super::{OBJECT_TYPES, ResourceRequest, body_type, unsupported};
 use crate::serving::request::read_body;
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::raw::RawTexts;
 use codec::{accept, body};
 use registry::internal::LabelSource;
@@ -30,13 +31,20 @@ pub(super) struct SentObject {
 }
 
 /// Serves a POST to a collection.
-pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    if call.is_across_namespaces {
+        return unsupported(call).await;
+    }
+    call.check_verb(Verb::Create)?;
+    call.check_accept(&OBJECT_TYPES)?;
+
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, WriteVerb::Create)?;
     let SentObject { mut object, raw, labels, .. } = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
+
     let write_recorder = call.write_recorder(metadata::text(&object, "name"), options.dry_run);
     // The name is empty here, because the URL of a POST does not contain one.
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
@@ -45,10 +53,10 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
         write_recorder.record_write(201, &written);
     }
     call.log_create(&options);
-    call.presenter(accepted)?.object(201, &written)
+    Ok(call.presenter(accepted)?.object(201, &written)?)
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Records a created object in the `--log-creates` file. Also logs a warning if the object is a
     /// workload and no controller is running to create its pods.
     pub(super) fn log_create(&self, options: &WriteQuery) {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api::status::{Details, Status};
 use codec::{accept, body};
+use openapi::resource::Verb;
 use registry::conversion;
 use registry::internal::work::{self, CpuCost};
 use registry::objects::ObjectEntry;
@@ -18,7 +19,7 @@ use tokio::time::{Instant, timeout};
 
 use super::changed_crd::should_retry_write;
 use super::options::{ListOptions, delete_options_of_query};
-use super::{ResourceRequest, body_type};
+use super::{OBJECT_TYPES, ResourceRequest, body_type, unsupported};
 use crate::serving::request::read_body;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
@@ -33,7 +34,11 @@ const AUDITED_OPTIONS: [&str; 6] = [
 ];
 
 /// Serves a DELETE of one object. Depending on the kind, the response is the object or a Status.
-pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn delete(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_verb(Verb::Delete)?;
+    call.check_accept(&OBJECT_TYPES)?;
+    call.check_name()?;
+
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?;
     call.warn_of_orphans(&options);
@@ -45,7 +50,8 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
         write_recorder.record_deletion();
     }
     uncollected::warn(&call, &deleted, &options);
-    match deleted {
+
+    let reply = match deleted {
         // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver.
         // It is returned for every kind, and never sent to a conversion webhook.
         Deleted::Gone(object) if object.metadata.name.is_empty() => {
@@ -76,14 +82,21 @@ pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply
                 conversion::one_as_served(&call.server.registry, &call.resource, object).await?;
             call.presenter(accepted)?.object(code, &object)
         }
-    }
+    };
+    Ok(reply?)
 }
 
 /// Serves a DELETE of a collection: lists the matching objects, deletes them one by one, and
 /// returns the list.
-pub(super) async fn delete_collection(
-    mut call: ResourceRequest<'_>,
+pub(crate) async fn delete_collection(
+    mut call: ResourceRequest,
 ) -> Result<HandlerReply, RequestFailure> {
+    if call.is_across_namespaces {
+        return unsupported(call).await;
+    }
+    call.check_verb(Verb::DeleteCollection)?;
+    call.check_accept(&OBJECT_TYPES)?;
+
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
@@ -100,6 +113,7 @@ pub(super) async fn delete_collection(
         call.check_namespace_given()?;
     }
     call.warn_of_orphans(&options);
+
     let listed_as = Arc::clone(&call.resource);
     let mut pauses = PauseBudget::new(call.request.remaining().unwrap_or_default());
     for (done, entry) in page.entries.iter().enumerate() {
@@ -130,7 +144,7 @@ pub(super) async fn delete_collection(
 /// only this deletion is retried. Retrying the whole request would list again, and could delete
 /// objects that were not in the original list.
 async fn delete_listed(
-    call: &mut ResourceRequest<'_>,
+    call: &mut ResourceRequest,
     entry: &ObjectEntry,
     listed_as: &Arc<Resource>,
     list_options: &ListOptions,
@@ -200,7 +214,7 @@ fn options_for_audit(options: &Value) -> bytes::Bytes {
     codec::json::to_vec(&shown).into()
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Whether a listed object may still be deleted. It may not if it has since been recreated in
     /// another shard or under a new definition of its CRD.
     fn is_still_selected(

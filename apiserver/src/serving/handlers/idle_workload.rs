@@ -11,7 +11,7 @@ static LOGGED: Once = Once::new();
 
 /// Logs a warning, once per process, if the object just created is a workload for which no
 /// controller will create pods.
-pub(super) fn warn(call: &ResourceRequest<'_>) {
+pub(super) fn warn(call: &ResourceRequest) {
     let kind = &call.resource.kind;
     let is_workload = matches!(
         (&*kind.group, &*kind.kind),

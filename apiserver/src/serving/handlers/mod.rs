@@ -1,31 +1,33 @@
-//! The handlers of resource requests.
+//! The axum handlers of resource requests, and their extractor, [`ResourceRequest`].
+//! `serving::router` says which path and method each one serves.
 
-mod action;
+pub(super) mod action;
 mod admission;
 mod attempt;
 pub(crate) mod changed_crd;
-mod components;
+pub(super) mod components;
 mod cost;
-mod create;
-mod delete;
+pub(super) mod create;
+pub(super) mod delete;
 mod frame;
 mod idle_workload;
 mod options;
-mod patch;
+pub(super) mod patch;
 mod present;
-mod read;
-mod review;
-mod route;
+pub(super) mod read;
+pub(super) mod review;
 mod selection;
-mod update;
-mod watch;
+pub(super) mod update;
+pub(super) mod watch;
 mod web_socket;
 
 use std::sync::Arc;
 
 use api::status::{Reason, Status};
+use axum::Extension;
+use axum::extract::{FromRequest, Request};
+use http::HeaderMap;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, Method};
 use kinds::deprecation::Deprecation;
 use openapi::resource::Verb;
 use registry::Subresource;
@@ -35,6 +37,7 @@ use validation::text::go_quote;
 use crate::serving::request::{AuthorizedRequest, RequestContext};
 use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
+use crate::serving::target::{StoredObjects, Target};
 use codec::MediaType;
 use codec::accept::check_route;
 use registry::objects::ObjectStore;
@@ -42,12 +45,10 @@ use registry::resources::Resource;
 
 pub(crate) use action::rescale;
 pub(crate) use cost::expected_cost;
-use route::PathKind;
-pub(crate) use route::{RequestRoute, ResourceRoute, route, unless_disabled};
 
 /// A request for objects of one resource.
-pub(crate) struct ResourceRequest<'a> {
-    pub(crate) server: &'a Arc<Server>,
+pub(crate) struct ResourceRequest {
+    pub(crate) server: Arc<Server>,
     pub(crate) request: AuthorizedRequest,
     pub(crate) resource: Arc<Resource>,
     pub(crate) store: Arc<ObjectStore>,
@@ -57,6 +58,8 @@ pub(crate) struct ResourceRequest<'a> {
     pub(crate) name: String,
     /// The subresource, if any.
     pub(crate) subresource: Subresource,
+    /// Whether the path leaves out the namespace of a namespaced resource.
+    is_across_namespaces: bool,
 }
 
 const OBJECT_TYPES: [&str; 3] =
@@ -70,90 +73,62 @@ const LIST_TYPES: [&str; 5] = [
     "application/vnd.kubernetes.protobuf;stream=watch",
 ];
 
-/// Serves a resource request: finds the resource's store, and calls the handler for the method.
-///
-/// The futures of all handlers except get and list are boxed. Otherwise this function's future
-/// would be as large as the largest of them, and every request would pay for copying it.
-pub(crate) async fn serve(
-    server: &Arc<Server>,
+impl FromRequest<()> for ResourceRequest {
+    type Rejection = RequestFailure;
+
+    async fn from_request(request: Request, state: &()) -> Result<Self, RequestFailure> {
+        let mut request = AuthorizedRequest::from_request(request, state).await?;
+        let extensions = &mut request.parts.extensions;
+        let server: Arc<Server> = extensions.remove().ok_or_else(Status::unknown_resource)?;
+        let Some(Target::Stored(stored)) = extensions.remove::<Target>() else {
+            return Err(Status::unknown_resource().into());
+        };
+        let StoredObjects { resource, namespace, name, is_across_namespaces, .. } = stored;
+
+        let store = server.catalog.peek().stores.of(&resource).map(Arc::clone);
+        let store = store.ok_or_else(Status::unknown_resource)?;
+        registry::internal::check_servable(&resource)?;
+        warn_if_deprecated(&request.record, &resource);
+        if stored.is_unknown_subresource {
+            return Err(Status::not_found(resource.group_resource(), &name).into());
+        }
+
+        let subresource = Subresource::find(&request.info.subresource).unwrap_or(Subresource::NONE);
+        Ok(Self {
+            server,
+            request,
+            resource,
+            store,
+            namespace,
+            name,
+            subresource,
+            is_across_namespaces,
+        })
+    }
+}
+
+/// Rejects a method that a resource's path does not have. For a custom resource, kube-apiserver
+/// knows the path across all namespaces only with GET.
+pub(super) async fn unsupported(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    if call.is_across_namespaces && !call.resource.is_typed() {
+        return Ok(HandlerReply::unknown_path(call.server.catalog.features()));
+    }
+    Err(call.not_supported().into())
+}
+
+/// Rejects a method that any other path does not have.
+pub(super) async fn method_not_allowed() -> RequestFailure {
+    Status::method_not_allowed().into()
+}
+
+/// Serves a GET of one ComponentStatus, or of all.
+pub(super) async fn component_statuses(
+    Extension(server): Extension<Arc<Server>>,
+    Extension(target): Extension<Target>,
     request: AuthorizedRequest,
-    resource_route: ResourceRoute,
 ) -> Result<HandlerReply, RequestFailure> {
-    if let ResourceRoute::Review(review) = resource_route {
-        check_accept(&request, &OBJECT_TYPES)?;
-        return Ok(Box::pin(review::serve(server, request, review)).await?);
-    }
-    if let ResourceRoute::Components { name } = resource_route {
-        return Ok(Box::pin(components::serve(server, &request, &name)).await?);
-    }
-    let (resource, namespace, name, kind) = resource_route.into_parts();
-    let Some(store) = server.catalog.peek().stores.of(&resource).map(Arc::clone) else {
-        return Err(Status::unknown_resource().into());
-    };
-    registry::internal::check_servable(&resource)?;
-    warn_if_deprecated(&request.record, &resource);
-    let method = request.parts.method.clone();
-    let subresource = match kind {
-        PathKind::Subresource(subresource) => subresource,
-        _ => Subresource::NONE,
-    };
-    let call = ResourceRequest { server, request, resource, store, namespace, name, subresource };
-    if !call.offers(kind, &method) {
-        return call.unsupported_verb_reply();
-    }
-    match (kind, &method) {
-        (PathKind::Collection | PathKind::AllNamespaces, &Method::GET) => {
-            call.check_accept(&LIST_TYPES)?;
-            if call.request.info.verb == "watch" {
-                return Ok(Box::pin(watch::serve(call)).await?);
-            }
-            Ok(read::list(&call).await?)
-        }
-        (PathKind::Collection, &Method::POST) => {
-            call.check_accept(&OBJECT_TYPES)?;
-            Ok(Box::pin(create::create(call)).await?)
-        }
-        (PathKind::Collection, &Method::DELETE) => {
-            call.check_accept(&OBJECT_TYPES)?;
-            Box::pin(delete::delete_collection(call)).await
-        }
-        (PathKind::Object | PathKind::Subresource(_), &Method::GET) => {
-            call.check_accept(&OBJECT_TYPES)?;
-            call.check_name()?;
-            Ok(read::get(&call).await?)
-        }
-        (PathKind::Object | PathKind::Subresource(_), &Method::PUT) => {
-            call.check_accept(&OBJECT_TYPES)?;
-            call.check_name_given()?;
-            Ok(Box::pin(update::update(call)).await?)
-        }
-        (PathKind::Object | PathKind::Subresource(_), &Method::PATCH) => {
-            let patch_type = patch::PatchType::of(&call.request, &call.resource)?;
-            call.check_accept(&OBJECT_TYPES)?;
-            call.check_name()?;
-            Ok(Box::pin(patch::patch(call, patch_type)).await?)
-        }
-        (PathKind::Object, &Method::DELETE) => {
-            call.check_accept(&OBJECT_TYPES)?;
-            call.check_name()?;
-            Ok(Box::pin(delete::delete(call)).await?)
-        }
-        (PathKind::Action(action), _) => {
-            if let Some(produces) = action.response_media_types() {
-                call.check_accept(produces)?;
-            }
-            Box::pin(action::serve(call, action)).await
-        }
-        (PathKind::Watch, &Method::GET) => {
-            call.check_accept(&LIST_TYPES)?;
-            Ok(Box::pin(watch::serve(call)).await?)
-        }
-        (PathKind::Unknown, _) => {
-            let resource = call.resource.group_resource();
-            Err(Status::not_found(resource, &call.name).into())
-        }
-        _ => Err(call.not_supported().into()),
-    }
+    let Target::Components { name } = target else { return Err(Status::unknown_resource().into()) };
+    Ok(components::serve(&server, &request, &name).await?)
 }
 
 /// Adds the warning and audit annotations for a deprecated resource.
@@ -166,16 +141,7 @@ fn warn_if_deprecated(record: &RequestContext, resource: &Resource) {
     }
 }
 
-impl ResourceRequest<'_> {
-    /// The response to an unsupported verb: 405, or 404 for a namespaced custom resource that is
-    /// requested across all namespaces.
-    fn unsupported_verb_reply(&self) -> Result<HandlerReply, RequestFailure> {
-        if !self.resource.is_typed() && !self.names_are_unique() {
-            return Ok(HandlerReply::unknown_path(self.server.catalog.features()));
-        }
-        Err(self.not_supported().into())
-    }
-
+impl ResourceRequest {
     /// The response to a write that returns a Status instead of an object, as most deletions do.
     fn status_reply(
         &self,
@@ -241,33 +207,16 @@ impl ResourceRequest<'_> {
         if self.resource.is_typed() { check_accept(&self.request, produces) } else { Ok(()) }
     }
 
-    /// Whether the resource supports the verb of this route and method.
-    fn offers(&self, kind: PathKind, method: &Method) -> bool {
+    /// Rejects a verb that the resource, or the requested part of an object, does not offer.
+    fn check_verb(&self, verb: Verb) -> Result<(), Status> {
         let described = &self.resource.described;
-        match (kind, method) {
-            (PathKind::Collection | PathKind::AllNamespaces, &Method::GET) => {
-                let watches = self.request.info.verb == "watch";
-                described.offers(if watches { Verb::Watch } else { Verb::List })
-            }
-            (PathKind::AllNamespaces, _) => false,
-            (PathKind::Collection, &Method::POST) => described.offers(Verb::Create),
-            (PathKind::Collection, &Method::DELETE) => described.offers(Verb::DeleteCollection),
-            (PathKind::Object, &Method::GET) => described.offers(Verb::Get),
-            (PathKind::Object, &Method::PUT) => described.offers(Verb::Update),
-            (PathKind::Object, &Method::PATCH) => described.offers(Verb::Patch),
-            (PathKind::Object, &Method::DELETE) => described.offers(Verb::Delete),
-            (PathKind::Subresource(subresource), method) => {
-                let verb = match *method {
-                    Method::GET => Verb::Get,
-                    Method::PUT => Verb::Update,
-                    Method::PATCH => Verb::Patch,
-                    _ => return true,
-                };
-                let mut known = described.subresources.iter();
-                known.any(|known| known.name == subresource.name && known.verbs.contains(&verb))
-            }
-            _ => true,
-        }
+        let is_offered = if self.subresource.is_none() {
+            described.offers(verb)
+        } else {
+            let mut known = described.subresources.iter();
+            known.any(|known| known.name == self.subresource.name && known.verbs.contains(&verb))
+        };
+        if is_offered { Ok(()) } else { Err(self.not_supported()) }
     }
 }
 

@@ -5,13 +5,14 @@ mod patcher;
 use api::quantity::Quantity;
 use api::status::{Details, Reason, Status};
 use http::header::CONTENT_TYPE;
+use openapi::resource::Verb;
 use serde_json::Value;
 
 use super::options::{WriteQuery, WriteVerb};
 use super::update::{update_or_create, with_managed_fields_as_sent};
-use super::{ResourceRequest, unsupported_media_type_error};
+use super::{OBJECT_TYPES, ResourceRequest, unsupported_media_type_error};
 use crate::serving::request::{AuthorizedRequest, read_body};
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept;
 use codec::body::FieldValidation;
 use codec::yaml::{self, RepeatedKeys};
@@ -60,10 +61,12 @@ impl PatchType {
 }
 
 /// Serves a PATCH. After a conflict, the patch is applied again to the newer object.
-pub(super) async fn patch(
-    mut call: ResourceRequest<'_>,
-    patch_type: PatchType,
-) -> Result<HandlerReply, Status> {
+pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_verb(Verb::Patch)?;
+    let patch_type = PatchType::of(&call.request, &call.resource)?;
+    call.check_accept(&OBJECT_TYPES)?;
+    call.check_name()?;
+
     let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
     let write = if patch_type == PatchType::Apply { WriteVerb::Apply } else { WriteVerb::Patch };
@@ -71,8 +74,9 @@ pub(super) async fn patch(
     if patch_type == PatchType::Apply {
         let applied = parse_apply_configuration(&text)?;
         call.request.record.audit.note_request(|| with_sorted_keys(&applied.object));
-        return apply(call, &options, applied, accepted).await;
+        return Ok(apply(call, &options, applied, accepted).await?);
     }
+
     let tree =
         api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
     call.request.record.audit.note_request_text(|| text.clone());
@@ -91,6 +95,7 @@ pub(super) async fn patch(
         needs_version: resource.is_typed(),
         decode: &|value| context.decode(value),
     };
+
     let may_respell = may_normalize_quantities(resource, &text);
     // Only the warnings of the last attempt are kept.
     let warnings = parking_lot::Mutex::new(Vec::new());
@@ -113,7 +118,7 @@ pub(super) async fn patch(
         call.request.record.warn(warning);
     }
     let written = written?;
-    call.respond(200, &written, accepted)
+    Ok(call.respond(200, &written, accepted)?)
 }
 
 /// Whether decoding may change the spelling of a quantity, such as `0.5` to `500m`. If not,
@@ -164,7 +169,7 @@ fn parse_apply_configuration(text: &[u8]) -> Result<ApplyConfiguration, Status> 
 
 /// Serves a server-side apply, which creates the object if it is missing.
 async fn apply(
-    call: ResourceRequest<'_>,
+    call: ResourceRequest,
     options: &WriteQuery,
     applied: ApplyConfiguration,
     accepted: accept::Accepted,

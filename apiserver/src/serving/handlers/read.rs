@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use api::status::Status;
 use features::Change;
+use openapi::resource::Verb;
 use storage::Revision;
 use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
 use storage::internal::{PastList, StoredList};
 use tuning::Tunable;
 
-use super::ResourceRequest;
 use super::options::{ListOptions, ResourceVersionMatch};
 use super::present::{ListMeta, ObjectPresenter};
 use super::selection::{depends_on_version, selects};
-use crate::serving::response::HandlerReply;
+use super::{LIST_TYPES, OBJECT_TYPES, ResourceRequest, watch};
+use crate::serving::response::{HandlerReply, RequestFailure};
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
@@ -35,30 +36,35 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
 /// How many objects are read from the backend at a time.
 const BACKEND_BATCH_MAX: Tunable = Tunable::new(512);
 
-pub(super) async fn get(call: &ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+/// Serves a GET of an object or of a subresource.
+pub(crate) async fn read(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_verb(Verb::Get)?;
+    call.check_accept(&OBJECT_TYPES)?;
+    call.check_name()?;
+
     let accepted = call.negotiate(&accept::OBJECT)?;
     let query = &call.request.query;
     if query.flag("export") == Some(true) {
-        return Err(Status::bad_request(
-            "the export parameter, deprecated since v1.14, is no longer supported",
-        ));
+        let why = "the export parameter, deprecated since v1.14, is no longer supported";
+        return Err(Status::bad_request(why).into());
     }
     let freshness = match query.text("resourceVersion") {
         "" => Freshness::Consistent,
         "0" => Freshness::Any,
         text => {
             let revision =
-                parse_uint(text).map_err(|why| malformed_version_error(call, text, &why))?;
+                parse_uint(text).map_err(|why| malformed_version_error(&call, text, &why))?;
             Freshness::NotOlderThan(Revision(revision))
         }
     };
+
     let entry = call.entry(freshness).await?;
     let cost = call.presenter(accepted)?.cost(&entry.object);
     work::announce(cost).await;
-    call.respond(200, &entry.object, accepted)
+    Ok(call.respond(200, &entry.object, accepted)?)
 }
 
-fn malformed_version_error(call: &ResourceRequest<'_>, text: &str, why: &str) -> Status {
+fn malformed_version_error(call: &ResourceRequest, text: &str, why: &str) -> Status {
     let message = malformed_version_message(text, why);
     if !call.server.catalog.features().has(Change::InvalidGetRevision) {
         return Status::other(message);
@@ -72,7 +78,18 @@ pub(super) fn malformed_version_message(text: &str, why: &str) -> String {
     format!("resourceVersion: Invalid value: {}: {why}", go_quote(text))
 }
 
-pub(super) async fn list(call: &ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+/// Serves a GET of a collection, which `?watch=true` turns into a watch.
+pub(crate) async fn list_or_watch(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    if call.request.info.verb == "watch" {
+        call.check_verb(Verb::Watch)?;
+        return Box::pin(watch::watch(call)).await;
+    }
+    call.check_verb(Verb::List)?;
+    call.check_accept(&LIST_TYPES)?;
+    Ok(list(&call).await?)
+}
+
+async fn list(call: &ResourceRequest) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, false)?;
     call.validate_and_parse_selectors(&mut options).await?;
@@ -109,7 +126,7 @@ impl Deref for PageEntries {
     }
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Gets the object named in the request, converted to the requested version.
     pub(super) async fn entry(&self, freshness: Freshness) -> Result<ObjectEntry, Status> {
         let key = self.resource.key(&self.namespace, &self.name);

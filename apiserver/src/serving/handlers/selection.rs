@@ -20,7 +20,7 @@ use super::options::ListOptions;
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Validates the field selector, and parses the `shardSelector` parameter into `options`.
     pub(super) async fn validate_and_parse_selectors(
         &self,

@@ -2,12 +2,13 @@
 
 use ::patch::typed::with_sent_quantities;
 use api::status::{Reason, Status};
+use openapi::resource::Verb;
 use serde_json::Value;
 
-use super::ResourceRequest;
 use super::create::SentObject;
 use super::options::{WriteQuery, WriteVerb};
-use crate::serving::response::HandlerReply;
+use super::{OBJECT_TYPES, ResourceRequest};
+use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept;
 use registry::errors;
 use registry::objects::{ObjectEntry, metadata};
@@ -17,7 +18,11 @@ use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
 const TRIES: u32 = 10;
 
 /// Serves a PUT of an object or of a subresource.
-pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn update(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_verb(Verb::Update)?;
+    call.check_accept(&OBJECT_TYPES)?;
+    call.check_name_given()?;
+
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, WriteVerb::Update)?;
     let SentObject { mut object, raw, body, .. } = call.read_object(&options).await?;
@@ -35,6 +40,7 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
         as_sent =
             with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body));
     }
+
     let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let (code, written) = put(&context, &object, as_sent).await?;
     if let Some(write_recorder) = write_recorder {
@@ -43,7 +49,7 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     if code == 201 {
         call.log_create(&options);
     }
-    call.respond(code, &written, accepted)
+    Ok(call.respond(code, &written, accepted)?)
 }
 
 /// Replaces the stored object, or creates it if the resource allows that. Returns the status code

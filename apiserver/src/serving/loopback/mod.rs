@@ -1,9 +1,9 @@
 //! Serves webhook calls that target the API server's own Service, `default/kubernetes`, in process.
-//! These calls go through the whole filter chain as the user `system:apiserver`.
+//! These calls go through the filter chain as the user `system:apiserver`.
 //!
 //! A delay or rejection here counts as the webhook's failure, which `failurePolicy: Ignore` lets
-//! through. So a call that this server only forwards is exempt from the queue for CPU time, the
-//! checks for outdated rules and unapplied manifests, the stream limit and the end of streams at
+//! through. So a call that this server only forwards takes the shorter chain in
+//! `filters::webhook_call`, and is exempt from the stream limit and the end of streams at
 //! shutdown. As in kube-apiserver, it is still audited, and admission still runs for `proxy`.
 
 #[cfg(test)]

@@ -20,13 +20,13 @@ use https::client::Cause;
 use https::internal::{BodyError, CheckedBody, Loan, call_within, in_own_task};
 use registry::documents::Aggregated;
 use registry::internal::serving;
+use registry::internal::work::{self, CpuCost};
 use registry::resources::custom::version_order;
 use relay::internal::has_dot_segment;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::connections::AbortResponse;
-use crate::serving::handlers::{RequestRoute, ResourceRoute};
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::{HandlerReply, RequestFailure, UnfinishedBody};
@@ -117,21 +117,6 @@ fn stored_api_service(server: &Server, api_service: &str) -> Option<Value> {
     server.served().object("apiregistration.k8s.io", "apiservices", "", api_service)
 }
 
-/// Whether an APIService has given the route's group version to an aggregated server.
-pub(crate) fn is_served_by_aggregated_server(
-    server: &Server,
-    route: &RequestRoute,
-    path: &str,
-) -> bool {
-    match route {
-        RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) if resource.is_typed() => {
-            false
-        }
-        RequestRoute::Other => false,
-        _ => api_service(server, path).is_some(),
-    }
-}
-
 /// Whether an aggregated server in `listing` serves this group version. Its discovery entry then
 /// replaces any CRD's entry.
 fn is_aggregated_version(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
@@ -167,7 +152,24 @@ fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
 
 /// Proxies a request to an aggregated server. Except for watches and upgrades, the request keeps
 /// its seats until the response has ended.
-pub(super) async fn forward(
+pub(crate) async fn forward(
+    server: &Server,
+    request: AuthorizedRequest,
+    api_service: &str,
+) -> Result<HandlerReply, RequestFailure> {
+    work::announce(CpuCost::LONG).await;
+    let record = Arc::clone(&request.record);
+    let info = Arc::clone(&request.info);
+    let forwarded = send_to_aggregated_server(server, request, api_service).await;
+    if let Err(RequestFailure::Text { code: code @ 503, .. }) = &forwarded
+        && let Some(endpoint) = record.endpoint.get().filter(|endpoint| !endpoint.is_counted())
+    {
+        server.metrics.requests.not_forwarded(endpoint, &info, *code);
+    }
+    forwarded
+}
+
+async fn send_to_aggregated_server(
     server: &Server,
     mut request: AuthorizedRequest,
     api_service: &str,

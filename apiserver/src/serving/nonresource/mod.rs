@@ -1,40 +1,45 @@
-//! The non-resource paths: health, discovery, OpenAPI, version, metrics and debugging.
+//! The axum handlers of the non-resource paths: health, discovery, OpenAPI, version, metrics and
+//! debugging.
 
 mod aggregated;
 mod documents;
 mod file;
-mod openapi;
-mod router;
+pub(super) mod openapi;
 
 use std::sync::Arc;
 
 use api::status::Status;
-use http::{HeaderName, Method};
+use axum::Extension;
+use http::HeaderName;
 use registry::internal::kept;
 use registry::internal::work::{self, CpuCost};
 use serde_json::Value;
 
 use crate::serving::handlers::check_accept;
+use crate::serving::health::{HealthEndpoint, HealthSources};
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, HandlerReply, RequestFailure};
 use crate::serving::server::Server;
+use crate::serving::target::Target;
 use codec::accept::{self, Accepted};
 use codec::json;
 
 #[doc(hidden)]
 pub use crate::serving::health::Health;
-pub(crate) use aggregated::{api_service, is_served_by_aggregated_server};
+pub(crate) use aggregated::{api_service, forward};
 pub(crate) use documents::build_info;
 #[doc(hidden)]
 pub use registry::documents::{AboutServer, Documents};
-pub(crate) use router::serve;
 
 const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-time-unix");
 
 const DOCUMENT_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 
-fn index(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
+pub(super) async fn index(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     request.record.audit.hide_response();
     Ok(HandlerReply::Json {
         code: 200,
@@ -43,25 +48,25 @@ fn index(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, R
     })
 }
 
-async fn core_versions(
-    server: &Server,
-    request: &AuthorizedRequest,
+pub(super) async fn core_versions(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    check_accept(request, &DOCUMENT_TYPES)?;
+    check_accept(&request, &DOCUMENT_TYPES)?;
     let own = &server.served().documents;
     let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) else {
-        return cached_document_reply(own, "/api".to_owned(), request, || {
+        return cached_document_reply(own, "/api".to_owned(), &request, || {
             Some(own.core_versions())
         })
         .await;
     };
     let document = kept::core_groups(own).await;
-    Ok(documents::aggregated(document, Some((own, "/api")), request, accepted).await)
+    Ok(documents::aggregated(document, Some((own, "/api")), &request, accepted).await)
 }
 
-async fn groups(
-    server: &Server,
-    request: &AuthorizedRequest,
+pub(super) async fn groups(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     let accepted = accept::negotiate_aggregated(&request.record.accept);
     // Aggregated groups change independently of the catalog, so a document that lists them is not
@@ -69,61 +74,85 @@ async fn groups(
     if !server.aggregator.listing().is_empty() {
         work::announce(CpuCost::LONG).await;
         let Some(accepted) = accepted else {
-            return document_reply(request, Some(aggregated::groups(server)));
+            return document_reply(&request, Some(aggregated::groups(&server)));
         };
-        return Ok(
-            documents::aggregated(&aggregated::all_groups(server), None, request, accepted).await
-        );
+        let document = aggregated::all_groups(&server);
+        return Ok(documents::aggregated(&document, None, &request, accepted).await);
     }
     let own = &server.served().documents;
     let Some(accepted) = accepted else {
-        return cached_document_reply(own, "/apis".to_owned(), request, || Some(own.groups()))
+        return cached_document_reply(own, "/apis".to_owned(), &request, || Some(own.groups()))
             .await;
     };
     let document = kept::all_groups(own).await;
-    Ok(documents::aggregated(document, Some((own, "/apis")), request, accepted).await)
+    Ok(documents::aggregated(document, Some((own, "/apis")), &request, accepted).await)
 }
 
-fn json_web_keys(
-    server: &Server,
-    request: &AuthorizedRequest,
+pub(super) async fn json_web_keys(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    check_accept(request, &["application/jwk-set+json"])?;
+    check_accept(&request, &["application/jwk-set+json"])?;
     Ok(documents::cacheable_reply(
         "application/jwk-set+json",
         server.served().documents.json_web_keys(),
     ))
 }
 
-fn openid_configuration(
-    server: &Server,
-    request: &AuthorizedRequest,
+pub(super) async fn openid_configuration(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    check_accept(request, &["application/json"])?;
+    check_accept(&request, &["application/json"])?;
     Ok(documents::cacheable_reply(
         "application/json",
         server.served().documents.openid_configuration(),
     ))
 }
 
-fn server_metrics(
-    server: &Server,
-    request: &AuthorizedRequest,
+pub(super) async fn server_metrics(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     server.metrics.note_tasks(&server.runtimes);
-    Ok(metrics(server, request, server.metrics.text_with(&server.served())))
+    Ok(metrics(&server, &request, server.metrics.text_with(&server.served())))
 }
 
-fn health_metrics(
-    server: &Server,
-    request: &AuthorizedRequest,
+pub(super) async fn health_metrics(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    Ok(metrics(server, request, server.health.indicators.text(server.metrics.start_seconds())))
+    Ok(metrics(&server, &request, server.health.indicators.text(server.metrics.start_seconds())))
 }
 
-/// Serves a path that matches no route: responds with the discovery document if the path names an
-/// aggregated group, and otherwise with 404.
-fn serve_unrouted_path(
+/// Serves a health endpoint, or one of its checks.
+pub(super) async fn health(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
+    let name = request.info.path.split('/').nth(1);
+    let endpoint = HealthEndpoint::ALL.into_iter().find(|endpoint| Some(endpoint.name()) == name);
+    let endpoint = endpoint.ok_or_else(Status::unknown_resource)?;
+    let sources = HealthSources { storage: &*server.backend, draining: &server.draining };
+    Ok(server.health.answer(sources, &request, endpoint, path_after_segments(&request, 1)))
+}
+
+/// The 404 for a path that a built-in group does not have.
+pub(super) async fn unknown_resource() -> RequestFailure {
+    Status::unknown_resource().into()
+}
+
+/// Serves a path that matches no route.
+pub(super) async fn not_found(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
+    unknown_path(&server, &request)
+}
+
+/// Responds with the discovery document if the path names an aggregated group, and otherwise with
+/// 404.
+pub(super) fn unknown_path(
     server: &Server,
     request: &AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
@@ -145,7 +174,11 @@ fn metrics(server: &Server, request: &AuthorizedRequest, text: String) -> Handle
 }
 
 /// A dump of the state of flow control.
-fn dump(server: &Server, request: &AuthorizedRequest, name: &str) -> HandlerReply {
+pub(super) async fn flow_control_dump(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
+) -> HandlerReply {
+    let name = path_after_segments(&request, 2);
     let is_given =
         |argument: &str| request.query.first(argument).is_some_and(|value| !value.is_empty());
     match server.flow_control.dump(name, is_given) {
@@ -159,34 +192,39 @@ fn dump(server: &Server, request: &AuthorizedRequest, name: &str) -> HandlerRepl
     }
 }
 
-/// The discovery document of a group. As in kube-apiserver, any HTTP method gets it.
-pub(crate) fn group(
-    server: &Arc<Server>,
-    request: &AuthorizedRequest,
-    group: &str,
+/// Serves the discovery document of a group.
+pub(super) async fn group(
+    Extension(server): Extension<Arc<Server>>,
+    Extension(target): Extension<Target>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    document_reply(
-        request,
-        aggregated::group(server, group).or_else(|| server.served().documents.group(group)),
-    )
+    let Target::Group(group) = target else { return Err(Status::unknown_resource().into()) };
+    let document =
+        aggregated::group(&server, &group).or_else(|| server.served().documents.group(&group));
+    document_reply(&request, document)
 }
 
 /// Serves the discovery document of a group version.
-pub(crate) async fn group_version(
-    server: &Arc<Server>,
-    request: &AuthorizedRequest,
-    group: &str,
-    version: &str,
+pub(super) async fn group_version(
+    Extension(server): Extension<Arc<Server>>,
+    Extension(target): Extension<Target>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
-    if request.parts.method != Method::GET {
-        return Err(Status::method_not_allowed().into());
-    }
-    check_accept(request, &DOCUMENT_TYPES)?;
+    let Target::GroupVersion { group, version } = target else {
+        return Err(Status::unknown_resource().into());
+    };
+    check_accept(&request, &DOCUMENT_TYPES)?;
     let own = &server.served().documents;
-    cached_document_reply(own, format!("/apis/{group}/{version}"), request, || {
-        own.group_version(group, version)
+    cached_document_reply(own, format!("/apis/{group}/{version}"), &request, || {
+        own.group_version(&group, &version)
     })
     .await
+}
+
+/// Returns the decoded path without its first `segments` segments. This is the part that a route's
+/// wildcard matches.
+fn path_after_segments(request: &AuthorizedRequest, segments: usize) -> &str {
+    request.info.path.splitn(segments + 2, '/').nth(segments + 1).unwrap_or_default()
 }
 
 /// A document in the form that the client accepts.
@@ -214,8 +252,11 @@ async fn cached_document_reply(
     Ok(HandlerReply::Json { code: 200, text: text.ok_or_else(Status::unknown_resource)?, accepted })
 }
 
-fn version(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
-    check_accept(request, &["application/json"])?;
+pub(super) async fn version(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
+    check_accept(&request, &["application/json"])?;
     request.record.audit.hide_response();
     Ok(HandlerReply::document(
         &documents::version(server.catalog.features().release()),

@@ -1,17 +1,19 @@
 //! Serves OpenAPI v2 and v3.
 
-use api::time::Timestamp;
+use std::sync::Arc;
+
+use axum::Extension;
 use axum::body::Body;
 use bytes::Bytes;
 use codec::{accept, json};
 use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
 use http::{Response, StatusCode};
-use registry::documents::{Documents, Encoding, OpenApi, Rendered};
+use registry::documents::{Encoding, Rendered};
 use registry::internal::kept;
 
-use super::aggregated;
 use super::documents::{insert, raw_response};
 use super::file::{StaticDocument, empty_response};
+use super::{aggregated, path_after_segments};
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, HandlerReply, RequestFailure};
 use crate::serving::server::Server;
@@ -31,13 +33,14 @@ const V3_PROTOBUF: [&str; 2] = [
 ];
 
 /// Serves `/openapi/v2`. Only a response with the whole document is compressed.
-pub(super) async fn v2(
-    documents: &Documents,
-    request: &AuthorizedRequest,
-    now: Timestamp,
+pub(crate) async fn v2(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     const VARIES_BY: [&str; 2] = ["Accept-Encoding", "Accept"];
-    let Some((content_type, encoding)) = negotiate(request, V2_PROTOBUF) else {
+    let documents = &server.served().documents;
+    let now = server.clock.timestamp();
+    let Some((content_type, encoding)) = negotiate(&request, V2_PROTOBUF) else {
         return Ok(reply_with_vary(empty_response(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
     let file = static_document(documents.openapi.v2(encoding, now).await?);
@@ -59,17 +62,17 @@ pub(super) async fn v2(
 }
 
 /// Serves `/openapi/v3`, the index of the OpenAPI documents of all group versions.
-pub(super) async fn v3_index(
-    server: &Server,
-    request: &AuthorizedRequest,
-    now: Timestamp,
+pub(crate) async fn v3_index(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
+    let now = server.clock.timestamp();
     let documents = &server.served().documents;
     let text = if server.aggregator.listing().is_empty() {
         kept::v3_index(documents, now).await?
     } else {
         let mut index = documents.openapi.v3_index(now).await?;
-        aggregated::add_to_openapi(server, &mut index);
+        aggregated::add_to_openapi(&server, &mut index);
         json::to_vec(&index).into()
     };
     let index = StaticDocument::new(text, String::new(), now);
@@ -79,18 +82,20 @@ pub(super) async fn v3_index(
 }
 
 /// `/openapi/v3/KEY`. A request with an outdated hash is redirected.
-pub(super) async fn v3(
-    openapi: &OpenApi,
-    request: &AuthorizedRequest,
-    key: &str,
-    now: Timestamp,
+pub(crate) async fn v3(
+    Extension(server): Extension<Arc<Server>>,
+    request: AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
+    let openapi = &server.served().documents.openapi;
+    let key = path_after_segments(&request, 2);
+    let now = server.clock.timestamp();
     let Some(document) = kept::find_v3(openapi, key).await else {
         return Ok(HandlerReply::Raw(Box::new(empty_response(StatusCode::NOT_FOUND))));
     };
-    let Some((content_type, encoding)) = negotiate(request, V3_PROTOBUF) else {
+    let Some((content_type, encoding)) = negotiate(&request, V3_PROTOBUF) else {
         return Ok(reply_with_vary(empty_response(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
     };
+
     let requested_hash = request.query.first("hash");
     if let Some(requested) = requested_hash {
         let hash = openapi.v3_hash(document, now).await?;

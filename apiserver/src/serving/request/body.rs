@@ -1,30 +1,37 @@
 //! Reads request bodies, up to a size limit.
 
-use std::error::Error as _;
 use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use api::status::Status;
+use axum::BoxError;
+use axum::body::{Body, HttpBody};
 use bytes::{Bytes, BytesMut};
+use http::header::CONTENT_TYPE;
+use http::request::Parts;
 use http_body_util::BodyExt as _;
-use https::internal::{BodyError, CheckedBody};
+use https::header_text;
 use registry::internal::work::{self, CpuCost};
+use sync_wrapper::SyncWrapper;
 
 use super::RequestContext;
-use crate::connections::IncomingBody;
 
 /// The maximum size of a request body.
 pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 
+/// The content of a body once it is read, shared by the attempts of a request.
+pub(super) type SharedContent = Arc<OnceLock<Bytes>>;
+
 /// A request body that has not been read yet.
 pub struct RequestBody {
-    incoming: CheckedBody<IncomingBody>,
+    /// The wrapper lets handlers hold a reference to their request across an await.
+    incoming: SyncWrapper<Body>,
     record: Arc<RequestContext>,
     format: BodyFormat,
     /// Keeps the body after it is read, so that the request can be retried. `None` if no retry is
     /// possible.
-    shared: Option<Arc<OnceLock<Bytes>>>,
+    shared: Option<SharedContent>,
 }
 
 /// Distinguishes the formats in which a small body can expand to a large object: YAML through
@@ -49,23 +56,28 @@ impl BodyFormat {
 
 impl RequestBody {
     pub(super) fn new(
-        incoming: CheckedBody<IncomingBody>,
-        content_type: &str,
+        incoming: Body,
+        head: &Parts,
         record: Arc<RequestContext>,
+        shared: Option<SharedContent>,
     ) -> Self {
-        let format = match content_type {
+        let format = match header_text(&head.headers, &CONTENT_TYPE) {
             name if name.contains("yaml") => BodyFormat::Yaml,
             name if name.contains("json-patch") => BodyFormat::JsonPatch,
             _ => BodyFormat::Other,
         };
-        Self { incoming, record, format, shared: None }
+        Self { incoming: SyncWrapper::new(incoming), record, format, shared }
+    }
+
+    pub(super) fn into_parts(self) -> (Body, Option<SharedContent>) {
+        (self.incoming.into_inner(), self.shared)
     }
 
     /// Returns a second handle for retrying the request. Once `self` has been read, that handle
     /// yields the same bytes.
     pub(super) fn share_for_retry(&mut self) -> Self {
         Self {
-            incoming: in_memory(Bytes::new()),
+            incoming: SyncWrapper::new(Body::empty()),
             record: Arc::clone(&self.record),
             format: self.format,
             shared: Some(Arc::clone(self.shared.get_or_insert_default())),
@@ -78,13 +90,10 @@ impl RequestBody {
     }
 
     /// Returns the body as a stream without a size limit, for proxying to a backend.
-    pub(crate) fn unread(self) -> CheckedBody<IncomingBody> {
-        self.buffered_content().map_or(self.incoming, in_memory)
+    pub(crate) fn unread(self) -> impl HttpBody<Data = Bytes, Error = BoxError> {
+        let body = self.buffered_content().map_or(self.incoming.into_inner(), Body::from);
+        body.map_err(axum::Error::into_inner)
     }
-}
-
-fn in_memory(content: Bytes) -> CheckedBody<IncomingBody> {
-    CheckedBody::new(IncomingBody::whole(content), http::Version::default())
 }
 
 /// Reads a whole body, records its size, and reports the estimated cost of decoding it to the CPU
@@ -111,8 +120,8 @@ pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
 async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
     let too_large = || Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"));
     let mut whole = BytesMut::new();
-    while let Some(frame) = body.incoming.frame().await {
-        let frame = frame.map_err(|error| body_read_error(&error, &body.record))?;
+    while let Some(frame) = body.incoming.get_mut().frame().await {
+        let frame = frame.map_err(|error| body_read_error(error, &body.record))?;
         let Ok(data) = frame.into_data() else { continue };
         if whole.len() + data.len() > BODY_BYTES_MAX {
             return Err(too_large());
@@ -125,7 +134,8 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
 }
 
 /// The error for a body that cannot be read to its end.
-fn body_read_error(error: &BodyError, record: &RequestContext) -> Status {
+fn body_read_error(error: axum::Error, record: &RequestContext) -> Status {
+    let error = error.into_inner();
     let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
     match cause.map(io::Error::kind) {
         Some(io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData) => {

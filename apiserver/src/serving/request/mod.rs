@@ -4,6 +4,7 @@
 
 mod authorization;
 mod body;
+mod extract;
 pub mod query;
 mod record;
 pub(crate) mod seats;
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use auth::User;
 use auth::request_info::RequestInfo;
+use axum::body::Body;
 use http::request::Parts;
 use http::{HeaderMap, Request, header};
 use https::internal::CheckedBody;
@@ -69,9 +71,8 @@ impl ReceivedRequest {
         let raw = parts.uri.query().filter(|raw| !query::has_too_many_parameters(raw));
         let query = Query::parse(raw.unwrap_or_default());
         let record = Arc::new(RequestContext::new(&parts, &query, at));
-        let content_type = header_text(&parts.headers, &header::CONTENT_TYPE);
-        let body = CheckedBody::new(body, parts.version);
-        let body = RequestBody::new(body, content_type, Arc::clone(&record));
+        let body = Body::new(CheckedBody::new(body, parts.version));
+        let body = RequestBody::new(body, &parts, Arc::clone(&record), None);
         Self { record, connection, parts: Box::new(parts), query, body, at }
     }
 

@@ -1,6 +1,10 @@
-//! Extracts the response data for the audit log from a handler's result.
+//! Extracts the response data for the audit log from a handler's response.
 
-use super::{HandlerReply, RequestFailure};
+use api::status::Status;
+use axum::response::Response;
+use bytes::Bytes;
+
+use super::{Content, HandlerReply, RequestFailure, failure_of};
 use crate::telemetry::audit::{Ending, Level, Notes};
 use codec::json;
 
@@ -10,48 +14,67 @@ const STATUS: &[u8] = br#"{"kind":"Status","#;
 impl Ending {
     const OTHER: Self = Self::Given { status: None, object: None };
 
-    /// The audit data of a handler's result. The body is kept only if it is logged, because sharing
-    /// it forces the response writer to copy it.
-    #[must_use]
-    pub fn of(outcome: &Result<HandlerReply, RequestFailure>, notes: &Notes) -> Self {
-        if !notes.tells(Level::Metadata) {
-            return Self::OTHER;
-        }
-        let logs_objects = notes.tells(Level::RequestResponse);
-        match outcome {
-            Ok(HandlerReply::Json { text, .. }) => {
-                let is_status = text.starts_with(STATUS);
-                Self::Given {
-                    status: if is_status { serde_json::from_slice(text).ok() } else { None },
-                    object: logs_objects.then(|| text.clone()),
-                }
-            }
-            Ok(HandlerReply::Protobuf { audited, .. }) => {
+    /// The audit data of a response that is not encoded yet.
+    pub(crate) fn of_response(response: &Response, notes: &Notes) -> Self {
+        match (failure_of(response), response.extensions().get::<Content>()) {
+            _ if !notes.tells(Level::Metadata) => Self::OTHER,
+            (Some(failure), _) => Self::of_failure(failure, notes),
+            (None, Some(Content::Json(text, _))) => Self::of_json(text, notes),
+            (None, Some(Content::Protobuf { audited, .. })) => {
                 Self::Given { status: None, object: audited.clone() }
             }
-            Ok(HandlerReply::Status(status, _)) => Self::of_status(status, logs_objects),
-            // The body of a 406 is not logged.
-            Err(RequestFailure::Status(status) | RequestFailure::Forbidden(status))
-                if status.code != 406 =>
-            {
-                Self::of_status(status, logs_objects)
-            }
-            Ok(HandlerReply::Text { .. } | HandlerReply::Raw(_) | HandlerReply::Handshake(_))
-            | Err(_) => Self::OTHER,
+            _ => Self::OTHER,
         }
     }
 
-    fn of_status(status: &api::status::Status, logs_objects: bool) -> Self {
-        let value = serde_json::to_value(status).ok();
-        let object = logs_objects.then(|| json::to_vec(status).into());
-        Self::Given { status: value, object }
+    /// The audit data of a handler's result. It remains for programs written against a release.
+    #[must_use]
+    pub fn of(outcome: &Result<HandlerReply, RequestFailure>, notes: &Notes) -> Self {
+        match outcome {
+            _ if !notes.tells(Level::Metadata) => Self::OTHER,
+            Err(failure) => Self::of_failure(failure, notes),
+            Ok(HandlerReply::Json { text, .. }) => Self::of_json(text, notes),
+            Ok(HandlerReply::Protobuf { audited, .. }) => {
+                Self::Given { status: None, object: audited.clone() }
+            }
+            Ok(HandlerReply::Status(status, _)) => Self::of_status(status, notes),
+            Ok(_) => Self::OTHER,
+        }
+    }
+
+    /// The body is kept only if it is logged, because sharing it forces the encoder to copy it.
+    fn of_json(text: &Bytes, notes: &Notes) -> Self {
+        let is_status = text.starts_with(STATUS);
+        Self::Given {
+            status: if is_status { serde_json::from_slice(text).ok() } else { None },
+            object: notes.tells(Level::RequestResponse).then(|| text.clone()),
+        }
+    }
+
+    fn of_failure(failure: &RequestFailure, notes: &Notes) -> Self {
+        match failure {
+            // The body of a 406 is not logged.
+            RequestFailure::Status(status) | RequestFailure::Forbidden(status)
+                if status.code != 406 =>
+            {
+                Self::of_status(status, notes)
+            }
+            _ => Self::OTHER,
+        }
+    }
+
+    fn of_status(status: &Status, notes: &Notes) -> Self {
+        Self::Given {
+            status: serde_json::to_value(status).ok(),
+            object: notes.tells(Level::RequestResponse).then(|| json::to_vec(status).into()),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::telemetry::audit::begun_at;
-    use bytes::Bytes;
+    use axum::response::IntoResponse as _;
 
     use super::*;
     use codec::accept::Accepted;
@@ -68,8 +91,12 @@ mod tests {
             let text = Bytes::from(b"{}".to_vec());
             let reply =
                 HandlerReply::Json { code: 200, text: text.clone(), accepted: Accepted::JSON };
-            let Ending::Given { object, .. } = Ending::of(&Ok(reply), &notes) else { panic!() };
-            assert_eq!(object, kept.then_some(text), "{level:?}");
+            let outcome = Ok(reply);
+            let of_result = Ending::of(&outcome, &notes);
+            for ending in [of_result, Ending::of_response(&outcome.into_response(), &notes)] {
+                let Ending::Given { object, .. } = ending else { panic!() };
+                assert_eq!(object, kept.then(|| text.clone()), "{level:?}");
+            }
         }
     }
 }

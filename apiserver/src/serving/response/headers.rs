@@ -1,16 +1,14 @@
 //! Sets the headers that almost all responses share.
 
-use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use http::header::{CACHE_CONTROL, WARNING};
 use http::{HeaderMap, HeaderValue};
 
 use crate::connections::classified_headers::{AUDIT_ID, NOT_CACHED};
 use crate::serving::request::RequestContext;
 
 /// The initial headers of a response; [`insert_common`] completes them.
-pub(super) fn initial_headers(record: &RequestContext, content_type: &'static str) -> HeaderMap {
-    let mut headers = record.turn.get().map(|turn| turn.headers.to_map()).unwrap_or_default();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    headers
+pub(super) fn initial_headers(record: &RequestContext) -> HeaderMap {
+    record.turn.get().map(|turn| turn.headers.to_map()).unwrap_or_default()
 }
 
 /// Adds the flow control UID headers to a response that may not have been built with
@@ -29,5 +27,13 @@ pub(super) fn insert_common(headers: &mut HeaderMap, record: &RequestContext) {
 pub(super) fn insert_audit_id(headers: &mut HeaderMap, record: &RequestContext) {
     if let Ok(value) = HeaderValue::from_str(&record.audit_id) {
         headers.insert(AUDIT_ID, value);
+    }
+}
+
+pub(super) fn append_warnings(headers: &mut HeaderMap, record: &RequestContext) {
+    for warning in record.warnings() {
+        if let Ok(value) = HeaderValue::from_str(&warning) {
+            headers.append(WARNING, value);
+        }
     }
 }

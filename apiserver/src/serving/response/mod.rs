@@ -1,25 +1,31 @@
-//! Turns a handler's result into an HTTP response.
+//! What handlers return, and [`encode`], which prepares their response for its client.
 
 mod audited;
 mod gzip;
 mod headers;
+mod into_response;
 mod streamed;
+
+use std::sync::Arc;
 
 use api::status::{GroupResource, Status};
 use auth::authorize::Forbidden;
 use axum::body::Body;
+use axum::response::IntoResponse as _;
 use bytes::{Bytes, BytesMut};
-use http::header::{
-    CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, VARY, WARNING, X_CONTENT_TYPE_OPTIONS,
-};
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, VARY};
 use http::{Response, StatusCode};
 use http_body_util::BodyExt as _;
 use serde_json::Value;
 
-use self::headers::{insert_audit_id, insert_classification, insert_common};
+use self::headers::{
+    append_warnings, initial_headers, insert_audit_id, insert_classification, insert_common,
+};
+use self::into_response::{Content, Handshake};
 use crate::serving::request::RequestContext;
 use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
+pub(crate) use into_response::{failure_of, remove_premature_length};
 use registry::documents::Documents;
 use registry::internal::kept;
 use registry::internal::work::CpuCost;
@@ -33,13 +39,7 @@ pub use self::{HandlerReply as Reply, RequestFailure as Failure};
 const REJECTION_BYTES_MAX: usize = 4096;
 /// Larger bodies are compressed for clients that accept gzip.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
-
-/// The Status of a timed-out request, which has no `kind` or `apiVersion`.
-const TIMED_OUT: &str = concat!(
-    r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the "#,
-    r#"allotted timeout","reason":"Timeout","details":{},"code":504}"#,
-    "\n"
-);
+const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
 /// A handler's response, before encoding.
 #[derive(Debug)]
@@ -85,8 +85,7 @@ impl HandlerReply {
     /// A `text/plain` response.
     #[must_use]
     pub fn text(code: u16, text: impl Into<String>) -> Self {
-        let content_type = "text/plain; charset=utf-8";
-        Self::Text { code, text: text.into(), content_type, nosniff: true }
+        Self::Text { code, text: text.into(), content_type: PLAIN_TEXT, nosniff: true }
     }
 
     /// A 200 response with `value` as its body.
@@ -193,11 +192,8 @@ impl From<Status> for RequestFailure {
     }
 }
 
-/// Estimates the CPU cost of [`write`] and of encoding the request's audit event.
-pub(crate) fn cost(
-    record: &RequestContext,
-    outcome: &Result<HandlerReply, RequestFailure>,
-) -> CpuCost {
+/// Estimates the CPU cost of [`encode`] and of encoding the request's audit event.
+pub(crate) fn cost(record: &RequestContext, response: &Response<Body>) -> CpuCost {
     let is_audited = record.audit.tells(audit::Level::Request);
     let encoded = |body: &[u8]| {
         if is_audited || needs_gzip(record, body) {
@@ -206,19 +202,18 @@ pub(crate) fn cost(
             CpuCost::NONE
         }
     };
-    let response = match outcome {
-        Ok(HandlerReply::Json { text, accepted, .. }) => {
+    let of_response = match (failure_of(response), response.extensions().get::<Content>()) {
+        (Some(RequestFailure::Status(status)), _) => CpuCost::parsing(status.message.len()),
+        (None, Some(Content::Json(text, accepted))) => {
             let is_converted =
                 accepted.media_type != MediaType::Json || accepted.pretty || record.pretty();
             if is_converted { CpuCost::parsing(text.len()) } else { encoded(text) }
         }
-        Ok(HandlerReply::Protobuf { body, .. }) => encoded(body),
-        Ok(HandlerReply::Text { text, .. }) => encoded(text.as_bytes()),
-        Err(RequestFailure::Status(status)) => CpuCost::parsing(status.message.len()),
+        (None, Some(Content::Protobuf { body, .. } | Content::Text(body))) => encoded(body),
         _ => CpuCost::NONE,
     };
     let audited_bytes = if is_audited { record.body_bytes.get().copied() } else { None };
-    response + CpuCost::scanning(audited_bytes.unwrap_or(0))
+    of_response + CpuCost::scanning(audited_bytes.unwrap_or(0))
 }
 
 /// Builds the response to a request.
@@ -227,53 +222,7 @@ pub fn write(
     record: &RequestContext,
     outcome: Result<HandlerReply, RequestFailure>,
 ) -> Response<Body> {
-    let mut response = match outcome {
-        Ok(HandlerReply::Handshake(response)) => return *response,
-        Ok(reply) => render(record, reply),
-        Err(RequestFailure::Status(status)) => render_failure(record, &status),
-        Err(RequestFailure::Forbidden(status)) => nosniff(render_failure(record, &status)),
-        Err(RequestFailure::Text { code, text }) => render(record, HandlerReply::text(code, text)),
-        Err(RequestFailure::Undetermined { text }) => {
-            let mut response = render(record, HandlerReply::text(500, text));
-            insert_audit_id(response.headers_mut(), record);
-            return response;
-        }
-        Err(RequestFailure::TimedOut) => {
-            let mut response = Response::new(Body::from(TIMED_OUT));
-            *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
-            let headers = response.headers_mut();
-            headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-            insert_common(headers, record);
-            return response;
-        }
-        Err(RequestFailure::Malformed) => {
-            let text = "400 Bad Request".to_owned();
-            let content_type = "text/plain; charset=utf-8";
-            return render(
-                record,
-                HandlerReply::Text { code: 400, text, content_type, nosniff: false },
-            );
-        }
-        Err(RequestFailure::Elsewhere { retry_after_seconds }) => {
-            let text = "The apiserver is shutting down, please try again later.\n";
-            with_retry_after(render(record, HandlerReply::text(429, text)), retry_after_seconds)
-        }
-        Err(RequestFailure::Again { status, retry_after_seconds }) => {
-            with_retry_after(nosniff(render_failure(record, &status)), retry_after_seconds)
-        }
-        Err(RequestFailure::TooManyRequests { retry_after_seconds }) => {
-            let text = "Too many requests, please try again later.\n";
-            with_retry_after(render(record, HandlerReply::text(429, text)), retry_after_seconds)
-        }
-    };
-    let headers = response.headers_mut();
-    insert_common(headers, record);
-    for warning in record.warnings() {
-        if let Ok(value) = HeaderValue::from_str(&warning) {
-            headers.append(WARNING, value);
-        }
-    }
-    response
+    encode(record, outcome.into_response())
 }
 
 /// The response to a request whose handler panicked.
@@ -283,39 +232,62 @@ pub fn write_panic(record: &RequestContext) -> Response<Body> {
     write(record, Ok(HandlerReply::text(500, text)))
 }
 
-fn render(record: &RequestContext, reply: HandlerReply) -> Response<Body> {
-    match reply {
-        HandlerReply::Json { code, text, accepted } => {
-            let (content_type, body) = in_media_type(record, text, accepted);
-            compressed(record, code, content_type, body)
-        }
-        HandlerReply::Protobuf { code, body, .. } => {
-            compressed(record, code, MediaType::Protobuf.name(), body)
-        }
-        HandlerReply::Status(status, accepted) => {
-            let text = json::to_vec(&status).into();
-            let (content_type, body) = in_media_type(record, text, accepted);
-            compressed(record, 200, content_type, body)
-        }
-        HandlerReply::Text { code, text, content_type, nosniff: quiet } => {
-            let response = compressed(record, code, content_type, text.into());
-            if quiet { nosniff(response) } else { response }
-        }
-        HandlerReply::Raw(mut response) => {
-            insert_classification(response.headers_mut(), record);
-            *response
-        }
-        HandlerReply::Handshake(response) => *response,
+/// Prepares a response for its client: converts the body to the negotiated media type, compresses
+/// it, and adds the warnings and the headers that most responses share.
+pub(crate) fn encode(record: &RequestContext, mut response: Response<Body>) -> Response<Body> {
+    let extensions = response.extensions_mut();
+    if extensions.remove::<Handshake>().is_some() {
+        return response;
     }
+    let content = extensions.remove::<Content>();
+    let failure = extensions.remove::<Arc<RequestFailure>>();
+    if matches!(failure.as_deref(), Some(RequestFailure::TimedOut)) {
+        insert_common(response.headers_mut(), record);
+        return response;
+    }
+
+    match content {
+        Some(content) => response = encode_body(record, response, content),
+        None => insert_classification(response.headers_mut(), record),
+    }
+
+    let headers = response.headers_mut();
+    match failure.as_deref() {
+        Some(RequestFailure::Malformed) => {}
+        Some(RequestFailure::Undetermined { .. }) => insert_audit_id(headers, record),
+        _ => {
+            insert_common(headers, record);
+            append_warnings(headers, record);
+        }
+    }
+    response
 }
 
-fn render_failure(record: &RequestContext, status: &Status) -> Response<Body> {
-    let text = json::to_vec(status).into();
-    let (content_type, body) = in_media_type(record, text, record.accepted_for_errors());
-    let response = compressed(record, status.code, content_type, body);
-    match status.retry_after_seconds() {
-        Some(seconds) => with_retry_after(response, seconds.into()),
-        None => response,
+fn encode_body(
+    record: &RequestContext,
+    response: Response<Body>,
+    content: Content,
+) -> Response<Body> {
+    // Drop the body first, so that `content` alone owns the bytes, and they need not be copied.
+    let (mut head, body) = response.into_parts();
+    drop(body);
+    let own_headers = std::mem::replace(&mut head.headers, initial_headers(record));
+    head.headers.extend(own_headers);
+
+    let mut convert = |text, accepted| {
+        let (content_type, body) = in_media_type(record, text, accepted);
+        head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        body
+    };
+    let body = match content {
+        Content::Json(text, accepted) => convert(text, accepted),
+        Content::Error(text) => convert(text, record.accepted_for_errors()),
+        Content::Protobuf { body, .. } | Content::Text(body) => body,
+    };
+
+    match gzip_if_large(record, &body) {
+        Some(gzipped) => marked_as_gzip(Response::from_parts(head, gzipped.into())),
+        None => Response::from_parts(head, body.into()),
     }
 }
 
@@ -370,7 +342,7 @@ pub fn compressed(
     content_type: &'static str,
     body: Bytes,
 ) -> Response<Body> {
-    let gzipped = if needs_gzip(record, &body) { gzip::compress(&body) } else { None };
+    let gzipped = gzip_if_large(record, &body);
     gzipped_or_plain(record, code, content_type, body, gzipped)
 }
 
@@ -388,6 +360,10 @@ pub(crate) async fn compressed_and_cached(
         None
     };
     gzipped_or_plain(record, 200, content_type, body, gzipped)
+}
+
+fn gzip_if_large(record: &RequestContext, body: &[u8]) -> Option<Bytes> {
+    if needs_gzip(record, body) { gzip::compress(body) } else { None }
 }
 
 fn needs_gzip(record: &RequestContext, body: &[u8]) -> bool {
@@ -416,7 +392,8 @@ fn with_body(
     let mut response = Response::new(body);
     *response.status_mut() =
         StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    *response.headers_mut() = headers::initial_headers(record, content_type);
+    *response.headers_mut() = initial_headers(record);
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     response
 }
 
@@ -453,15 +430,4 @@ pub(crate) fn with_guard<G: Send + Unpin + 'static>(body: Body, guard: G) -> Bod
         let _held = &guard;
         error
     }))
-}
-
-/// Adds `Retry-After`.
-fn with_retry_after(mut response: Response<Body>, seconds: u64) -> Response<Body> {
-    response.headers_mut().insert(RETRY_AFTER, seconds.into());
-    response
-}
-
-fn nosniff(mut response: Response<Body>) -> Response<Body> {
-    response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    response
 }

@@ -9,8 +9,8 @@ use auth::request_info::RequestInfo;
 use tokio::time::Instant;
 
 use super::*;
-use crate::serving::handlers::route;
 use crate::serving::request::query::Query;
+use crate::serving::target::Target;
 use registry::resources::Resources;
 
 fn in_flight() -> Arc<InFlight> {
@@ -37,7 +37,8 @@ fn endpoint(path: &str, query: &str) -> Endpoint {
 
 pub(super) fn endpoint_of(method: &str, path: &str, query: &str) -> Endpoint {
     let info = RequestInfo::resolve(method, path, Some(query)).unwrap();
-    let route = route(&Resources::built_in(&registry::RuntimeConfig::default()), &info.path);
+    let target =
+        Target::in_catalog(&Resources::built_in(&registry::RuntimeConfig::default()), &info);
     let method = &method.parse().unwrap();
     let query = Query::parse(query);
     let sent = LabelInputs {
@@ -47,7 +48,7 @@ pub(super) fn endpoint_of(method: &str, path: &str, query: &str) -> Endpoint {
         accept: "",
         watch: query.first("watch"),
     };
-    Endpoint::of(sent, query.all("dryRun"), route.metrics_target())
+    Endpoint::of(sent, query.all("dryRun"), target.route_kind())
 }
 
 fn answer(code: u16) -> Answer {

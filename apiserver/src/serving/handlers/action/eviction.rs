@@ -13,7 +13,7 @@ use validation::field::{Error, Path};
 use super::super::ResourceRequest;
 use super::super::options::WriteVerb;
 use super::{SubresourceInput, success_reply};
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use registry::Subresource;
 use registry::errors;
 use registry::internal::own_writes::SERVER;
@@ -36,7 +36,8 @@ pub(super) fn older_version(kind: &GroupVersionKind) -> Option<GroupVersionKind>
 }
 
 /// Evicts the pod in the path, with the delete options in the body.
-pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn evict(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_accept_and_parent()?;
     let kind = GroupVersionKind::new("policy", "v1", "Eviction");
     let SubresourceInput { mut object, options: query, accepted } =
         call.read_input(&kind, WriteVerb::Create).await?;
@@ -49,7 +50,9 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     let manager = unstored::is_shown(&request).then_some(&*manager);
     let mut object = Box::pin(unstored::mutate(&request, object, manager)).await?;
     if metadata::text(&object, "name") != call.name {
-        return Err(Status::bad_request("name in URL does not match name in Eviction object"));
+        return Err(
+            Status::bad_request("name in URL does not match name in Eviction object").into()
+        );
     }
     let options = delete_options(&object, query.dry_run)?;
     if query.dry_run && object["deleteOptions"].is_object() {
@@ -60,8 +63,8 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     // after it was counted against its PodDisruptionBudget or marked as a `DisruptionTarget`.
     let _committing =
         if options.dry_run { None } else { Some(UncancellableWrite::begin(&*call.request.record)) };
-    let evicted = charge_budget_and_delete_pod(&call, &options).await;
-    evicted.map(|version| success_reply(&call, &version, accepted))
+    let version = charge_budget_and_delete_pod(&call, &options).await?;
+    Ok(success_reply(&call, &version, accepted))
 }
 
 /// Reads the `deleteOptions` of an Eviction. `dry_run` is whether the request's query asks for a
@@ -91,7 +94,7 @@ fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Stat
 /// condition, sets its deletionTimestamp, and removes it. Returns the resource version of the last
 /// write.
 async fn charge_budget_and_delete_pod(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     options: &DeleteOptions,
 ) -> Result<String, Status> {
     let has_conditions = options.uid.is_some() || options.resource_version.is_some();
@@ -174,7 +177,7 @@ impl BudgetCharge {
     }
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Deducts one allowed disruption from the pod's PodDisruptionBudget, if the eviction counts
     /// against one.
     async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<BudgetEffect, Status> {

@@ -1,15 +1,14 @@
 //! Subresources whose requests and responses have a different kind than the parent object.
 
-mod binding;
-mod connect;
-mod eviction;
+pub(crate) mod binding;
+pub(crate) mod connect;
+pub(crate) mod eviction;
 mod log_options;
-mod scale;
+pub(crate) mod scale;
 mod simulated_log;
-mod token;
+pub(crate) mod token;
 
 use api::status::{Details, Status};
-use http::Method;
 use serde_json::Value;
 
 use super::options::{WriteQuery, WriteVerb};
@@ -19,77 +18,12 @@ use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept::{self, Accepted};
 use codec::body;
 use codec::json;
-pub(crate) use connect::ConnectSubresource;
 use registry::resources::GroupVersionKind;
 pub(crate) use scale::rescale;
 
-/// The operation of a subresource whose kind differs from its parent object's kind.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SubresourceAction {
-    /// Reads or writes the replica count.
-    Scale,
-    /// Issues a service account token.
-    Token,
-    /// Assigns a pod to a node.
-    Bind,
-    /// Deletes a pod.
-    Evict,
-    /// Connects to something on a node.
-    Connect(ConnectSubresource),
-}
-
-impl SubresourceAction {
-    /// The action for a subresource name.
-    pub(super) fn find(subresource: &str) -> Option<Self> {
-        match subresource {
-            "scale" => Some(Self::Scale),
-            "token" => Some(Self::Token),
-            "binding" => Some(Self::Bind),
-            "eviction" => Some(Self::Evict),
-            other => ConnectSubresource::find(other).map(Self::Connect),
-        }
-    }
-
-    /// Whether the action supports the method. Connect handlers check it themselves.
-    fn supports_method(self, method: &Method) -> bool {
-        match self {
-            Self::Scale => matches!(*method, Method::GET | Method::PUT | Method::PATCH),
-            Self::Token | Self::Bind | Self::Evict => *method == Method::POST,
-            Self::Connect(_) => false,
-        }
-    }
-
-    /// Returns the media types that the response can have, or `None` if the response is proxied
-    /// from a backend.
-    pub(super) fn response_media_types(self) -> Option<&'static [&'static str]> {
-        match self {
-            Self::Connect(_) => None,
-            _ => Some(&OBJECT_TYPES),
-        }
-    }
-}
-
-pub(super) async fn serve(
-    call: ResourceRequest<'_>,
-    action: SubresourceAction,
-) -> Result<HandlerReply, RequestFailure> {
-    let is_old_binding =
-        call.request.info.resource == "bindings" && action == SubresourceAction::Bind;
-    if action.supports_method(&call.request.parts.method) && !is_old_binding {
-        call.check_name_and_namespace_given()?;
-    }
-    Ok(match (action, &call.request.parts.method) {
-        (SubresourceAction::Scale, &Method::GET) => scale::get(call).await,
-        (SubresourceAction::Scale, &Method::PUT) => scale::update(call).await,
-        (SubresourceAction::Scale, &Method::PATCH) => scale::patch(call).await,
-        (SubresourceAction::Token, &Method::POST) => token::create(call).await,
-        (SubresourceAction::Bind, &Method::POST) => binding::bind(call).await,
-        (SubresourceAction::Evict, &Method::POST) => eviction::evict(call).await,
-        (SubresourceAction::Connect(connect), _) => {
-            return Box::pin(connect::serve(call, connect)).await;
-        }
-        _ => Err(Status::method_not_allowed()),
-    }?)
+/// Rejects a method that `scale`, `token`, `binding` or `eviction` does not have.
+pub(crate) async fn unsupported(call: ResourceRequest) -> RequestFailure {
+    call.check_accept(&OBJECT_TYPES).err().unwrap_or_else(Status::method_not_allowed).into()
 }
 
 /// A decoded request to a subresource: its body, options and accepted response type.
@@ -99,7 +33,13 @@ struct SubresourceInput {
     accepted: Accepted,
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
+    /// Checks `Accept`, and that the path names the parent object.
+    fn check_accept_and_parent(&self) -> Result<(), Status> {
+        self.check_accept(&OBJECT_TYPES)?;
+        self.check_name_and_namespace_given()
+    }
+
     /// Rejects a body whose namespace differs from the request's.
     fn check_body_namespace(&self, object: &Value) -> Result<(), Status> {
         match registry::objects::metadata::text(object, "namespace") {
@@ -158,7 +98,7 @@ fn object_reply(code: u16, object: &Value, accepted: Accepted) -> HandlerReply {
 
 /// A 201 with a success Status, for actions that return no object.
 fn success_reply(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     resource_version: &str,
     accepted: Accepted,
 ) -> HandlerReply {

@@ -24,7 +24,7 @@ use super::super::patch::{ObjectPatcher, PatchType};
 use super::super::review::object_or_metadata;
 use super::object_reply;
 use crate::serving::request::read_body;
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
 use registry::internal::CONFLICT_TRIES;
@@ -39,7 +39,7 @@ fn kind() -> GroupVersionKind {
 }
 
 fn respond(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     scale: Value,
     accepted: Accepted,
 ) -> Result<HandlerReply, Status> {
@@ -50,19 +50,20 @@ fn respond(
     Ok(object_reply(200, &shown, accepted))
 }
 
-pub(super) async fn get(call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn get(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_accept_and_parent()?;
     let accepted = call.negotiate(&accept::OBJECT)?;
     let entry = call.entry(Freshness::Consistent).await?;
     let object = without_managed_fields(&entry.object, &call.resource);
     if let Some(path) = convert::missing_replicas_path(&call.resource, &object) {
-        return Err(Status::internal_error(&format!(
-            "the spec replicas field {path:?} does not exist"
-        )));
+        let why = format!("the spec replicas field {path:?} does not exist");
+        return Err(Status::internal_error(&why).into());
     }
-    respond(&call, scale_of(&call.resource, &object), accepted)
+    Ok(respond(&call, scale_of(&call.resource, &object), accepted)?)
 }
 
-pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn update(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_accept_and_parent()?;
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut input = call.read_input_as(&kind(), WriteVerb::Update, accepted).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut input.object, "") {
@@ -76,17 +77,18 @@ pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply
         context.check_uid(live, metadata::uid(&input.object).as_deref())?;
         Ok(manager.update(live, input.object.clone()))
     };
-    respond(&call, write(&call, &input.options, propose).await?, input.accepted)
+    Ok(respond(&call, write(&call, &input.options, propose).await?, input.accepted)?)
 }
 
-pub(super) async fn patch(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_accept_and_parent()?;
     let patch_type = PatchType::of(&call.request, &call.resource)?;
     let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
     // The body is not parsed yet; the audit log includes it only if it is JSON.
     call.request.record.audit.note_request_text(|| text.clone());
     if patch_type == PatchType::Apply {
-        return apply(&call, &text, accepted).await;
+        return Ok(apply(&call, &text, accepted).await?);
     }
     let options = WriteQuery::read(&call.request.query, WriteVerb::Patch)?;
     let patch =
@@ -108,12 +110,12 @@ pub(super) async fn patch(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
         problems.into_iter().for_each(|warning| call.request.record.warn(warning));
         Ok(manager.update(live, value))
     };
-    respond(&call, write(&call, &options, propose).await?, accepted)
+    Ok(respond(&call, write(&call, &options, propose).await?, accepted)?)
 }
 
 /// Applies a Scale. The field manager becomes the owner of the parent object's replicas field.
 async fn apply(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     text: &[u8],
     accepted: Accepted,
 ) -> Result<HandlerReply, Status> {
@@ -130,7 +132,7 @@ async fn apply(
 /// Calls `propose` with the current Scale, runs admission on the result and stores it. Retries
 /// after a conflict, and returns the new Scale.
 async fn write(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     options: &WriteQuery,
     propose: impl Fn(&Value) -> Result<Value, Status> + Sync,
 ) -> Result<Value, Status> {

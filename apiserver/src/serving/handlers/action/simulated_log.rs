@@ -27,7 +27,7 @@ use crate::serving::server::Server;
 const CHUNK_LINES: Tunable = Tunable::new(256);
 
 /// Builds the response body that streams a simulated pod's log.
-pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Status> {
+pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status> {
     let query = &call.request.query;
     let is_set = |option| query.flag(option) == Some(true);
     let limit = |option| query.text(option).parse().unwrap_or(usize::MAX);
@@ -56,7 +56,7 @@ pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Sta
     let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
     let text = log_text(&pod);
     let mut log = SimulatedLog {
-        server: Arc::clone(call.server),
+        server: Arc::clone(&call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
         changes: if may_log_more(&pod, container) { changes } else { None },
@@ -75,7 +75,7 @@ pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Sta
 }
 
 /// The Unix time from `sinceSeconds` or `sinceTime`. Older lines are left out.
-fn since_unix_seconds(call: &ResourceRequest<'_>) -> Option<i64> {
+fn since_unix_seconds(call: &ResourceRequest) -> Option<i64> {
     let query = &call.request.query;
     match query.text("sinceSeconds").parse::<i64>() {
         Ok(age) => Some(call.server.clock.timestamp().unix_seconds().saturating_sub(age)),
@@ -85,7 +85,7 @@ fn since_unix_seconds(call: &ResourceRequest<'_>) -> Option<i64> {
 
 /// Subscribes to the pod's changes, and sets `pod` to its state at that moment. `None` if the pod
 /// is gone.
-fn subscribe(call: &ResourceRequest<'_>, pod: &mut Value) -> Option<Subscription<Object>> {
+fn subscribe(call: &ResourceRequest, pod: &mut Value) -> Option<Subscription<Object>> {
     let values = [("metadata.name", &call.name), ("metadata.namespace", &call.namespace)]
         .map(|(field, value)| (Attribute::Field(field.to_owned()), value.clone()));
     let filter = Filter { prefix: call.resource.key_prefix().to_owned(), values: values.into() };

@@ -13,7 +13,7 @@ use super::super::ResourceRequest;
 use super::super::options::WriteVerb;
 use super::{SubresourceInput, object_reply};
 use crate::identity::access::Issued;
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use registry::internal::unstored;
 use registry::objects::{Object, metadata};
 use registry::resources::GroupVersionKind;
@@ -31,7 +31,8 @@ const SECONDS_MAX: i64 = 1 << 32;
 const MOUNTED_TOKEN_SECONDS: i64 = 3607;
 const SECONDS_EXTENDED: i64 = 365 * 86_400;
 
-pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_accept_and_parent()?;
     let kind = GroupVersionKind::new("authentication.k8s.io", "v1", "TokenRequest");
     let SubresourceInput { mut object, options, accepted } =
         call.read_input(&kind, WriteVerb::Create).await?;
@@ -59,12 +60,7 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
 
 /// Fills in every field of the TokenRequest except the token, so that validating admission sees
 /// what will be issued.
-fn fill_in_token_request(
-    call: &ResourceRequest<'_>,
-    request: &mut Value,
-    uid: &str,
-    now: Timestamp,
-) {
+fn fill_in_token_request(call: &ResourceRequest, request: &mut Value, uid: &str, now: Timestamp) {
     let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
         ("name", json!(call.name)),
@@ -85,7 +81,7 @@ fn fill_in_token_request(
 
 /// Signs the token for a TokenRequest that has passed admission, and puts it into the status.
 fn issue(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     request: &mut Value,
     uid: String,
     now: Timestamp,
@@ -114,7 +110,7 @@ fn issue(
 }
 
 /// The body may omit the service account's name and namespace, but must not contradict the path.
-fn check_body_name(call: &ResourceRequest<'_>, request: &Value) -> Result<(), Status> {
+fn check_body_name(call: &ResourceRequest, request: &Value) -> Result<(), Status> {
     call.check_body_namespace(request)?;
     let name = metadata::text(request, "name");
     if name.is_empty() || name == call.name {
@@ -129,7 +125,7 @@ fn check_body_name(call: &ResourceRequest<'_>, request: &Value) -> Result<(), St
 
 /// Rejects a TokenRequest whose UID differs from the service account's, for example because the
 /// account was deleted and recreated.
-fn check_given_uid(call: &ResourceRequest<'_>, request: &Value, uid: &str) -> Result<(), Status> {
+fn check_given_uid(call: &ResourceRequest, request: &Value, uid: &str) -> Result<(), Status> {
     let given = metadata::text(request, "uid");
     if given.is_empty()
         || given == uid
@@ -176,7 +172,7 @@ fn check_expiration_seconds(seconds: i64) -> Result<(), Status> {
 }
 
 /// Caps the lifetime at the configured maximum, with a warning.
-fn capped_lifetime(call: &ResourceRequest<'_>, asked: i64) -> i64 {
+fn capped_lifetime(call: &ResourceRequest, asked: i64) -> i64 {
     let Some(most) = call.server.keys.seconds_max.filter(|most| *most < asked) else {
         return asked;
     };
@@ -188,7 +184,7 @@ fn capped_lifetime(call: &ResourceRequest<'_>, asked: i64) -> i64 {
 /// Extends the lifetime of a token that is mounted into a pod to one year, because old clients
 /// never reload it. The response still reports the short lifetime, so that the kubelet keeps
 /// renewing the token.
-fn extend_mounted_token_lifetime(call: &ResourceRequest<'_>, token: &mut TokenSpec) {
+fn extend_mounted_token_lifetime(call: &ResourceRequest, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
     if call.server.settings.extends_tokens
         && token.lifetime_seconds == MOUNTED_TOKEN_SECONDS
@@ -200,13 +196,13 @@ fn extend_mounted_token_lifetime(call: &ResourceRequest<'_>, token: &mut TokenSp
     }
 }
 
-fn audiences(call: &ResourceRequest<'_>, spec: &Value) -> Vec<String> {
+fn audiences(call: &ResourceRequest, spec: &Value) -> Vec<String> {
     let asked = spec["audiences"].as_array().into_iter().flatten();
     let asked: Vec<String> = asked.filter_map(Value::as_str).map(str::to_owned).collect();
     if asked.is_empty() { call.server.access.authenticator.api_audiences.clone() } else { asked }
 }
 
-impl ResourceRequest<'_> {
+impl ResourceRequest {
     /// Resolves `boundObjectRef`: the object whose deletion invalidates the token.
     fn resolve_bound_object(&self, reference: &Value) -> Result<Option<BoundObject>, Status> {
         let text = |member: &str| reference[member].as_str().unwrap_or_default();

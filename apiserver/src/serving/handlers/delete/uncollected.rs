@@ -12,7 +12,7 @@ const COLLECTOR_FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 
 static LOGGED: LogLimit = LogLimit::new();
 
-pub(super) fn warn(call: &ResourceRequest<'_>, deleted: &Deleted, options: &DeleteOptions) {
+pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOptions) {
     let Deleted::Waiting(object) = deleted else { return };
     let mut finalizers = object.metadata.finalizers.iter();
     let Some(finalizer) = finalizers.find(|name| COLLECTOR_FINALIZERS.contains(&name.as_str()))

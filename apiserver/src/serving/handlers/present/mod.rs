@@ -398,7 +398,7 @@ impl<'a> ObjectPresenter<'a> {
     }
 }
 
-impl super::ResourceRequest<'_> {
+impl super::ResourceRequest {
     /// The response with a page of the resource's objects.
     pub(super) async fn respond_with_list(
         &self,

@@ -10,16 +10,17 @@ use auth::User;
 use auth::authorize::{
     Attributes, Authorizer as _, Decision, ResourceTarget, Target, Verdict, decide,
 };
+use axum::Extension;
 use features::{Change, Gate, Release};
-use http::Method;
 use patch::managed::Writer;
 use serde_json::{Value, json};
 
 use super::admission::with_user_and_options;
-use super::{body_type, options};
+use super::{OBJECT_TYPES, body_type, check_accept, options};
 use crate::serving::request::{AuthorizedRequest, read_body};
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
+use crate::serving::target::Target as RequestTarget;
 use codec::accept::{self, Transform};
 use codec::body::{self, Body, Typed};
 use registry::admission::{self, Operation};
@@ -109,14 +110,29 @@ impl ReviewKind {
     }
 }
 
-pub(super) async fn serve(
+/// Serves a POST of a review.
+pub(crate) async fn create(
+    Extension(server): Extension<Arc<Server>>,
+    Extension(target): Extension<RequestTarget>,
+    request: AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
+    let RequestTarget::Review(review) = target else {
+        return Err(Status::unknown_resource().into());
+    };
+    check_accept(&request, &OBJECT_TYPES)?;
+    Ok(serve(&server, request, review).await?)
+}
+
+/// Rejects any method but POST.
+pub(crate) async fn unsupported(request: AuthorizedRequest) -> RequestFailure {
+    check_accept(&request, &OBJECT_TYPES).err().unwrap_or_else(Status::method_not_allowed).into()
+}
+
+async fn serve(
     server: &Arc<Server>,
     mut request: AuthorizedRequest,
     review: ReviewKind,
 ) -> Result<HandlerReply, Status> {
-    if request.parts.method != Method::POST {
-        return Err(Status::method_not_allowed());
-    }
     let accepted = request.negotiate(&accept::ANSWER)?;
     let options = options::WriteQuery::read(&request.query, options::WriteVerb::Create)?;
     let media_type = body_type(&request.parts.headers)?;

@@ -16,7 +16,7 @@ const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault
 /// fires at once, the audit event names it.
-pub(super) async fn register(call: &ResourceRequest<'_>) -> Option<Box<OpenWatch>> {
+pub(super) async fn register(call: &ResourceRequest) -> Option<Box<OpenWatch>> {
     let faults = call.server.rehearsal.as_ref()?;
     let request = &call.request;
     let opened = Box::pin(faults.open_watch(caller(&request.parts, &request.info, &request.user)));

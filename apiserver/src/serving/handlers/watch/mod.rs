@@ -39,11 +39,11 @@ use super::frame::EventFraming;
 use super::options::ListOptions;
 use super::present::IncludeObject;
 use super::read::malformed_version_message;
-use super::{ResourceRequest, frame, web_socket};
+use super::{LIST_TYPES, ResourceRequest, frame, web_socket};
 use crate::connections::{AbortResponse, WatchBody};
 use crate::serving::cpu::StreamJob;
 use crate::serving::draining::InFlightToken;
-use crate::serving::response::HandlerReply;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{WatchMetrics, selection_scope};
 
@@ -81,7 +81,8 @@ impl WatchStart {
 }
 
 /// Starts a watch, and responds with its events as a stream or over a WebSocket.
-pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
+pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    call.check_accept(&LIST_TYPES)?;
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, true)?;
     if !call.server.catalog.features().on(Gate::WatchList) {
@@ -98,6 +99,7 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     } else {
         EventFraming::Stream
     };
+
     // The watch takes over the seats, and frees them once its initial events are sent.
     let seats = call.request.record.take_seats();
     let encoding = EventEncoding { accepted, include_object, framing };
@@ -108,6 +110,7 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
     // for its CPU time.
     let job = StreamJob::of(&call.request);
     let events = watch.start(filter, start, seats, faults, job).await?;
+
     let media_type = accepted.media_type;
     Ok(match framing {
         EventFraming::Stream => HandlerReply::Raw(Box::new(streaming_response(events, media_type))),
@@ -123,6 +126,11 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
             )))
         }
     })
+}
+
+/// Rejects any method but GET on a path with the prefix `watch`.
+pub(crate) async fn unsupported(call: ResourceRequest) -> RequestFailure {
+    call.not_supported().into()
 }
 
 /// A streaming response for the events.
@@ -177,7 +185,7 @@ struct WatchContext {
 impl WatchContext {
     /// Decides when the watch ends, and registers it with flow control, the metrics and the
     /// shutdown.
-    fn new(call: &ResourceRequest<'_>, options: ListOptions, encoding: EventEncoding) -> Self {
+    fn new(call: &ResourceRequest, options: ListOptions, encoding: EventEncoding) -> Self {
         let lasts = match options.timeout_seconds {
             Some(seconds) => Duration::from_secs(seconds.into()),
             // Pick a random timeout between one and two times the minimum, so that watches do not
@@ -186,7 +194,7 @@ impl WatchContext {
         };
         let counted = call.server.flow_control.register_watch(&call.request.info, &options.fields);
         Self {
-            server: Arc::clone(call.server),
+            server: Arc::clone(&call.server),
             user: Arc::clone(&call.request.user),
             resource: Arc::clone(&call.resource),
             store: Arc::clone(&call.store),

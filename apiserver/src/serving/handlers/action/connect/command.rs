@@ -17,7 +17,7 @@ const STREAMS: [(&str, &str); 4] =
 /// Forwards the upgrade request to the kubelet. The forwarded query is built only from `options`,
 /// which admission has checked, and not from the client's raw query.
 pub(super) async fn serve(
-    call: &mut ResourceRequest<'_>,
+    call: &mut ResourceRequest,
     connect: ConnectSubresource,
     kubelet: &Backend,
     container: &str,

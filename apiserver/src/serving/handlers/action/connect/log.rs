@@ -27,7 +27,7 @@ const BINARY: &str = "binary.k8s.io";
 const BASE64: &str = "base64.binary.k8s.io";
 
 pub(super) async fn serve(
-    call: &mut ResourceRequest<'_>,
+    call: &mut ResourceRequest,
     kubelet: &Backend,
     container: &str,
 ) -> Result<HandlerReply, RequestFailure> {

@@ -7,12 +7,14 @@ mod log;
 mod node;
 mod proxy;
 
+use std::sync::Arc;
+
 use api::json::Fields as _;
 use api::status::Status;
 use auth::authorize::{Attributes, Forbidden, decide};
 use axum::body::Body;
 use features::Gate;
-use http::{Method, Request, Response, StatusCode};
+use http::{Request, Response, StatusCode};
 use registry::admission::Operation;
 use registry::resources::GroupVersionKind;
 use serde_json::{Value, json};
@@ -29,7 +31,7 @@ const NO_CONNECTIONS: &str = "this server connects to no nodes";
 
 /// The target of a connect request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ConnectSubresource {
+enum ConnectSubresource {
     /// Runs a command in a container.
     Exec,
     /// Attaches to a container's main process.
@@ -43,7 +45,7 @@ pub(crate) enum ConnectSubresource {
 }
 
 impl ConnectSubresource {
-    pub(super) fn find(subresource: &str) -> Option<Self> {
+    fn find(subresource: &str) -> Option<Self> {
         match subresource {
             "exec" => Some(Self::Exec),
             "attach" => Some(Self::Attach),
@@ -77,7 +79,7 @@ impl ConnectSubresource {
     }
 
     /// Builds the options object from the request.
-    fn options(self, kind: &GroupVersionKind, call: &ResourceRequest<'_>) -> Result<Value, Status> {
+    fn options(self, kind: &GroupVersionKind, call: &ResourceRequest) -> Result<Value, Status> {
         let query = &call.request.query;
         let mut options = json!({ "kind": kind.kind, "apiVersion": "v1" });
         match self {
@@ -108,25 +110,6 @@ impl ConnectSubresource {
         }
         Ok(options)
     }
-
-    fn supports_method(self, method: &Method) -> bool {
-        match self {
-            Self::Exec | Self::Attach | Self::PortForward => {
-                matches!(*method, Method::GET | Method::POST)
-            }
-            Self::Log => *method == Method::GET,
-            Self::Proxy => matches!(
-                *method,
-                Method::GET
-                    | Method::POST
-                    | Method::PUT
-                    | Method::PATCH
-                    | Method::DELETE
-                    | Method::HEAD
-                    | Method::OPTIONS
-            ),
-        }
-    }
 }
 
 fn port(text: &str) -> Result<u16, Status> {
@@ -136,16 +119,14 @@ fn port(text: &str) -> Result<u16, Status> {
         .map_err(|_| invalid(format!("strconv.ParseUint: parsing \"{text}\": value out of range")))
 }
 
-pub(super) async fn serve(
-    call: ResourceRequest<'_>,
-    connect: ConnectSubresource,
-) -> Result<HandlerReply, RequestFailure> {
-    if !connect.supports_method(&call.request.parts.method) {
-        return Err(Status::method_not_allowed().into());
-    }
+/// Serves `exec`, `attach`, `portforward`, `log` and `proxy`.
+pub(crate) async fn connect(call: ResourceRequest) -> Result<HandlerReply, RequestFailure> {
+    let connect = ConnectSubresource::find(&call.request.info.subresource)
+        .ok_or_else(Status::unknown_resource)?;
     call.check_name_and_namespace_given()?;
     let options = options_after_admission(&call, connect).await?;
-    let server = call.server;
+
+    let server = Arc::clone(&call.server);
     let stop = call.request.record.stop_token(&server.stop);
     let serving = async {
         if connect == ConnectSubresource::Proxy {
@@ -163,7 +144,7 @@ pub(super) async fn serve(
 /// Builds the request's options object, and returns it after admission has run on it. Log options
 /// are only validated.
 async fn options_after_admission(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     connect: ConnectSubresource,
 ) -> Result<Value, RequestFailure> {
     let kind = connect.options_kind(&call.resource.kind.kind);
@@ -194,7 +175,7 @@ async fn options_after_admission(
 
 /// Checks that the user is authorized for the verb `create`. A WebSocket request is a GET, but it
 /// gives the same access to the pod as a POST, so `get` permission is not enough.
-async fn check_may_create(call: &ResourceRequest<'_>) -> Result<(), RequestFailure> {
+async fn check_may_create(call: &ResourceRequest) -> Result<(), RequestFailure> {
     let AuthorizedRequest { user, info, .. } = &call.request;
     if info.verb == "create" {
         return Ok(());
@@ -212,7 +193,7 @@ async fn check_may_create(call: &ResourceRequest<'_>) -> Result<(), RequestFailu
 
 /// The settings for connecting to kubelets. `None` if they are not configured or nodes are
 /// simulated, in which case the server must not connect to any node or pod.
-fn kubelet_flags<'a>(call: &ResourceRequest<'a>) -> Option<&'a KubeletFlags> {
+fn kubelet_flags(call: &ResourceRequest) -> Option<&KubeletFlags> {
     if call.server.catalog.is_simulated() {
         return None;
     }
@@ -220,7 +201,7 @@ fn kubelet_flags<'a>(call: &ResourceRequest<'a>) -> Option<&'a KubeletFlags> {
 }
 
 async fn connect_to_pod(
-    mut call: ResourceRequest<'_>,
+    mut call: ResourceRequest,
     connect: ConnectSubresource,
     options: &Value,
 ) -> Result<HandlerReply, RequestFailure> {
@@ -291,7 +272,7 @@ fn simulated_target_error(kind: &str, name: &str, connect: ConnectSubresource) -
 }
 
 /// Gets an object by name, in the request's resource and namespace.
-async fn object(call: &ResourceRequest<'_>, name: &str) -> Result<Value, Status> {
+async fn object(call: &ResourceRequest, name: &str) -> Result<Value, Status> {
     let key = call.resource.key(&call.namespace, name);
     let found = call.store.cache.get(&key, Freshness::Consistent).await;
     let found = found.map_err(|error| registry::errors::read(&error))?;

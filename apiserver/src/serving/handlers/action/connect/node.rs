@@ -27,7 +27,7 @@ pub(super) struct KubeletAddress {
 impl KubeletAddress {
     /// Looks up the kubelet address of the named node. Fails if the node does not exist or has no
     /// address of a preferred type.
-    pub(super) fn find(call: &ResourceRequest<'_>, name: &str) -> Result<Self, Status> {
+    pub(super) fn find(call: &ResourceRequest, name: &str) -> Result<Self, Status> {
         let node = call.server.served().object("", "nodes", "", name);
         let node = node.ok_or_else(|| Status::not_found(NODES, name))?;
         match &call.server.settings.kubelet {

@@ -52,7 +52,7 @@ impl<'a> ProxyTarget<'a> {
     /// certificate is not verified, and this server presents no client certificate.
     fn backend(
         &self,
-        call: &ResourceRequest<'_>,
+        call: &ResourceRequest,
         host: &str,
         port: Option<i64>,
     ) -> Result<Backend, Status> {
@@ -74,7 +74,7 @@ impl<'a> ProxyTarget<'a> {
 }
 
 /// Splits the request's decoded path into the part that ends with `/proxy` and the rest.
-pub(super) fn split_path<'a>(call: &'a ResourceRequest<'_>) -> (&'a str, &'a str) {
+pub(super) fn split_path(call: &ResourceRequest) -> (&str, &str) {
     let path = call.request.info.path.as_str();
     let segments = if call.resource.described.namespaced { 7 } else { 5 };
     path.split_at(path.match_indices('/').nth(segments).map_or(path.len(), |(at, _)| at))
@@ -90,7 +90,7 @@ pub(super) fn normalize_path(path: &str) -> String {
 
 /// Proxies the request to `path` on the backend. Admission may have changed that path.
 pub(super) async fn serve(
-    call: ResourceRequest<'_>,
+    call: ResourceRequest,
     path: &str,
 ) -> Result<HandlerReply, RequestFailure> {
     let backend = match call.resource.described.plural.as_str() {
@@ -102,7 +102,7 @@ pub(super) async fn serve(
 }
 
 async fn forward(
-    mut call: ResourceRequest<'_>,
+    mut call: ResourceRequest,
     backend: &Backend,
     path: &str,
 ) -> Result<HandlerReply, RequestFailure> {
@@ -161,12 +161,12 @@ fn unreachable_error(why: &str) -> Status {
     Status::service_unavailable(format!("error trying to reach service: {why}"))
 }
 
-fn is_simulated(call: &ResourceRequest<'_>, address: &Value) -> bool {
+fn is_simulated(call: &ResourceRequest, address: &Value) -> bool {
     let address = address.text("ip").parse().ok();
     call.server.catalog.is_simulated() && address.is_some_and(simulation::is_simulated_address)
 }
 
-async fn node_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+async fn node_backend(call: &ResourceRequest) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "node")?;
     let node = KubeletAddress::find(call, target.name)?;
     let flags = kubelet_flags(call).ok_or_else(|| unreachable_error(NO_CONNECTIONS))?;
@@ -176,7 +176,7 @@ async fn node_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     target.backend(call, &node.host, target.port.parse().ok())
 }
 
-async fn pod_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+async fn pod_backend(call: &ResourceRequest) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "pod")?;
     let pod = object(call, target.name).await?;
     let address = &pod["status"]["podIPs"][0];
@@ -201,7 +201,7 @@ fn port_of_pod(pod: &Value, target: &ProxyTarget<'_>) -> Option<i64> {
     target.port.parse().ok()
 }
 
-async fn service_backend(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+async fn service_backend(call: &ResourceRequest) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "service")?;
     let name = target.name;
     let mut port_name = target.port.to_owned();

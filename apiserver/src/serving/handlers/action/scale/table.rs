@@ -18,7 +18,7 @@ const COLUMNS: [[&str; 4]; 4] = [
 ];
 
 pub(super) fn of(
-    call: &ResourceRequest<'_>,
+    call: &ResourceRequest,
     scale: Value,
     version: MetaVersion,
 ) -> Result<Value, Status> {
