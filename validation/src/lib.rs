@@ -25,6 +25,7 @@ pub mod internal {
     pub use validation_tags::{Format, info};
 
     pub use crate::flowcontrol::kind::FlowControlKind;
+    pub use crate::flowcontrol::tag::ApfTag;
 
     /// Checks the characters of a status condition's `reason`, and returns the error messages. Its
     /// length is not checked.

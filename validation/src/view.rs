@@ -70,10 +70,6 @@ impl<'a> StringList<'a> {
         self.0.len()
     }
 
-    pub(crate) fn is_empty(self) -> bool {
-        self.0.is_empty()
-    }
-
     pub(crate) fn contains(self, wanted: &str) -> bool {
         self.iter().any(|text| text == wanted)
     }
@@ -117,7 +113,7 @@ mod tests {
         let absent = get_field(&Value::Null, "a");
         assert!(optional(absent).is_none());
         assert_eq!((string(absent), int32(absent), items(absent).len()), ("", 0, 0));
-        assert!(StringList::of(absent).is_empty());
+        assert_eq!(StringList::of(absent).len(), 0);
         assert_eq!(StringMap::of(absent).iter().count(), 0);
     }
 

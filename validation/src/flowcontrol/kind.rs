@@ -1,5 +1,6 @@
-//! Validates a FlowSchema or PriorityLevelConfiguration by running both the handwritten rules and
-//! the declarative validation tags.
+//! Validates a FlowSchema or PriorityLevelConfiguration by running both the rules that
+//! kube-apiserver writes by hand and Kubernetes' validation tags. Our `apf:` tags are among the
+//! former, so their errors count as handwritten.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,7 @@ use crate::rules::{CustomRules, Request, Validator, describe};
 pub struct FlowControlKind {
     name: String,
     validator: Validator,
-    /// The top-level fields that have no validation tags in the emulated Kubernetes version. A
+    /// The top-level fields that have no `k8s:` tags in the emulated Kubernetes version. A
     /// handwritten error in such a field has no declarative counterpart, so its `covered` flag is
     /// cleared.
     untagged: Vec<String>,
@@ -32,7 +33,8 @@ impl FlowControlKind {
     #[must_use]
     #[expect(clippy::expect_used, reason = "a test compiles the tags of every release")]
     pub fn new(type_def: &TypeDef) -> Self {
-        let rules = describe(type_def);
+        let mut rules = describe(type_def);
+        rules.retain(|rule| !rule.tag.is_apf());
         let is_tagged = |name: &str| rules.iter().any(|rule| rule.path.starts_with(name));
         let names = type_def.fields.iter().map(|field| field.name.clone());
         Self {

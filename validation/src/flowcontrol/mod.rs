@@ -6,7 +6,8 @@ mod flow_schema;
 mod internal;
 pub(crate) mod kind;
 mod priority_level;
-mod view;
+pub(crate) mod tag;
+mod walk;
 
 pub use flow_schema::validate_rules;
 

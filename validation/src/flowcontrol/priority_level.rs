@@ -1,36 +1,36 @@
-//! Handwritten validation of PriorityLevelConfigurations.
-//! Upstream: `ValidatePriorityLevelConfiguration`.
+//! Validation of PriorityLevelConfigurations. Upstream: `ValidatePriorityLevelConfiguration`.
 //!
-//! An error is marked as `covered` if a declarative validation tag also reports it. The handwritten
-//! check must stay while the tag is beta: it still applies when `DeclarativeValidationBeta` is off,
-//! or when an update skips the tag because the value is unchanged (ratcheting).
+//! The rules of single fields are `apf:` tags in `api::flowcontrol::v1`. This file runs them, and
+//! adds the rules that involve the object's name or several fields.
 //!
-//! The remaining rules are handwritten in kube-apiserver too. Replacing them with tags would change
-//! the messages and their order, and updates would no longer check unchanged values. These rules
-//! check that the name agrees with `spec.type`, that numbers are in range (with custom messages, or
-//! relative to other fields), and that the specs of mandatory objects are not changed.
+//! It also has the *twins* of Kubernetes' beta tags, whose errors are marked as `covered`. A twin
+//! must stay while its tag is beta: it still applies when `DeclarativeValidationBeta` is off, or
+//! when an update skips the tag because the value is unchanged (ratcheting).
+
+use std::sync::LazyLock;
 
 use api::flowcontrol::bootstrap;
-use api::flowcontrol::v1::{
-    ExemptPriorityLevelConfiguration, LimitResponse, LimitedPriorityLevelConfiguration,
-    PriorityLevelConfigurationSpec, QueuingConfiguration,
-};
-
+use api::flowcontrol::v1::PriorityLevelConfigurationSpec;
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::walk::{CrossFieldRules, StructRules};
 use super::{conditions, internal};
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::object_meta::{self, Metadata, NameRule};
-use crate::view::{get_field, optional};
+use crate::view::{get_field, int32, optional, string};
 
 /// An annotation that only has a meaning in v1beta3, and is forbidden in v1.
 const PRESERVE_ZERO: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
 
-const QUEUES_MAX: i32 = 10_000_000;
-
 /// The number of bits of a flow's hash that shuffle sharding may use.
 const ENTROPY_BITS_MAX: i32 = 60;
+
+const CROSS_FIELD_RULES: CrossFieldRules =
+    &[("LimitResponse", validate_response_twins), ("QueuingConfiguration", validate_hand_size)];
+
+static SPEC: LazyLock<StructRules> =
+    LazyLock::new(|| StructRules::of::<PriorityLevelConfigurationSpec>(CROSS_FIELD_RULES));
 
 pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     let mut errors = object_meta::validate(metadata, NameRule::DnsSubdomain);
@@ -41,15 +41,20 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
             format!("annotation '{PRESERVE_ZERO}' is forbidden"),
         ));
     }
+
     let path = PathRef::new("spec");
-    match parse_spec(get_field(object, "spec")) {
+    let spec_json = get_field(object, "spec");
+    match parse_spec(spec_json) {
         Ok(spec) => {
-            validate_spec(&mut errors, &spec, metadata.name, &path);
+            validate_exempt_name(&mut errors, &spec, metadata.name, &path);
+            validate_spec_twins(&mut errors, &spec, &path);
+            SPEC.validate(&mut errors, spec_json, &path);
             validate_mandatory_level_spec(&mut errors, &spec, metadata.name, object, &path);
         }
         // The object was already decoded against its schema, so a failure here is a server bug.
         Err(error) => errors.push(Error::internal(&path, error.to_string())),
     }
+
     errors.extend(conditions::validate(object));
     errors
 }
@@ -59,150 +64,81 @@ fn parse_spec(spec: &Value) -> Result<PriorityLevelConfigurationSpec, serde_json
     Ok(spec.unwrap_or_default())
 }
 
-fn validate_spec(
+fn validate_exempt_name(
     errors: &mut ErrorList,
     spec: &PriorityLevelConfigurationSpec,
     name: &str,
     path: &PathRef<'_>,
 ) {
-    let type_path = path.child("type");
     if (name == "exempt") != (spec.level_type == "Exempt") {
         errors.push(Error::invalid(
-            &type_path,
+            &path.child("type"),
             Shown::json(&spec.level_type),
             "must be 'Exempt' if and only if `name` is 'exempt'",
         ));
     }
-    let limited_path = path.child("limited");
-    let exempt_path = path.child("exempt");
-    match spec.level_type.as_str() {
-        "Exempt" => {
-            if spec.limited.is_some() {
-                let detail = "must be nil if the type is not Limited";
-                errors.push(Error::forbidden(&limited_path, detail).covered());
-            }
-            if let Some(exempt) = &spec.exempt {
-                validate_exempt(errors, exempt, &exempt_path);
-            }
-        }
-        "Limited" => {
-            if spec.exempt.is_some() {
-                let detail = "must be nil if the type is Limited";
-                errors.push(Error::forbidden(&exempt_path, detail).covered());
-            }
-            match &spec.limited {
-                None => {
-                    let detail = "must not be empty when type is Limited";
-                    errors.push(Error::required(&limited_path, detail).covered());
-                }
-                Some(limited) => validate_limited(errors, limited, &limited_path),
-            }
-        }
-        "" => errors.push(Error::required(&type_path, "").covered()),
-        other => errors.push(Error::not_supported(
-            &type_path,
-            Shown::json(&other),
-            &["Exempt", "Limited"],
-        )),
-    }
 }
 
-fn validate_exempt(
+fn validate_spec_twins(
     errors: &mut ErrorList,
-    exempt: &ExemptPriorityLevelConfiguration,
+    spec: &PriorityLevelConfigurationSpec,
     path: &PathRef<'_>,
 ) {
-    validate_shares(errors, exempt.nominal_concurrency_shares, path);
-    validate_lendable_percent(errors, exempt.lendable_percent, path);
-}
-
-fn validate_limited(
-    errors: &mut ErrorList,
-    limited: &LimitedPriorityLevelConfiguration,
-    path: &PathRef<'_>,
-) {
-    validate_shares(errors, limited.nominal_concurrency_shares, path);
-    validate_limit_response(errors, &limited.limit_response, &path.child("limitResponse"));
-    validate_lendable_percent(errors, limited.lendable_percent, path);
-    if let Some(percent) = limited.borrowing_limit_percent.filter(|percent| *percent < 0) {
-        errors.push(Error::invalid(
-            &path.child("borrowingLimitPercent"),
-            percent,
-            "if specified, must be a non-negative integer",
-        ));
+    let level_type = spec.level_type.as_str();
+    if level_type.is_empty() {
+        errors.push(Error::required(&path.child("type"), "").covered());
+    }
+    if level_type == "Exempt" && spec.limited.is_some() {
+        let detail = "must be nil if the type is not Limited";
+        errors.push(Error::forbidden(&path.child("limited"), detail).covered());
+    }
+    if level_type == "Limited" && spec.exempt.is_some() {
+        let detail = "must be nil if the type is Limited";
+        errors.push(Error::forbidden(&path.child("exempt"), detail).covered());
+    }
+    if level_type == "Limited" && spec.limited.is_none() {
+        let detail = "must not be empty when type is Limited";
+        errors.push(Error::required(&path.child("limited"), detail).covered());
     }
 }
 
-fn validate_shares(errors: &mut ErrorList, shares: Option<i32>, path: &PathRef<'_>) {
-    if let Some(shares) = shares.filter(|shares| *shares < 0) {
-        let path = path.child("nominalConcurrencyShares");
-        errors.push(Error::invalid(&path, shares, "must be a non-negative integer"));
-    }
-}
-
-fn validate_lendable_percent(errors: &mut ErrorList, percent: Option<i32>, path: &PathRef<'_>) {
-    if let Some(percent) = percent.filter(|percent| !(0..=100).contains(percent)) {
-        let path = path.child("lendablePercent");
-        errors.push(Error::invalid(&path, percent, "must be between 0 and 100, inclusive"));
-    }
-}
-
-fn validate_limit_response(errors: &mut ErrorList, response: &LimitResponse, path: &PathRef<'_>) {
-    let queuing_path = path.child("queuing");
-    match (response.response_type.as_str(), &response.queuing) {
-        // Both error messages wrongly say `Limited` instead of `Queue`, to match kube-apiserver.
-        ("Reject", Some(_)) => errors.push(
-            Error::forbidden(
-                &queuing_path,
-                "must be nil if limited.limitResponse.type is not Limited",
-            )
-            .covered(),
+fn validate_response_twins(errors: &mut ErrorList, response: &Value, path: &PathRef<'_>) {
+    let has_queuing = !get_field(response, "queuing").is_null();
+    // Both error messages wrongly say `Limited` instead of `Queue`, to match kube-apiserver.
+    let error = match string(get_field(response, "type")) {
+        "" => Error::required(&path.child("type"), ""),
+        "Reject" if has_queuing => Error::forbidden(
+            &path.child("queuing"),
+            "must be nil if limited.limitResponse.type is not Limited",
         ),
-        ("Queue", None) => errors.push(
-            Error::required(
-                &queuing_path,
-                "must not be empty if limited.limitResponse.type is Limited",
-            )
-            .covered(),
+        "Queue" if !has_queuing => Error::required(
+            &path.child("queuing"),
+            "must not be empty if limited.limitResponse.type is Limited",
         ),
-        ("Queue", Some(queuing)) => validate_queuing(errors, queuing, &queuing_path),
-        ("Reject", None) => {}
-        ("", _) => errors.push(Error::required(&path.child("type"), "").covered()),
-        (other, _) => errors.push(Error::not_supported(
-            &path.child("type"),
-            Shown::json(&other),
-            &["Queue", "Reject"],
-        )),
-    }
-}
-
-fn validate_queuing(errors: &mut ErrorList, queuing: &QueuingConfiguration, path: &PathRef<'_>) {
-    let QueuingConfiguration { queues, hand_size, queue_length_limit } = *queuing;
-    if queue_length_limit <= 0 {
-        let path = path.child("queueLengthLimit");
-        errors.push(Error::invalid(&path, queue_length_limit, "must be positive"));
-    }
-    let wrong_queues = match queues {
-        ..=0 => Some("must be positive".to_owned()),
-        _ if queues > QUEUES_MAX => Some(format!("must not be greater than {QUEUES_MAX}")),
-        _ => None,
+        _ => return,
     };
-    errors.extend(wrong_queues.map(|detail| Error::invalid(&path.child("queues"), queues, detail)));
-    let wrong_hand = if hand_size <= 0 {
-        Some("must be positive".to_owned())
-    } else if hand_size > queues {
-        Some(format!("should not be greater than queues ({queues})"))
+    errors.push(error.covered());
+}
+
+fn validate_hand_size(errors: &mut ErrorList, queuing: &Value, path: &PathRef<'_>) {
+    let queues = int32(get_field(queuing, "queues"));
+    let hand_size = int32(get_field(queuing, "handSize"));
+    if hand_size <= 0 {
+        // The field's tag has reported it.
+        return;
+    }
+
+    let path = path.child("handSize");
+    if hand_size > queues {
+        let detail = format!("should not be greater than queues ({queues})");
+        errors.push(Error::invalid(&path, hand_size, detail));
     } else if entropy_bits(queues, hand_size) > ENTROPY_BITS_MAX {
-        Some(format!(
+        let detail = format!(
             "required entropy bits of deckSize {queues} and handSize {hand_size} should not be \
              greater than {ENTROPY_BITS_MAX}"
-        ))
-    } else {
-        None
-    };
-    errors.extend(
-        wrong_hand.map(|detail| Error::invalid(&path.child("handSize"), hand_size, detail)),
-    );
+        );
+        errors.push(Error::invalid(&path, hand_size, detail));
+    }
 }
 
 /// The number of hash bits that shuffle sharding needs to select `hand_size` out of `queues`

@@ -166,3 +166,13 @@ fn a_misplaced_tag_of_a_run_time_type_is_rejected() {
         "field v1.T.a: tag \"k8s:maxLength\": can only be used on string types (bool)"
     );
 }
+
+#[test]
+fn apf_tags_are_accepted_only_on_the_flow_control_types() {
+    let flow_schema = api::flowcontrol::v1::FlowSchema::type_def().unwrap();
+    Validator::new(flow_schema, CustomRules::default()).unwrap();
+
+    let fields = vec![field("a", Shape::Int32, Presence::Always, &["+apf:atMost(3)"])];
+    let error = Validator::new(&struct_type("T", fields, &[]), CustomRules::default()).unwrap_err();
+    assert!(error.to_string().contains("\"apf:atMost\": there is no code for it"), "{error}");
+}

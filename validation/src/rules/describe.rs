@@ -111,7 +111,8 @@ mod tests {
         ] {
             assert!(lines.iter().any(|found| found == line), "{line} is not in {lines:#?}");
         }
-        let limited = rules.iter().rfind(|rule| rule.path == "spec.limited").unwrap();
+        let limited =
+            rules.iter().rfind(|rule| rule.path == "spec.limited" && !rule.tag.is_apf()).unwrap();
         assert_eq!(limited.meanings().count(), 3);
         assert_eq!(limited.meanings().last(), Some("Must be set."));
     }

@@ -25,24 +25,26 @@ impl ModelBuilder {
         if let Some(id) = self.known.get(&type_def.openapi_name) {
             return *id;
         }
-        let id = self.push(short_name(&type_def.openapi_name), &type_def.rules);
+        let rules = engine_tags(type_def, &type_def.rules);
+        let id = self.push(short_name(&type_def.openapi_name), rules);
         self.known.insert(type_def.openapi_name.clone(), id);
-        let fields = type_def.fields.iter().map(|field| self.convert_field(field)).collect();
+        let fields =
+            type_def.fields.iter().map(|field| self.convert_field(type_def, field)).collect();
         self.types[id.0].definition = Definition::Struct(fields);
         id
     }
 
-    fn push(&mut self, name: String, rules: &[Tag]) -> TypeId {
+    fn push(&mut self, name: String, rules: Vec<Tag>) -> TypeId {
         self.types.push(NamedType {
             name,
-            rules: rules.to_vec(),
+            rules,
             definition: Definition::Unknown,
             constants: Vec::new(),
         });
         TypeId(self.types.len() - 1)
     }
 
-    fn convert_field(&mut self, field: &Field) -> model::Field<Tag> {
+    fn convert_field(&mut self, owner: &TypeDef, field: &Field) -> model::Field<Tag> {
         let value_type = match &field.value_type {
             Some(items) if matches!(field.shape, Shape::List(_)) => {
                 Type::List(Box::new(self.add_named_string_type(&field.name, items)))
@@ -62,7 +64,7 @@ impl ModelBuilder {
         model::Field {
             name: field.name.clone(),
             value_type,
-            rules: field.rules.clone(),
+            rules: engine_tags(owner, &field.rules),
             default: field.default.as_ref().map(|default| match *default == zero {
                 true => Default::Zero,
                 false => Default::Other,
@@ -72,7 +74,7 @@ impl ModelBuilder {
     }
 
     fn add_named_string_type(&mut self, name: &str, value_type: &ValueType) -> Type {
-        let id = self.push(name.to_owned(), &value_type.rules);
+        let id = self.push(name.to_owned(), value_type.rules.clone());
         let named = &mut self.types[id.0];
         named.definition = Definition::Alias(Type::String);
         let constant = |value: &String| Constant { value: value.clone(), rules: Vec::new() };
@@ -101,6 +103,13 @@ impl ModelBuilder {
             }
         }
     }
+}
+
+/// Leaves out the `apf:` tags of a flow control type, which [`crate::flowcontrol`] runs. Nothing
+/// would run them on another type, so there they stay and are rejected as unknown.
+fn engine_tags(owner: &TypeDef, tags: &[Tag]) -> Vec<Tag> {
+    let is_flow_control = owner.openapi_name.starts_with("io.k8s.api.flowcontrol.");
+    tags.iter().filter(|tag| !(is_flow_control && tag.is_apf())).cloned().collect()
 }
 
 /// Shortens `io.k8s.api.flowcontrol.v1.FlowSchema` to `v1.FlowSchema`.

@@ -1,4 +1,9 @@
 //! `flowcontrol.apiserver.k8s.io/v1`.
+//!
+//! The `apf::` tags are the rules that kube-apiserver writes by hand, with its error messages. The
+//! server enforces them as they are written here; `validation/src/flowcontrol/tag.rs` defines them.
+//! The other tags are those of Kubernetes 1.37, which the server replaces with the tags of the
+//! version that it emulates.
 
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +43,12 @@ pub struct FlowSchema {
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
 #[serde(rename_all = "camelCase", default)]
 #[k8s(package = "io.k8s.api.flowcontrol.v1")]
+#[k8s(validate(apf::order(
+    "matchingPrecedence",
+    "distinguisherMethod",
+    "priorityLevelConfiguration",
+    "rules"
+)))]
 pub struct FlowSchemaSpec {
     /// The priority level that serves the matching requests.
     #[k8s(number = 1, required)]
@@ -45,6 +56,7 @@ pub struct FlowSchemaSpec {
     /// The rank among matching FlowSchemas: the lowest number wins. From 1 to 10000; 1000 when
     /// left out.
     #[k8s(number = 2, default = 1000)]
+    #[k8s(validate(apf::atLeast(1, "must be a positive value"), apf::atMost(10000)))]
     pub matching_precedence: i32,
     /// How requests are divided into flows. If unset, they all form one flow.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,6 +78,7 @@ pub struct FlowSchemaSpec {
 pub struct PriorityLevelConfigurationReference {
     /// The name of the PriorityLevelConfiguration.
     #[k8s(number = 1, required)]
+    #[k8s(validate(apf::required("must reference a priority level"), apf::subdomain))]
     pub name: String,
 }
 
@@ -77,6 +90,7 @@ pub struct FlowDistinguisherMethod {
     /// `ByUser`: one flow for each user name; `ByNamespace`: one for each namespace.
     #[serde(rename = "type")]
     #[k8s(number = 1, required)]
+    #[k8s(validate(apf::oneOf("ByNamespace", "ByUser", goField: "Type")))]
     pub method_type: String,
 }
 
@@ -89,6 +103,7 @@ pub struct PolicyRulesWithSubjects {
     /// The subjects to match; at least one.
     #[serde(deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 1, required, nullable, list_type = "atomic")]
+    #[k8s(validate(apf::required("subjects must contain at least one value")))]
     pub subjects: Vec<Subject>,
     /// The rules for resource requests.
     #[serde(
@@ -121,18 +136,31 @@ pub struct PolicyRulesWithSubjects {
 pub struct Subject {
     /// `User`, `Group` or `ServiceAccount`.
     #[k8s(number = 1, required)]
+    #[k8s(validate(apf::oneOf("Group", "ServiceAccount", "User")))]
     pub kind: String,
     /// The user, for kind `User`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 2)]
+    #[k8s(validate(
+        apf::skipUnless(kind: "User"),
+        apf::required("user is required when subject kind is 'User'")
+    ))]
     pub user: Option<UserSubject>,
     /// The group, for kind `Group`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 3)]
+    #[k8s(validate(
+        apf::skipUnless(kind: "Group"),
+        apf::required("group is required when subject kind is 'Group'")
+    ))]
     pub group: Option<GroupSubject>,
     /// The service account, for kind `ServiceAccount`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 4)]
+    #[k8s(validate(
+        apf::skipUnless(kind: "ServiceAccount"),
+        apf::required("serviceAccount is required when subject kind is 'ServiceAccount'")
+    ))]
     pub service_account: Option<ServiceAccountSubject>,
 }
 
@@ -143,6 +171,7 @@ pub struct Subject {
 pub struct UserSubject {
     /// The user's name, or `*` for every user.
     #[k8s(number = 1, required)]
+    #[k8s(validate(apf::required))]
     pub name: String,
 }
 
@@ -153,6 +182,7 @@ pub struct UserSubject {
 pub struct GroupSubject {
     /// The group's name, or `*` for every user.
     #[k8s(number = 1, required)]
+    #[k8s(validate(apf::required))]
     pub name: String,
 }
 
@@ -160,12 +190,15 @@ pub struct GroupSubject {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, Schema)]
 #[serde(rename_all = "camelCase", default)]
 #[k8s(package = "io.k8s.api.flowcontrol.v1")]
+#[k8s(validate(apf::order("name", "namespace")))]
 pub struct ServiceAccountSubject {
     /// The service account's namespace.
     #[k8s(number = 1, required)]
+    #[k8s(validate(apf::required("must specify namespace for service account"), apf::label))]
     pub namespace: String,
     /// The service account's name, or `*` for every one of the namespace.
     #[k8s(number = 2, required)]
+    #[k8s(validate(apf::required, apf::skipIf("*"), apf::subdomain))]
     pub name: String,
 }
 
@@ -177,15 +210,38 @@ pub struct ResourcePolicyRule {
     /// The verbs, or `*` alone for all.
     #[serde(deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 1, required, nullable, list_type = "set")]
+    #[k8s(validate(
+        apf::required("verbs must contain at least one value"),
+        apf::wildcardAlone("verbs"),
+        apf::subsetOf(
+            "create",
+            "delete",
+            "deletecollection",
+            "get",
+            "list",
+            "patch",
+            "proxy",
+            "update",
+            "watch"
+        )
+    ))]
     pub verbs: Vec<String>,
     /// The API groups (the empty string for the core group), or `*` alone for all.
     #[serde(deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 2, required, nullable, list_type = "set")]
+    #[k8s(validate(
+        apf::required("resource rules must supply at least one api group"),
+        apf::wildcardAlone("api groups")
+    ))]
     pub api_groups: Vec<String>,
     /// The resources in plural, with `/` and the subresource where there is one, or `*` alone
     /// for all.
     #[serde(deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 3, required, nullable, list_type = "set")]
+    #[k8s(validate(
+        apf::required("resource rules must supply at least one resource"),
+        apf::wildcardAlone("resources")
+    ))]
     pub resources: Vec<String>,
     /// Whether requests that name no namespace match.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -194,6 +250,7 @@ pub struct ResourcePolicyRule {
     /// The namespaces whose requests match, or `*` alone for all.
     #[serde(deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 5, nullable, list_type = "set")]
+    #[k8s(validate(apf::wildcardAlone("namespaces"), apf::eachLabel))]
     pub namespaces: Vec<String>,
 }
 
@@ -205,10 +262,30 @@ pub struct NonResourcePolicyRule {
     /// The verbs, or `*` alone for all.
     #[serde(deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 1, required, nullable, list_type = "set")]
+    #[k8s(validate(
+        apf::required("verbs must contain at least one value"),
+        apf::wildcardAlone("verbs"),
+        apf::subsetOf(
+            "create",
+            "delete",
+            "deletecollection",
+            "get",
+            "list",
+            "patch",
+            "proxy",
+            "update",
+            "watch"
+        )
+    ))]
     pub verbs: Vec<String>,
     /// The URL paths: exact, or a prefix ending in `/*`, or `*` alone for all.
     #[serde(rename = "nonResourceURLs", deserialize_with = "crate::decode::null_as_empty")]
     #[k8s(number = 6, required, nullable, list_type = "set")]
+    #[k8s(validate(
+        apf::required("nonResourceURLs must contain at least one value"),
+        apf::wildcardAlone("non-resource URLs"),
+        apf::eachUrlPath
+    ))]
     pub non_resource_urls: Vec<String>,
 }
 
@@ -292,6 +369,8 @@ pub struct PriorityLevelConfigurationSpec {
         required,
         validate(beta(since: "1.37") = required, beta(since: "1.37") = modeDiscriminator)
     )]
+    // An empty type gets the error of `required` instead.
+    #[k8s(validate(apf::skipIf(""), apf::oneOf("Exempt", "Limited")))]
     pub level_type: String,
     /// The limits, for type `Limited`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -299,6 +378,7 @@ pub struct PriorityLevelConfigurationSpec {
         number = 2,
         validate(beta(since: "1.37") = optional, beta(since: "1.37") = ifMode("Limited") = required)
     )]
+    #[k8s(validate(apf::skipUnless(type: "Limited")))]
     pub limited: Option<LimitedPriorityLevelConfiguration>,
     /// The seats reserved for the level, for type `Exempt`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -306,6 +386,7 @@ pub struct PriorityLevelConfigurationSpec {
         number = 3,
         validate(beta(since: "1.37") = optional, beta(since: "1.37") = ifMode("Exempt") = optional)
     )]
+    #[k8s(validate(apf::skipUnless(type: "Exempt")))]
     pub exempt: Option<ExemptPriorityLevelConfiguration>,
 }
 
@@ -317,6 +398,7 @@ pub struct LimitedPriorityLevelConfiguration {
     /// The level's part of the server's seats, in proportion to the shares of all levels. 30 when
     /// left out.
     #[k8s(number = 1, nullable, default = 30)]
+    #[k8s(validate(apf::atLeast(0, "must be a non-negative integer")))]
     pub nominal_concurrency_shares: Option<i32>,
     /// How requests are handled when no seat is free.
     #[k8s(number = 2, required)]
@@ -324,11 +406,13 @@ pub struct LimitedPriorityLevelConfiguration {
     /// The percentage of the level's seats that it lends to other levels while they are unused.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 3, default = 0)]
+    #[k8s(validate(apf::between(0, 100)))]
     pub lendable_percent: Option<i32>,
     /// How many seats, in percent of its own, the level may borrow from others; no limit when
     /// left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 4)]
+    #[k8s(validate(apf::atLeast(0, "if specified, must be a non-negative integer")))]
     pub borrowing_limit_percent: Option<i32>,
 }
 
@@ -344,6 +428,7 @@ pub struct LimitResponse {
         required,
         validate(beta(since: "1.37") = required, beta(since: "1.37") = modeDiscriminator)
     )]
+    #[k8s(validate(apf::skipIf(""), apf::oneOf("Queue", "Reject")))]
     pub response_type: String,
     /// The queues, for type `Queue`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -351,6 +436,7 @@ pub struct LimitResponse {
         number = 2,
         validate(beta(since: "1.37") = optional, beta(since: "1.37") = ifMode("Queue") = required)
     )]
+    #[k8s(validate(apf::skipUnless(type: "Queue")))]
     pub queuing: Option<QueuingConfiguration>,
 }
 
@@ -358,16 +444,20 @@ pub struct LimitResponse {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, Schema)]
 #[serde(rename_all = "camelCase", default)]
 #[k8s(package = "io.k8s.api.flowcontrol.v1")]
+#[k8s(validate(apf::order("queueLengthLimit", "queues", "handSize")))]
 pub struct QueuingConfiguration {
     /// How many queues there are. 64 when left out.
     #[k8s(number = 1, default = 64)]
+    #[k8s(validate(apf::atLeast(1, "must be positive"), apf::atMost(10_000_000)))]
     pub queues: i32,
     /// How many queues a flow is dealt, of which each request takes the one with the least waiting
     /// work. 8 when left out.
     #[k8s(number = 2, default = 8)]
+    #[k8s(validate(apf::atLeast(1, "must be positive")))]
     pub hand_size: i32,
     /// How many requests may wait in one queue. 50 when left out.
     #[k8s(number = 3, default = 50)]
+    #[k8s(validate(apf::atLeast(1, "must be positive")))]
     pub queue_length_limit: i32,
 }
 
@@ -379,10 +469,12 @@ pub struct ExemptPriorityLevelConfiguration {
     /// The level's part of the server's seats, in proportion to the shares of all levels.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 1, default = 0)]
+    #[k8s(validate(apf::atLeast(0, "must be a non-negative integer")))]
     pub nominal_concurrency_shares: Option<i32>,
     /// The percentage of the level's seats that it lends to other levels.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[k8s(number = 2, default = 0)]
+    #[k8s(validate(apf::between(0, 100)))]
     pub lendable_percent: Option<i32>,
 }
 

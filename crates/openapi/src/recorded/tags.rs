@@ -89,21 +89,25 @@ pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {
     GATES.values().map(|gate| (gate.to_string(), features.on(*gate))).collect()
 }
 
-/// Gives a type and its fields the validation tags of a release.
+/// Gives a type and its fields the validation tags of a release. They keep their `apf:` tags, which
+/// hold in every release.
 pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
     let tags = TAGS.get(release);
     let name = short_name(&type_def.openapi_name);
-    type_def.rules = tags.of(name);
+    type_def.rules.retain(Tag::is_apf);
+    type_def.rules.extend(tags.of(name));
+
     for field in &mut type_def.fields {
-        field.rules.clear();
+        let attributes = std::mem::take(&mut field.rules);
         field.value_type = None;
         for tag in tags.of(&[name, ".", &field.name].concat()) {
             declare_on_field(field, tag);
         }
+        field.rules.extend(attributes.into_iter().filter(Tag::is_apf));
     }
 }
 
-/// Copies a type that is defined in Rust, and those in it, with a release's tags in place of its attributes.
+/// Copies a type that is defined in Rust, and those in it, with the tags of a release.
 pub(super) fn redeclared(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
     let mut copy = type_def.clone();
     declare(&mut copy, release);

@@ -137,3 +137,6 @@ impl Strategy for FlowControlStrategy {
         self.reword_errors_for_version(self.rules().update(&object, &old, "status", context))
     }
 }
+
+#[cfg(test)]
+mod tests;

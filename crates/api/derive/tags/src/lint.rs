@@ -70,7 +70,9 @@ pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
 }
 
 fn is_validated(model: &Model<Tag>, field: &crate::model::Field<Tag>) -> bool {
-    !field.rules.is_empty() || mentions(model, &field.value_type, &mut Vec::new())
+    // An `apf:` tag needs no `optional` or `required`, because it does not run in the engine.
+    field.rules.iter().any(|tag| !tag.is_apf())
+        || mentions(model, &field.value_type, &mut Vec::new())
 }
 
 /// Whether values of the type are validated by rules of named types inside it.

@@ -71,6 +71,14 @@ impl Tag {
         self.name.contains(PREFIX_END)
     }
 
+    /// Whether it is one of the `apf:` tags of the flow control types, which the engine of
+    /// Kubernetes' tags does not run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_apf(&self) -> bool {
+        self.name.starts_with("apf:")
+    }
+
     /// The name with its prefix, such as `k8s:maxLength` or `example:even`.
     #[must_use]
     pub fn full_name(&self) -> String {

@@ -1,0 +1,109 @@
+//! Walks a spec, and runs the `apf:` tags of its fields.
+//!
+//! The engine of Kubernetes' tags cannot do that. These rules are handwritten in kube-apiserver, so
+//! clients see their errors in its order, and an update checks unchanged values too.
+
+use api::schema::tag::Tag;
+use api::schema::{Described, Field, Presence, Shape, TypeDef};
+use serde_json::Value;
+
+use super::tag::ApfTag;
+use crate::field::{ErrorList, PathRef};
+use crate::view::{get_field, optional};
+
+/// A rule that involves several fields of a struct. It runs after the tags of those fields.
+type CrossFieldRule = fn(&mut ErrorList, &Value, &PathRef<'_>);
+
+/// Cross-field rules, each with the name of its struct.
+pub(super) type CrossFieldRules = &'static [(&'static str, CrossFieldRule)];
+
+/// The rules of a struct and of all structs inside it.
+pub(super) struct StructRules {
+    fields: Vec<FieldRules>,
+    cross_field: Option<CrossFieldRule>,
+}
+
+struct FieldRules {
+    name: String,
+    /// The value that the field has if it is left out.
+    absent: Value,
+    tags: Vec<ApfTag>,
+    /// The rules of the field's struct, or of each struct in its list.
+    inner: Option<StructRules>,
+}
+
+impl StructRules {
+    /// Parses the tags of the struct `T`.
+    #[expect(clippy::expect_used, reason = "every test of a kind builds its rules")]
+    pub(super) fn of<T: Described>(cross_field_rules: CrossFieldRules) -> Self {
+        Self::new(T::type_def().expect("a struct"), cross_field_rules)
+    }
+
+    fn new(type_def: &TypeDef, cross_field_rules: CrossFieldRules) -> Self {
+        let mut fields = Vec::new();
+        for field in &type_def.fields {
+            fields.push(FieldRules::new(field, cross_field_rules));
+        }
+        if let [ApfTag::Order(names)] = &parse_tags(&type_def.rules)[..] {
+            fields.sort_by_key(|field| names.iter().position(|name| *name == field.name));
+        }
+
+        let cross_field = cross_field_rules.iter().find(|(name, _)| *name == type_def.name);
+        Self { fields, cross_field: cross_field.map(|(_, rule)| *rule) }
+    }
+
+    pub(super) fn validate(&self, errors: &mut ErrorList, value: &Value, path: &PathRef<'_>) {
+        for field in &self.fields {
+            field.validate(errors, value, &path.child(&field.name));
+        }
+        if let Some(rule) = self.cross_field {
+            rule(errors, value, path);
+        }
+    }
+}
+
+impl FieldRules {
+    fn new(field: &Field, cross_field_rules: CrossFieldRules) -> Self {
+        let shape = match &field.shape {
+            Shape::List(list) => &list.item,
+            shape => shape,
+        };
+        let inner = match shape {
+            Shape::Struct(type_def) => Some(StructRules::new(type_def, cross_field_rules)),
+            _ => None,
+        };
+        let absent = match field.presence {
+            Presence::Always | Presence::OmitZero => field.shape.zero(),
+            Presence::Optional | Presence::Nullable => Value::Null,
+        };
+        Self { name: field.name.clone(), absent, tags: parse_tags(&field.rules), inner }
+    }
+
+    fn validate(&self, errors: &mut ErrorList, parent: &Value, path: &PathRef<'_>) {
+        let value = optional(get_field(parent, &self.name)).unwrap_or(&self.absent);
+        let errors_before = errors.iter().len();
+        for tag in &self.tags {
+            tag.check(errors, value, path);
+            if errors.iter().len() > errors_before || tag.skips_rest(value, parent) {
+                return;
+            }
+        }
+
+        let Some(inner) = &self.inner else { return };
+        match value {
+            Value::Null => {}
+            Value::Array(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    inner.validate(errors, item, &path.index(index));
+                }
+            }
+            _ => inner.validate(errors, value, path),
+        }
+    }
+}
+
+#[expect(clippy::panic, reason = "every test of a kind builds its rules")]
+fn parse_tags(tags: &[Tag]) -> Vec<ApfTag> {
+    let ours = tags.iter().filter(|tag| tag.is_apf());
+    ours.map(|tag| ApfTag::parse(tag).unwrap_or_else(|| panic!("invalid tag {tag}"))).collect()
+}
