@@ -188,6 +188,22 @@ fn rules_are_explained_field_by_field_by_any_name_of_the_kind() {
 }
 
 #[test]
+fn the_rules_of_a_spec_come_first_and_our_tags_are_named_as_ours() {
+    let text = run(&["explain-validation", "FlowSchema"], "").unwrap().text;
+    let blocks: Vec<&str> = text.split("\n\n").collect();
+    assert!(blocks[1].starts_with("Tags that start with +apf: or +own: are this"), "{text}");
+    assert!(blocks[2].starts_with("spec.priorityLevelConfiguration.name\n"), "{text}");
+    assert_eq!(
+        blocks[3],
+        "spec.matchingPrecedence
+  +apf:atLeast(1, \"must be a positive value\")
+      must be at least 1
+  +apf:atMost(10000)
+      must be at most 10000"
+    );
+}
+
+#[test]
 fn a_rule_is_explained_with_its_values_and_conditions() {
     for (kind, sentence) in [
         ("Pod", "must be at least 0 (alpha: handwritten code enforces this)"),
@@ -236,7 +252,9 @@ fn rules_are_explained_for_a_kubernetes_version() {
         assert!(text.contains(&format!("in Kubernetes {version}.")), "{text}");
         assert!(!text.contains("spec.template.metadata."), "{text}");
     }
-    assert!(explain("PriorityLevelConfiguration", "1.34").contains("has no validation tags"));
+    let level = explain("PriorityLevelConfiguration", "1.34");
+    assert!(level.contains("+apf:between(0, 100)") && !level.contains("+k8s:"), "{level}");
+    assert!(explain("ConfigMap", "1.34").contains("has no validation tags"));
     assert!(explain("PodGroup", "1.37").contains("must be at least 1"));
     assert!(
         failure(&["explain-validation", "Pod", "--emulated-version=1.2"]).contains("not between")

@@ -4,6 +4,7 @@ mod sentence;
 
 use std::fmt::Write as _;
 
+use api::schema::tag::Tag;
 use clap::{Arg, ArgMatches, Command};
 use features::{Features, Gate, Release};
 use registry::RuntimeConfig;
@@ -15,6 +16,11 @@ use self::sentence::{TaggedField, sentence};
 use super::{Findings, release};
 
 pub(super) const NAME: &str = "explain-validation";
+
+const OUR_TAGS: &str = "
+Tags that start with +apf: or +own: are this server's own. They declare rules that Kubernetes
+writes by hand, and give the same errors.
+";
 
 /// The arguments of `apiserver explain-validation`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,10 +87,18 @@ fn is_named(resource: &Resource, wanted: &str) -> bool {
 fn explained(resource: &Resource, release: Release) -> String {
     let kind = &resource.kind;
     let mut text = format!("KIND:     {}\nVERSION:  {}\n", kind.kind, kind.group_version());
-    let rules = describe(resource.type_def());
+    let mut rules = describe(resource.type_def());
+    // The order of errors is no rule that an object could break.
+    rules.retain(|rule| rule.tag.name != "apf:order");
+    rules.sort_by_key(|rule| !rule.path.starts_with("spec"));
+
     if rules.is_empty() {
         text.push_str("\nThis kind has no validation tags.\n");
     }
+    if rules.iter().flat_map(|rule| rule.tag.chain()).any(Tag::is_custom) {
+        text.push_str(OUR_TAGS);
+    }
+
     for of_field in rules.chunk_by(|a, b| a.path == b.path) {
         let path = of_field.first().map_or("", |rule| rule.path.as_str());
         // Writing into a String cannot fail.
@@ -97,7 +111,7 @@ fn explained(resource: &Resource, release: Release) -> String {
     }
     format!(
         "{text}
-These are the rules that validation tags declare in Kubernetes {release}. The server also applies
+These tags declare rules that hold in Kubernetes {release}. The server also applies
 handwritten rules, which are not listed. An alpha tag is only compared with the handwritten rule.
 A beta tag replaces the handwritten rule, unless the feature gate DeclarativeValidationBeta is off.
 "

@@ -2,6 +2,7 @@
 
 use api::schema::tag::{Literal, Payload, Tag};
 use api::schema::{Field, Shape, TypeDef};
+use validation::internal::ApfTag;
 
 /// Where a tag stands. Some tags mean nothing without the field's constants or its siblings.
 #[derive(Clone, Copy)]
@@ -52,6 +53,10 @@ fn fields_of(shape: &Shape) -> &[Field] {
 
 /// The rule of `tag` with its values, the conditions under which it applies, and its stage.
 pub(super) fn sentence(tag: &Tag, tagged: TaggedField<'_>) -> String {
+    if let Some(apf_tag) = ApfTag::parse(tag) {
+        return apf_tag.meaning();
+    }
+
     let mut parts = Vec::new();
     let mut stage = "";
     for tag in tag.chain() {
