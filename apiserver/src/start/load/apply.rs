@@ -44,6 +44,8 @@ enum ManifestAction<'a> {
     DryRun,
     Write,
     MergePatch(&'a Value),
+    /// A dry run with the whole manifest as a merge patch.
+    DryMergePatch,
 }
 
 /// The predicted effect of applying a manifest, ignoring mutations by webhooks and policies.
@@ -183,6 +185,9 @@ impl<'a> ManifestLoader<'a> {
         );
         let patch = stored.and_then(|stored| nulls::removing_patch(&manifest.object, &stored));
         let Some(patch) = patch else { return applied };
+
+        // The 422 may have another cause. Then the patch must not change the stored object.
+        self.send(manifest, ManifestAction::DryMergePatch).await?;
         self.send(manifest, ManifestAction::MergePatch(&patch)).await?;
         self.send(manifest, ManifestAction::Write).await.map(drop)
     }
@@ -254,7 +259,11 @@ impl<'a> ManifestLoader<'a> {
             metadata::set(&mut object, "namespace", Value::Null);
         }
         path += &format!("/{}", resource.described.plural);
-        let dry_run = if action == ManifestAction::DryRun { "&dryRun=All" } else { "" };
+        let is_dry_run = matches!(action, ManifestAction::DryRun | ManifestAction::DryMergePatch);
+        let dry_run = if is_dry_run { "&dryRun=All" } else { "" };
+        if let ManifestAction::MergePatch(patch) = action {
+            object.clone_from(patch);
+        }
         let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
@@ -263,8 +272,7 @@ impl<'a> ManifestLoader<'a> {
                 format!("{path}/{}", encode_path_segment("name", name)?),
                 "application/json",
             ),
-            name if let ManifestAction::MergePatch(patch) = action => {
-                object.clone_from(patch);
+            name if let ManifestAction::MergePatch(_) | ManifestAction::DryMergePatch = action => {
                 let uri = format!("{path}/{}?{query}", encode_path_segment("name", name)?);
                 (Method::PATCH, uri, "application/merge-patch+json")
             }
