@@ -7,7 +7,6 @@ use api::json::Fields as _;
 use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use features::Release;
-use http::Method;
 use kinds::table;
 use openapi::recorded;
 use openapi::resource::GroupVersion;
@@ -82,7 +81,7 @@ pub(super) async fn serve(
     name: &str,
 ) -> Result<HandlerReply, Status> {
     let Some(resource) = &*RESOURCE else { return Err(Status::unknown_resource()) };
-    if request.parts.method != Method::GET || request.info.verb == "watch" {
+    if request.info.verb == "watch" {
         return Err(Status::method_not_allowed());
     }
     check_accept(request, if name.is_empty() { &LIST_TYPES } else { &OBJECT_TYPES })?;
