@@ -150,5 +150,6 @@ fn a_jail_is_trusted_by_the_others_range_and_names_one_size() {
     let range = forecast.range.unwrap();
     assert!(range.most > 2 * range.least + 100 && forecast.report.distrust.is_empty(), "{text}");
     assert!(text.contains("The 429s inside the jail cannot be predicted."), "{text}");
-    assert!(!text.contains("a level of its own") && json!(forecast).get("fix").is_none(), "{text}");
+    assert!(!text.contains("a level of its own"), "{text}");
+    assert_eq!(json!(forecast)["fix"]["user"], "hog", "the JSON keeps the field");
 }

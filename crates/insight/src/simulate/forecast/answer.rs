@@ -47,7 +47,7 @@ impl Forecast {
 
     fn next_step(&self) -> Option<String> {
         let advice = &self.doubts.first()?.advice;
-        match self.fix {
+        match self.named_level() {
             Some(_) => Some("Try the level that is named below.".to_owned()),
             None => (!advice.is_empty()).then(|| advice.clone()),
         }

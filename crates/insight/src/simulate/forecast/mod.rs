@@ -62,7 +62,9 @@ pub struct Forecast {
     pub(crate) worker_pools: Vec<PoolRow>,
     /// A suggested priority level in which the user with the most 429s would get none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fix: Option<DedicatedLevel>,
+    fix: Option<DedicatedLevel>,
+    #[serde(skip)]
+    is_of_suggestion: bool,
     /// The log's seat usage, as one table by user and one by resource.
     #[serde(skip)]
     pub(crate) top: Vec<Top>,
@@ -149,8 +151,7 @@ impl Forecast {
         // must not fail an expectation that holds across all of it.
         let pools = replayer.habits.worker_pools();
         let mut forecast = Self::new(report, &runs, &alternatives, &pools, intent);
-        // A suggestion has a level of its own, and a second size would only confuse.
-        if doubts.is_empty() && intent == Intent::Unknown {
+        if doubts.is_empty() {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
         }
 
@@ -213,6 +214,7 @@ impl Forecast {
             base_seats,
             worker_pools,
             changes: comparison.changes,
+            is_of_suggestion: intent != Intent::Unknown,
             focus: Focus::find(intent, comparison.outside_jail, runs, alternatives),
             ..Self::from_report(report)
         }
@@ -229,6 +231,7 @@ impl Forecast {
             extrapolation: None,
             worker_pools: Vec::new(),
             fix: None,
+            is_of_suggestion: false,
             top: Vec::new(),
             logged_requests: BTreeMap::new(),
             focus: None,
@@ -253,6 +256,11 @@ impl Forecast {
         if let Some(fix) = &mut self.fix {
             fix.input_flags = words;
         }
+    }
+
+    /// The level that the text names. A suggestion has its own, and a second size would confuse.
+    pub(crate) fn named_level(&self) -> Option<&DedicatedLevel> {
+        self.fix.as_ref().filter(|_| !self.is_of_suggestion)
     }
 
     /// The 429s of the other users, if the new configuration jails a user for their sake.

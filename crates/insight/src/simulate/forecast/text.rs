@@ -139,7 +139,7 @@ impl Forecast {
     /// prediction or what the log shows.
     pub(crate) fn write_summary(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_paragraph(out, &self.further_doubts())?;
-        if let Some(fix) = &self.fix {
+        if let Some(fix) = self.named_level() {
             write_paragraph(out, &[fix.to_string(), format!("    {}", fix.command())])?;
         }
         writeln!(out, "{}", self.summary_line())?;
