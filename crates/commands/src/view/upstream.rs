@@ -30,9 +30,7 @@ pub(super) enum FetchError {
     Login(String),
     #[error("A permission is missing: {0}")]
     Forbidden(String),
-    #[error(
-        "The cluster does not serve {0}. It needs --enable-priority-and-fairness and --profiling."
-    )]
+    #[error("The cluster does not serve {0}. It needs --enable-priority-and-fairness.")]
     NotServed(&'static str),
     #[error("The cluster responded with {0}: {1}")]
     Failed(StatusCode, String),
