@@ -230,7 +230,7 @@ static FLAGS: &[Flag] = &[
         "false",
         "Serve the kind Fault, which makes requests fail on demand",
     ),
-    flag(GENERIC, "profiling", Kind::Bool, "true", "Serve the paths below /debug"),
+    flag(GENERIC, "profiling", Kind::Bool, "true", "No effect: the flow control dumps are always served"),
     flag(
         AUTHENTICATION,
         "anonymous-auth",
