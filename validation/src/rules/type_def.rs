@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use api::flowcontrol::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
 use api::schema::tag::Tag;
-use api::schema::{Field, Presence, Shape, TypeDef, ValueType};
+use api::schema::{Described as _, Field, Presence, Shape, TypeDef, ValueType};
 use validation_tags::Model;
 use validation_tags::model::{self, Constant, Default, Definition, Int, NamedType, Type, TypeId};
 
@@ -25,7 +26,7 @@ impl ModelBuilder {
         if let Some(id) = self.known.get(&type_def.openapi_name) {
             return *id;
         }
-        let rules = engine_tags(type_def, &type_def.rules);
+        let rules = engine_tags(&type_def.rules, is_flow_control(type_def));
         let id = self.push(short_name(&type_def.openapi_name), rules);
         self.known.insert(type_def.openapi_name.clone(), id);
         let fields =
@@ -64,7 +65,7 @@ impl ModelBuilder {
         model::Field {
             name: field.name.clone(),
             value_type,
-            rules: engine_tags(owner, &field.rules),
+            rules: engine_tags(&field.rules, is_flow_control(owner) || is_copied(field)),
             default: field.default.as_ref().map(|default| match *default == zero {
                 true => Default::Zero,
                 false => Default::Other,
@@ -107,9 +108,31 @@ impl ModelBuilder {
 
 /// Leaves out the `apf:` tags of a flow control type, which [`crate::flowcontrol`] runs. Nothing
 /// would run them on another type, so there they stay and are rejected as unknown.
-fn engine_tags(owner: &TypeDef, tags: &[Tag]) -> Vec<Tag> {
-    let is_flow_control = owner.openapi_name.starts_with("io.k8s.api.flowcontrol.");
+fn engine_tags(tags: &[Tag], is_flow_control: bool) -> Vec<Tag> {
     tags.iter().filter(|tag| !(is_flow_control && tag.is_apf())).cloned().collect()
+}
+
+fn is_flow_control(type_def: &TypeDef) -> bool {
+    type_def.openapi_name.starts_with("io.k8s.api.flowcontrol.")
+}
+
+/// Whether a program has copied a tagged field of a flow control type into a type of its own, as
+/// `added_fields` does.
+fn is_copied(field: &Field) -> bool {
+    field.rules.iter().any(Tag::is_apf)
+        && (has_field(&FlowSchemaSpec::shape(), field)
+            || has_field(&PriorityLevelConfigurationSpec::shape(), field))
+}
+
+fn has_field(shape: &Shape, wanted: &Field) -> bool {
+    match shape {
+        Shape::List(list) => has_field(&list.item, wanted),
+        Shape::Struct(type_def) => type_def.fields.iter().any(|field| {
+            (field.name == wanted.name && field.rules == wanted.rules)
+                || has_field(&field.shape, wanted)
+        }),
+        _ => false,
+    }
 }
 
 /// Shortens `io.k8s.api.flowcontrol.v1.FlowSchema` to `v1.FlowSchema`.
