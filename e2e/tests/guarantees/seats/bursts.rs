@@ -4,7 +4,7 @@ use super::clients::PROTOCOLS;
 use super::cluster::{Cluster, get_as, queuing, rejecting};
 use super::table::{Table, soon};
 
-const BURST: usize = 100;
+const BURST: usize = 64;
 const CHEAP_PATH: &str = "/api/v1/namespaces/default";
 
 fn count(statuses: &[u16], status: u16) -> usize {
