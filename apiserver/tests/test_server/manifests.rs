@@ -3,13 +3,9 @@
 use std::path::Path;
 
 use apiserver::{Error, ManifestError, ManifestFault, TestServer, TestServerBuilder};
-use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
-use crate::support::{
-    CONFIG_MAPS, Client, admission_review, client_config, connect_as, crd_in, crd_version, on_disk,
-    request_of, start_from, webhook_entry,
-};
+use crate::support::{CONFIG_MAPS, Client, connect_as, crd_in, crd_version, start_from};
 
 /// Each object stands before what it depends on.
 const BACKWARDS: &str = include_str!("backwards.yaml");
@@ -172,88 +168,4 @@ fn a_path_without_manifests_is_an_error_and_nothing_is_stored() {
         (directory.path().join("missing.yaml"), None)
     );
     assert!(!data.exists());
-}
-
-#[tokio::test]
-async fn null_removes_a_stored_object_that_would_be_invalid() {
-    let level = json!({
-        "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
-        "kind": "PriorityLevelConfiguration",
-        "metadata": {
-            "name": "global-default",
-            "annotations": { "apf.kubernetes.io/autoupdate-spec": "false" },
-        },
-        "spec": {
-            "type": "Limited",
-            "limited": { "limitResponse": { "type": "Reject", "queuing": null } },
-        },
-    });
-    let deployment = |strategy: Value| {
-        let labels = json!({ "app": "a" });
-        let pod = json!({ "containers": [{ "name": "c", "image": "i" }] });
-        let template = json!({ "metadata": { "labels": labels }, "spec": pod });
-        let spec = json!({ "selector": { "matchLabels": labels }, "template": template, "strategy": strategy });
-        json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "a" }, "spec": spec })
-    };
-    let data = tempfile::tempdir().unwrap();
-    let loading = |manifest: &Value| on_disk(&data).manifest_text(manifest.to_string());
-
-    let (server, mut admin) = start_from(loading(&level)).await;
-    let path = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations/global-default";
-    let (_, stored) = admin.get(path).await;
-    assert_eq!(stored["spec"]["limited"]["limitResponse"], json!({ "type": "Reject" }));
-    drop((admin, server));
-
-    // The server fills in `rollingUpdate`, so no manifest owns it.
-    drop(loading(&deployment(json!({}))).start().await.unwrap());
-    let recreated = deployment(json!({ "type": "Recreate", "rollingUpdate": null }));
-    let (_server, mut admin) = start_from(loading(&recreated)).await;
-    let (_, stored) = admin.get("/apis/apps/v1/namespaces/default/deployments/a").await;
-    assert_eq!(stored["spec"]["strategy"], json!({ "type": "Recreate" }));
-}
-
-/// A trial calls no webhook, so only the real start meets this 422.
-#[tokio::test]
-async fn null_removes_nothing_from_a_rejected_object_and_no_labels_of_others() {
-    const PATH: &str = "/apis/apps/v1/namespaces/default/deployments/a";
-    let mock = Mock::start(|seen| {
-        let request = request_of(&seen.body);
-        let allowed = request["object"]["spec"]["replicas"] != 5;
-        let status = json!({ "code": 422, "message": "too many" });
-        let answer = json!({ "uid": request["uid"], "allowed": allowed, "status": status });
-        response("200 OK", &admission_review(&answer).to_string())
-    });
-    let mock = mock.await;
-    let rule = json!({ "apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["deployments"] });
-    let webhook = webhook_entry(json!({ "rules": [rule], "clientConfig": client_config(&mock) }));
-    let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [webhook] });
-
-    let labels = json!({ "app": "a" });
-    let pod = json!({ "containers": [{ "name": "c", "image": "i" }] });
-    let template = json!({ "metadata": { "labels": labels }, "spec": pod });
-    let spec = json!({ "selector": { "matchLabels": labels }, "template": template });
-    let mut deployment = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "a", "labels": labels }, "spec": spec });
-
-    let data = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start_from(on_disk(&data)).await;
-    let before = admin.create("/apis/apps/v1/namespaces/default/deployments", &deployment).await;
-    let webhooks = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    admin.create(webhooks, &configuration).await;
-    drop((admin, server));
-
-    deployment["metadata"]["labels"] = Value::Null;
-    deployment["spec"]["strategy"] = json!({ "type": "Recreate", "rollingUpdate": null });
-    deployment["spec"]["replicas"] = json!(5);
-    let error = on_disk(&data).manifest_text(deployment.to_string()).start().await.unwrap_err();
-    assert!(error.to_string().contains("too many"), "{error}");
-    let (server, mut admin) = start_from(on_disk(&data)).await;
-    assert_eq!(admin.get(PATH).await.1["spec"], before["spec"]);
-    drop((admin, server));
-
-    deployment["spec"]["replicas"] = json!(2);
-    let (_server, mut admin) =
-        start_from(on_disk(&data).manifest_text(deployment.to_string())).await;
-    let (_, stored) = admin.get(PATH).await;
-    assert_eq!(stored["spec"]["strategy"], json!({ "type": "Recreate" }));
-    assert_eq!(stored["metadata"]["labels"], labels);
 }

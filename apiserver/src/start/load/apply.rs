@@ -16,7 +16,7 @@ use validation::format::path_segment;
 use validation::text::go_quote;
 
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
-use super::{Manifest, ManifestError, ManifestFault, dump, nulls};
+use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{ConnectionInfo, IncomingBody, RequestHandler as _};
 use crate::serving::filters::FilterChain;
 use crate::serving::server::Server;
@@ -39,13 +39,10 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// What a request does with a manifest's object.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ManifestAction<'a> {
+enum ManifestAction {
     Read,
     DryRun,
     Write,
-    MergePatch(&'a Value),
-    /// A dry run with the whole manifest as a merge patch.
-    DryMergePatch,
 }
 
 /// The predicted effect of applying a manifest, ignoring mutations by webhooks and policies.
@@ -141,11 +138,7 @@ impl<'a> ManifestLoader<'a> {
     }
 
     /// Sends the request, and returns the object in the response, or `None` if it fails.
-    async fn response_object(
-        &self,
-        manifest: &Manifest,
-        action: ManifestAction<'_>,
-    ) -> Option<Value> {
+    async fn response_object(&self, manifest: &Manifest, action: ManifestAction) -> Option<Value> {
         api::json::parse(&self.send(manifest, action).await.ok()?)
     }
 
@@ -172,23 +165,6 @@ impl<'a> ManifestLoader<'a> {
 
     /// Writes a manifest that has already been through `dump::adapt`.
     pub(super) async fn write_adapted(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
-        let applied = self.send(manifest, ManifestAction::Write).await.map(drop);
-        if !matches!(applied, Err(ManifestFault::Rejected { code: 422, .. })) {
-            return applied;
-        }
-
-        let stored = self.find(
-            manifest.api_version(),
-            manifest.kind(),
-            manifest.namespace(),
-            manifest.name(),
-        );
-        let patch = stored.and_then(|stored| nulls::removing_patch(&manifest.object, &stored));
-        let Some(patch) = patch else { return applied };
-
-        // The 422 may have another cause. Then the patch must not change the stored object.
-        self.send(manifest, ManifestAction::DryMergePatch).await?;
-        self.send(manifest, ManifestAction::MergePatch(&patch)).await?;
         self.send(manifest, ManifestAction::Write).await.map(drop)
     }
 
@@ -197,7 +173,7 @@ impl<'a> ManifestLoader<'a> {
     async fn send(
         &self,
         manifest: &Manifest,
-        action: ManifestAction<'_>,
+        action: ManifestAction,
     ) -> Result<Bytes, ManifestFault> {
         let request = self.build_request(manifest, action)?;
         if self.is_starting
@@ -235,7 +211,7 @@ impl<'a> ManifestLoader<'a> {
     fn build_request(
         &self,
         manifest: &Manifest,
-        action: ManifestAction<'_>,
+        action: ManifestAction,
     ) -> Result<Request<IncomingBody>, ManifestFault> {
         let api_version = manifest.api_version();
         let kind = manifest.kind();
@@ -259,11 +235,7 @@ impl<'a> ManifestLoader<'a> {
             metadata::set(&mut object, "namespace", Value::Null);
         }
         path += &format!("/{}", resource.described.plural);
-        let is_dry_run = matches!(action, ManifestAction::DryRun | ManifestAction::DryMergePatch);
-        let dry_run = if is_dry_run { "&dryRun=All" } else { "" };
-        if let ManifestAction::MergePatch(patch) = action {
-            object.clone_from(patch);
-        }
+        let dry_run = if action == ManifestAction::DryRun { "&dryRun=All" } else { "" };
         let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
@@ -272,10 +244,6 @@ impl<'a> ManifestLoader<'a> {
                 format!("{path}/{}", encode_path_segment("name", name)?),
                 "application/json",
             ),
-            name if let ManifestAction::MergePatch(_) | ManifestAction::DryMergePatch = action => {
-                let uri = format!("{path}/{}?{query}", encode_path_segment("name", name)?);
-                (Method::PATCH, uri, "application/merge-patch+json")
-            }
             name => {
                 let uri =
                     format!("{path}/{}?{query}&force=true", encode_path_segment("name", name)?);

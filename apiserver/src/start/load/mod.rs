@@ -14,7 +14,6 @@ mod dump;
 mod effects;
 mod first;
 mod limits;
-mod nulls;
 mod order;
 mod pending;
 mod read;
