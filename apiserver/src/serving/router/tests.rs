@@ -43,10 +43,20 @@ impl Place {
         }
     }
 
+    /// The smallest object that can be written here.
+    fn object(&self) -> Value {
+        let mut object = json!({"metadata": {"name": self.name}});
+        if self.group == CUSTOM_GROUP {
+            object["apiVersion"] = json!(format!("{CUSTOM_GROUP}/v1"));
+            object["kind"] = json!(format!("Of{}", self.resource));
+        }
+        object
+    }
+
     /// Whether a permission for exactly this request would cover the object.
     fn is_covered_by(&self, info: &RequestInfo) -> bool {
         let is_for_collection = matches!(&*info.verb, "list" | "watch" | "deletecollection");
-        let is_for_object = matches!(&*info.verb, "get" | "patch" | "delete");
+        let is_for_object = matches!(&*info.verb, "get" | "update" | "patch" | "delete");
         // A request for a namespace is authorized in that namespace.
         let is_namespace = self.resource == "namespaces" && self.namespace.is_empty();
         let namespace = if is_namespace { self.name } else { self.namespace };
@@ -87,13 +97,8 @@ async fn create_objects(ready: &Ready) -> BTreeMap<String, Place> {
     for (group, resource, namespace) in collections {
         for name in NAMES {
             let place = Place { group, resource, namespace, name };
-            let mut object = json!({"metadata": {"name": name}});
-            if group == CUSTOM_GROUP {
-                object["apiVersion"] = json!(format!("{group}/v1"));
-                object["kind"] = json!(format!("Of{resource}"));
-            }
             let path = place.api() + &place.collection();
-            let created = succeed(ready, request("admin", "POST", &path, &object)).await;
+            let created = succeed(ready, request("admin", "POST", &path, &place.object())).await;
             let created: Value = serde_json::from_slice(&created).unwrap();
             places.insert(created["metadata"]["uid"].as_str().unwrap().to_owned(), place);
         }
@@ -101,11 +106,12 @@ async fn create_objects(ready: &Ready) -> BTreeMap<String, Place> {
     places
 }
 
-/// A path near the object's own: segments are added, dropped, replaced and escaped.
-fn path_near(place: &Place, rng: &mut Rng) -> String {
+/// A path near that of an object, or of its collection if `name` is empty: segments are added,
+/// dropped, replaced and escaped.
+fn path_near(place: &Place, name: &str, rng: &mut Rng) -> String {
     const ODD: [&str; 6] = ["", "..", "%ff", "finalize", "configmaps", "nodes"];
-    let own = format!("{}/{}", place.collection(), place.name);
-    let mut segments: Vec<&str> = own.split('/').skip(1).collect();
+    let own = format!("{}/{}", place.collection(), name);
+    let mut segments: Vec<&str> = own.split_terminator('/').skip(1).collect();
     for _ in 0..rng.usize(..3) {
         let other = if rng.bool() { rng.choice(NAMES) } else { rng.choice(ODD) }.unwrap();
         let at = rng.usize(..=segments.len());
@@ -134,23 +140,31 @@ async fn a_handler_acts_only_on_what_was_authorized() {
     let mut rng = Rng::with_seed(1);
     let mut reached_by_verb = BTreeMap::<String, usize>::new();
 
-    for _ in 0..2_000 {
-        let path = path_near(rng.choice(places.values()).unwrap(), &mut rng);
+    for _ in 0..2_400 {
+        let near = rng.choice(places.values()).unwrap();
+        let path = path_near(near, near.name, &mut rng);
         let (method, query) = rng
             .choice([
                 ("GET", "timeoutSeconds=1"),
                 ("GET", "timeoutSeconds=1&watch=true"),
                 ("GET", "timeoutSeconds=1&fieldSelector=metadata.name=status"),
+                ("PUT", "dryRun=All"),
                 ("PATCH", "dryRun=All"),
                 ("DELETE", "dryRun=All"),
             ])
             .unwrap();
         let Ok(info) = RequestInfo::resolve(method, &path, Some(query)) else { continue };
 
-        let body = if method == "PATCH" { json!({}) } else { Value::Null };
+        let body = match method {
+            "PUT" => near.object(),
+            "PATCH" => json!({}),
+            _ => Value::Null,
+        };
         let mut sent = request("admin", method, &format!("{path}?{query}"), &body);
-        let merge_patch = HeaderValue::from_static("application/merge-patch+json");
-        sent.headers_mut().insert(CONTENT_TYPE, merge_patch);
+        if method == "PATCH" {
+            let merge_patch = HeaderValue::from_static("application/merge-patch+json");
+            sent.headers_mut().insert(CONTENT_TYPE, merge_patch);
+        }
         let body = send(&ready, sent).await.into_body().collect().await.unwrap().to_bytes();
 
         // Each response has the UIDs of the objects that its handler has read or written.
@@ -160,9 +174,40 @@ async fn a_handler_acts_only_on_what_was_authorized() {
             *reached_by_verb.entry(info.verb.clone()).or_default() += 1;
         }
     }
-    for verb in ["get", "list", "watch", "patch", "delete", "deletecollection"] {
+    for verb in ["get", "list", "watch", "update", "patch", "delete", "deletecollection"] {
         assert!(reached_by_verb.get(verb) >= Some(&20), "{verb}: {reached_by_verb:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_is_created_only_where_it_was_authorized() {
+    let ready = start("", Shutdown::default()).await;
+    let places = create_objects(&ready).await;
+    let mut rng = Rng::with_seed(1);
+    let mut created_count = 0;
+
+    for _ in 0..500 {
+        let near = rng.choice(places.values()).unwrap();
+        let path = path_near(near, "", &mut rng);
+        let Ok(info) = RequestInfo::resolve("POST", &path, None) else { continue };
+
+        let object = Place { name: "new", ..*near }.object();
+        let sent = request("admin", "POST", &format!("{path}?dryRun=All"), &object);
+        let (head, body) = send(&ready, sent).await.into_parts();
+        if !head.status.is_success() {
+            continue;
+        }
+
+        let created: Value =
+            serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap();
+        let kind = created["kind"].as_str().unwrap();
+        let resource = kind.strip_prefix("Of").map_or(kind.to_lowercase() + "s", str::to_owned);
+        let namespace = created["metadata"]["namespace"].as_str().unwrap_or_default();
+        let authorized = (&*info.verb, &*info.resource, &*info.namespace, &*info.subresource);
+        assert_eq!(authorized, ("create", &*resource, namespace, ""), "{path}");
+        created_count += 1;
+    }
+    assert!(created_count >= 100, "{created_count}");
 }
 
 #[tokio::test]
