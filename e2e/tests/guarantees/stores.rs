@@ -73,9 +73,10 @@ fn no_command_makes_a_store_worse() {
         log[offset] ^= 1;
     });
     let zeroed = healthy.with("a zeroed segment", Broken, "db", |log| log[..SEGMENT_BYTES].fill(0));
+    let marker = "db.rewrite/THE-SERVER-DELETES-THIS-DIRECTORY";
     let dead_rewrite = unused_bit
         .with("", Intact, "db.rewrite/db", |log| log.resize(12 << 20, 1))
-        .with("damage and a release's dead rewrite", Intact, "db.rewrite/tip", Vec::clear);
+        .with("damage and a dead rewrite", Intact, marker, Vec::clear);
     let variants = [
         unused_bit.with("a flipped unused bit and an empty tip", Intact, "tip", Vec::clear),
         healthy.with("a damaged segment header", Intact, "db", |log| log[5] ^= 1),

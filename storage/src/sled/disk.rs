@@ -153,8 +153,6 @@ impl DiskJournal {
         std::mem::swap(&mut new.path, &mut old.path);
         let old = self.log.take();
         self.directory.finish_swap()?;
-        // With an empty tip, a copy of this store would look like a release's unfinished rewrite.
-        drop(new.tip.write(self.live.revision));
         tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
         self.log = Some(new);
         self.failed = None;

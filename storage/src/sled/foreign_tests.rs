@@ -10,7 +10,7 @@ use super::disk::DiskJournal;
 use super::rewrite::LogRewrite;
 use super::rewrite_tests::{TestStore, copy_of, copy_over};
 use super::tools;
-use super::workspace::{MARKER, Workspace};
+use super::workspace::Workspace;
 
 const NOTES: &[u8] = b"These are the notes of the user, and are no part of a store.";
 
@@ -117,6 +117,8 @@ fn a_copy_of_a_store_is_kept_under_any_name() {
     drop(TestStore::open(restarted.path()));
     fs::remove_file(compacted.path().join("tip")).unwrap();
     tools::compact(compacted.path()).unwrap();
+    // Without a snapshot and with an empty tip, it has the same files as an unfinished rewrite.
+    assert_eq!(fs::read(compacted.path().join("tip")).unwrap(), b"");
     for original in [&fresh, &restarted, &compacted] {
         let folder = copy_of(original.path());
         let log = fs::read(original.path().join("db")).unwrap();
@@ -146,15 +148,10 @@ fn what_a_crash_leaves_of_a_workspace_is_removed() {
     fs::create_dir(store.path().join("db.trial-2")).unwrap();
     fs::create_dir_all(store.path().join("db.rewrite-2/blobs")).unwrap();
 
-    for is_released in [false, true] {
-        let folder = copy_of(store.path());
-        if is_released {
-            fs::remove_file(folder.path().join("db.rewrite").join(MARKER)).unwrap();
-        }
-        drop(TestStore::open(folder.path()));
-        let left = files_in(folder.path(), |name| name.starts_with(b"db.")).unwrap();
-        assert!(left.is_empty(), "{left:?}");
-    }
+    let folder = copy_of(store.path());
+    drop(TestStore::open(folder.path()));
+    let left = files_in(folder.path(), |name| name.starts_with(b"db.")).unwrap();
+    assert!(left.is_empty(), "{left:?}");
 }
 
 #[test]

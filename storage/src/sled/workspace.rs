@@ -21,7 +21,7 @@ pub(super) const MARKER: &str = "THE-SERVER-DELETES-THIS-DIRECTORY";
 /// The hard link that [`StoreDirectory::check_replaceable`] tries to make.
 pub(super) const LINK: &str = "link";
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(super) enum Workspace {
     /// Holds the new log while a rewrite or an import builds it.
     Rewrite,
@@ -57,7 +57,7 @@ impl Workspace {
             return vec![error];
         }
         let remove = |path: &PathBuf| {
-            let removed = self.check_is_own(path).and_then(|()| remove_marker_last(path));
+            let removed = check_is_own(path).and_then(|()| remove_marker_last(path));
             ignore_not_found(removed).map_err(cannot("remove", path)).err()
         };
         self.paths(directory).iter().filter_map(remove).collect()
@@ -71,31 +71,26 @@ impl Workspace {
         };
         ["", "-2", "-3"].map(|number| directory.log.with_added_extension(format!("{name}{number}")))
     }
+}
 
-    /// Fails if anything at `path` may be the user's.
-    fn check_is_own(self, path: &Path) -> io::Result<()> {
-        if !path.symlink_metadata()?.is_dir() {
-            return Err(io::ErrorKind::NotADirectory.into());
-        }
-        // Versions up to 0.1.9 made no marker. Their trials cannot be told from other copies, but
-        // their rewrites can: a store records each write in its tip, and a rewrite does not.
-        let is_released_rewrite = self == Self::Rewrite
-            && path.join(tip::NAME).metadata().is_ok_and(|tip| tip.len() == 0);
-        let [is_foreign, is_foreign_blob]: [fn(&[u8]) -> bool; 2] = if path.join(MARKER).exists() {
-            [|name| !is_workspace_file(name), |name| !is_blob_name(name) && !is_temporary(name)]
-        } else if is_released_rewrite {
-            [|name| !is_among(name, &[LOG, SETTINGS, tip::NAME, BLOBS]), |_| true]
-        } else {
-            [|name| !is_among(name, &[BLOBS]), |_| true]
-        };
+/// Fails if anything at `path` may be the user's. That includes what versions up to 0.1.9 have left,
+/// because they made no marker.
+fn check_is_own(path: &Path) -> io::Result<()> {
+    if !path.symlink_metadata()?.is_dir() {
+        return Err(io::ErrorKind::NotADirectory.into());
+    }
+    let [is_foreign, is_foreign_blob]: [fn(&[u8]) -> bool; 2] = if path.join(MARKER).exists() {
+        [|name| !is_workspace_file(name), |name| !is_blob_name(name) && !is_temporary(name)]
+    } else {
+        [|name| name != BLOBS.as_bytes(), |_| true]
+    };
 
-        let mut foreign = files_in(path, is_foreign)?;
-        let blobs = ignore_not_found(files_in(&path.join(BLOBS), is_foreign_blob))?;
-        foreign.extend(blobs.unwrap_or_default());
-        match foreign.first() {
-            Some(file) => Err(io::Error::other(format!("{} may be your own", file.display()))),
-            None => Ok(()),
-        }
+    let mut foreign = files_in(path, is_foreign)?;
+    let blobs = ignore_not_found(files_in(&path.join(BLOBS), is_foreign_blob))?;
+    foreign.extend(blobs.unwrap_or_default());
+    match foreign.first() {
+        Some(file) => Err(io::Error::other(format!("{} may be your own", file.display()))),
+        None => Ok(()),
     }
 }
 
@@ -110,13 +105,9 @@ pub(super) fn remove_marker_last(path: &Path) -> io::Result<()> {
 }
 
 fn is_workspace_file(name: &[u8]) -> bool {
-    is_among(name, &[MARKER, LOG, SETTINGS, tip::NAME, BLOBS, LINK])
+    [MARKER, LOG, SETTINGS, tip::NAME, BLOBS, LINK].iter().any(|known| known.as_bytes() == name)
         || is_snapshot_name(name)
         || is_temporary(name)
-}
-
-fn is_among(name: &[u8], names: &[&str]) -> bool {
-    names.iter().any(|known| known.as_bytes() == name)
 }
 
 /// The names that `tempfile` gives a file for a moment, and that NFS and FUSE give a deleted file
