@@ -190,6 +190,25 @@ fn a_torn_write_counts_as_corruption_only_if_it_was_acknowledged() {
 }
 
 #[test]
+fn a_torn_segment_header_stops_no_start_without_a_place_beside_the_log() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    TestStore::open(path).write(0, Some(100));
+    let expected = tools::read(path).unwrap();
+    let mut log = fs::read(path.join("db")).unwrap();
+    log.resize(log.len().next_multiple_of(SEGMENT_BYTES), 0);
+    log.extend([0xa5; 100]);
+    fs::write(path.join("db"), log).unwrap();
+    assert!(!needs_no_trial(path));
+
+    // This has the same effect on a trial as a full disk.
+    for name in ["db.trial", "db.trial-2", "db.trial-3"] {
+        fs::write(path.join(name), "").unwrap();
+    }
+    assert!(DiskJournal::open(path).unwrap().1 == expected);
+}
+
+#[test]
 fn a_tip_file_older_than_a_rewrite_is_not_reported_as_damage() {
     let folder = tempdir().unwrap();
     let tip = folder.path().join("tip");

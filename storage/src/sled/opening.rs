@@ -9,7 +9,7 @@ mod temp_copy;
 use std::path::Path;
 
 use self::temp_copy::{CopyFolder, TempStoreCopy};
-use super::directory::StoreDirectory;
+use super::directory::{StoreDirectory, blob_files};
 use super::errors::{catch_panic_as_corruption, unusable_store_error};
 use super::foreign;
 use super::live::LiveRecords;
@@ -29,7 +29,9 @@ pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords),
     let source = if directory.files().map_err(failed)?.is_empty() {
         RecoverySource::LogAlone
     } else {
-        try_sources(directory, CopyFolder::BesideLog, |copy| read(copy).map(drop), |()| true)?.0
+        let has_blobs = !blob_files(&directory.path).map_err(failed)?.is_empty();
+        let folder = if has_blobs { CopyFolder::BesideLog } else { CopyFolder::Anywhere };
+        try_sources(directory, folder, |copy| read(copy).map(drop), |()| true)?.0
     };
     read_in_place(directory, &source, read)
 }

@@ -25,7 +25,7 @@ const LOG_TO_SNAPSHOT_RATIO: u64 = 100;
 /// objects into new blob files there.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CopyFolder {
-    /// For a store that is opened for writing, which needs room on its own disk anyway.
+    /// For opening a store with blob files, so that a killed start leaves no objects elsewhere.
     BesideLog,
     /// Lets a store be read even if its disk is read-only, or has not one free byte.
     Anywhere,
