@@ -75,12 +75,13 @@ pub(super) fn keep_under_second_name(file: &Path) -> io::Result<()> {
     // Files that had the same name at different times must get different second names.
     let name = file.file_name().unwrap_or_default().display();
     let kept = file.with_file_name(format!("kept-{}-{}-{name}", found.ino(), found.mtime()));
-    match fs::hard_link(file, &kept) {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-            let copied = fs::copy(file, &kept).inspect_err(|_| drop(fs::remove_file(&kept)));
-            copied.map_err(cannot("keep a copy of", file))?;
-        }
-        _ => {}
+    // A killed start may have left a part of a copy.
+    let is_kept = kept.metadata().is_ok_and(|kept| kept.len() == found.len());
+    if !is_kept && fs::hard_link(file, &kept).is_err() {
+        let copied = fs::copy(file, &kept).and_then(|_| File::open(&kept)?.sync_all());
+        copied
+            .inspect_err(|_| drop(fs::remove_file(&kept)))
+            .map_err(cannot("keep a copy of", file))?;
     }
     tracing::warn!(
         file = %file.display(),

@@ -7,6 +7,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::directory::{StoreDirectory, files_in};
 use super::disk::DiskJournal;
+use super::foreign::keep_under_second_name;
 use super::rewrite::LogRewrite;
 use super::rewrite_tests::{TestStore, copy_of, copy_over};
 use super::tools;
@@ -97,6 +98,22 @@ fn a_file_that_a_crash_may_have_torn_is_kept_and_stops_no_start() {
         tools::compact(folder.path()).expect(name);
         assert_eq!(kept_files(folder.path().join(name).parent().unwrap()), [content], "{name}");
     }
+}
+
+#[test]
+fn a_file_is_kept_once_and_whole_after_an_interrupted_copy() {
+    let folder = tempdir().unwrap();
+    let file = folder.path().join("1");
+    fs::write(&file, NOTES).unwrap();
+    keep_under_second_name(&file).unwrap();
+    keep_under_second_name(&file).unwrap();
+    assert_eq!(kept_files(folder.path()), [NOTES]);
+
+    let kept = files_in(folder.path(), |name| name.starts_with(b"kept-")).unwrap().remove(0);
+    fs::remove_file(&kept).unwrap();
+    fs::write(&kept, &NOTES[..10]).unwrap();
+    keep_under_second_name(&file).unwrap();
+    assert_eq!(kept_files(folder.path()), [NOTES]);
 }
 
 #[test]
