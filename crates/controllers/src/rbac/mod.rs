@@ -169,7 +169,15 @@ fn narrowed_to(manifest: &Value, object: &Value) -> Value {
     let mut narrowed = object.clone();
     for field in ["rules", "subjects"] {
         if let Some(Value::Array(items)) = narrowed.get_mut(field) {
-            items.retain(|item| manifest[field].as_array().is_some_and(|kept| kept.contains(item)));
+            let kept = manifest[field].as_array().map_or(&[][..], Vec::as_slice);
+            let default_count = items.len();
+            items.retain(|item| kept.contains(item));
+
+            // An apply that changes nothing only shares the list, and a later manifest could not
+            // remove it. A repeated item grants nothing more, and makes the apply a change.
+            if items.len() < default_count && items.as_slice() == kept {
+                items.extend(kept.first().cloned());
+            }
         }
     }
     narrowed
@@ -210,6 +218,13 @@ mod tests {
     fn missing_rules_are_restored_and_extra_rules_are_kept() {
         let reconciled = reconciled(&role("true", &["own"]), &role("true", &["get"])).unwrap();
         assert_eq!(reconciled, role("true", &["own", "get"]));
+    }
+
+    #[test]
+    fn a_narrowed_default_differs_from_a_manifest_that_removes_something() {
+        let default = role("true", &["get", "list"]);
+        assert_eq!(narrowed_to(&role("true", &["get"]), &default), role("true", &["get", "get"]));
+        assert_eq!(narrowed_to(&default, &default), default);
     }
 
     #[test]
