@@ -80,6 +80,25 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
     loaded.assert_idle();
 }
 
+#[test]
+fn a_watch_of_events_frees_its_seats_before_anything_is_read() {
+    const EVENTS: &str = "/api/v1/namespaces/default/events";
+    let loaded = with_level_of_watcher();
+    for number in 0..OBJECTS {
+        let event = json!({
+            "metadata": { "name": format!("large-{number}") },
+            "involvedObject": { "kind": "Pod", "namespace": "default", "name": "a" },
+            "message": "x".repeat(ANNOTATION_BYTES),
+        });
+        assert_eq!(loaded.server.send("POST", EVENTS, event).0, 201);
+    }
+
+    let watch = as_user(Call::of("GET", format!("{EVENTS}?watch=1")), "watcher");
+    let (head, _unread) = loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap();
+    assert_eq!(head.status, 200);
+    assert_freed(&loaded);
+}
+
 /// Starts a server with large objects, and a priority level for the user `watcher` alone.
 fn with_level_of_watcher() -> Loaded {
     let loaded = Loaded::start(&[]);

@@ -43,6 +43,7 @@ use super::{LIST_TYPES, ResourceRequest, frame, web_socket};
 use crate::connections::{AbortResponse, WatchBody};
 use crate::serving::cpu::StreamJob;
 use crate::serving::draining::InFlightToken;
+use crate::serving::request::seats::HeldSeats;
 use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{WatchMetrics, selection_scope};
@@ -101,7 +102,11 @@ pub(crate) async fn watch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     };
 
     // The watch takes over the seats, and frees them once its initial events are sent.
-    let seats = call.request.record.take_seats();
+    let mut seats = call.request.record.take_seats();
+    if call.resource.described.plural == "events" && call.resource.kind.group.is_empty() {
+        // kube-apiserver has no watch cache for Events, and frees their many seats at once.
+        seats = HeldSeats::Unlimited;
+    }
     let encoding = EventEncoding { accepted, include_object, framing };
     let filter = call.watch_filter(&options);
     let watch = WatchContext::new(&call, options, encoding);
