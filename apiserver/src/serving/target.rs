@@ -4,15 +4,15 @@
 //! result. The router later chooses the handler. Names come from `RequestInfo`, as the authorizer's
 //! do.
 
+mod review_kind;
+
 use std::sync::Arc;
 
 use auth::request_info::RequestInfo;
-use registry::internal::{is_disabled, is_group_disabled};
+use registry::internal::{is_disabled, is_group_disabled, serving};
 use registry::resources::{Resource, Resources};
 
-use super::handlers::components;
-use super::handlers::review::ReviewKind;
-use super::nonresource;
+pub(crate) use self::review_kind::ReviewKind;
 use super::server::Server;
 use crate::connections::ConnectionInfo;
 use crate::telemetry::metrics::RouteKind;
@@ -67,7 +67,7 @@ impl Target {
         match &target {
             Self::Stored(stored) if stored.resource.is_typed() => target,
             Self::Unknown | Self::NonResource => target,
-            _ if nonresource::api_service(server, &info.path).is_some() => Self::Unknown,
+            _ if api_service_for_path(server, &info.path).is_some() => Self::Unknown,
             _ => target,
         }
     }
@@ -94,7 +94,7 @@ impl Target {
                 .map(Self::Stored)
                 .or_else(|| ReviewKind::find(group, version, rest).map(Self::Review))
                 .or_else(|| {
-                    let name = components::find(group, version, rest)?;
+                    let name = component_name(group, version, rest)?;
                     resources.has_group(group).then_some(Self::Components { name })
                 }),
         };
@@ -130,7 +130,7 @@ impl Target {
     /// If an aggregated server serves the request, returns the name of its APIService.
     pub(crate) fn api_service(&self, server: &Server, info: &RequestInfo) -> Option<String> {
         match self {
-            Self::Unknown | Self::NonResource => nonresource::api_service(server, &info.path),
+            Self::Unknown | Self::NonResource => api_service_for_path(server, &info.path),
             _ => None,
         }
     }
@@ -157,6 +157,31 @@ impl Target {
             },
             _ => RouteKind::Other,
         }
+    }
+}
+
+/// If an aggregated API server serves this path, returns the name of its APIService.
+fn api_service_for_path(server: &Server, path: &str) -> Option<String> {
+    match path.strip_prefix("/openapi/v3/") {
+        Some(key) if key.split('/').count() == 3 => api_service_for_prefix(server, key),
+        _ => api_service_for_prefix(server, path.strip_prefix('/')?),
+    }
+}
+
+/// For a path that begins with `apis/GROUP/VERSION`, returns the name of the APIService that
+/// assigns that group version to an aggregated server.
+pub(crate) fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
+    let mut segments = path.strip_prefix("apis/")?.split('/');
+    let (group, version) = segments.next().zip(segments.next())?;
+    serving::api_service_of(&server.catalog.peek(), group, version)
+}
+
+/// The name in the path of a ComponentStatus, which is empty for a list. `None` for other paths.
+fn component_name(group: &str, version: &str, segments: &[&str]) -> Option<String> {
+    match (group, version, segments) {
+        ("", "v1", ["componentstatuses"]) => Some(String::new()),
+        ("", "v1", ["componentstatuses", name]) if !name.is_empty() => Some((*name).to_owned()),
+        _ => None,
     }
 }
 
@@ -301,6 +326,17 @@ mod tests {
     fn bindings_resolve_to_pods() {
         let cases = [("/bindings", "pods/n/"), ("/pods/p/binding", "pods/n/p")];
         assert_targets("/api/v1/namespaces/n", &cases);
+    }
+
+    #[test]
+    fn component_statuses_have_no_subresource() {
+        let cases = [
+            ("/api/v1/componentstatuses", r#"Components { name: "" }"#),
+            ("/api/v1/componentstatuses/etcd-0", r#"Components { name: "etcd-0" }"#),
+            ("/api/v1/componentstatuses/etcd-0/status", UNKNOWN),
+            ("/apis/apps/v1/componentstatuses", UNKNOWN),
+        ];
+        assert_targets("", &cases);
     }
 
     #[test]

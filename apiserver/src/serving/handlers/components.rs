@@ -66,15 +66,6 @@ impl Strategy for ReadOnlyStrategy {
     }
 }
 
-/// The component name in a path, empty for a list; `None` for other paths.
-pub(crate) fn find(group: &str, version: &str, parts: &[&str]) -> Option<String> {
-    match (group, version, parts) {
-        ("", "v1", [PLURAL]) => Some(String::new()),
-        ("", "v1", [PLURAL, name]) if !name.is_empty() => Some((*name).to_owned()),
-        _ => None,
-    }
-}
-
 pub(super) async fn serve(
     server: &Server,
     request: &AuthorizedRequest,
@@ -153,14 +144,6 @@ fn is_held(lease: &Value, now: Timestamp) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn paths_select_all_components_or_one() {
-        assert_eq!(find("", "v1", &[PLURAL]).as_deref(), Some(""));
-        assert_eq!(find("", "v1", &[PLURAL, "etcd-0"]).as_deref(), Some("etcd-0"));
-        assert_eq!(find("", "v1", &[PLURAL, "etcd-0", "status"]), None);
-        assert_eq!(find("apps", "v1", &[PLURAL]), None);
-    }
 
     #[test]
     fn the_kind_is_known_and_deprecated() {

@@ -7,9 +7,8 @@ use registry::catalog::Served;
 use registry::internal::work::CpuCost;
 use registry::objects::ObjectStore;
 
-use super::review::ReviewKind;
 use crate::serving::request::AuthorizedRequest;
-use crate::serving::target::{StoredObjects, Target};
+use crate::serving::target::{ReviewKind, StoredObjects, Target};
 
 /// Paths whose responses are small and need no stored object.
 const CHEAP_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
@@ -62,7 +61,7 @@ fn cost_for_stored_objects(
         ("get", "") => CpuCost::NONE,
         ("get", _) if is_part_of_object => CpuCost::scanning(object_bytes()),
         _ if has_slow_writes(stored, subresource) => CpuCost::LONG,
-        ("create", "") => CpuCost::NONE,
+        ("create", "") if name.is_empty() => CpuCost::NONE,
         (_, "" | "scale" | "token" | "binding") => CpuCost::parsing(object_bytes()),
         _ if is_part_of_object => CpuCost::parsing(object_bytes()),
         _ => CpuCost::LONG,

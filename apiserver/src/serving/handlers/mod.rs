@@ -5,7 +5,7 @@ pub(super) mod action;
 mod admission;
 mod attempt;
 pub(crate) mod changed_crd;
-pub(super) mod components;
+mod components;
 mod cost;
 pub(super) mod create;
 pub(super) mod delete;
@@ -72,6 +72,16 @@ const LIST_TYPES: [&str; 5] = [
     "application/json;stream=watch",
     "application/vnd.kubernetes.protobuf;stream=watch",
 ];
+
+#[doc(hidden)]
+impl FromRequest<()> for AuthorizedRequest {
+    type Rejection = RequestFailure;
+
+    async fn from_request(request: Request, (): &()) -> Result<Self, RequestFailure> {
+        Self::from_http(request)
+            .ok_or_else(|| Status::internal_error("the request has not passed the filters").into())
+    }
+}
 
 impl FromRequest<()> for ResourceRequest {
     type Rejection = RequestFailure;

@@ -31,6 +31,7 @@ use crate::serving::relayed::PendingUpgrade;
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::{HandlerReply, RequestFailure, UnfinishedBody};
 use crate::serving::server::Server;
+use crate::serving::target;
 use crate::telemetry::audit::AwaitedStep;
 
 /// The timeout for an aggregated server's discovery document. It is short, because clients read all
@@ -129,25 +130,9 @@ fn is_aggregated_version(server: &Server, listing: &Listing, group: &str, versio
 /// document for the same group version.
 pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
     if let Some(paths) = index["paths"].as_object_mut() {
-        paths.retain(|key, _| api_service_for_prefix(server, key).is_none());
+        paths.retain(|key, _| target::api_service_for_prefix(server, key).is_none());
     }
     server.aggregator.listing().add_to_openapi(index);
-}
-
-/// If an aggregated API server serves this path, returns the name of its APIService.
-pub(crate) fn api_service(server: &Server, path: &str) -> Option<String> {
-    match path.strip_prefix("/openapi/v3/") {
-        Some(key) if key.split('/').count() == 3 => api_service_for_prefix(server, key),
-        _ => api_service_for_prefix(server, path.strip_prefix('/')?),
-    }
-}
-
-/// For a path that begins with `apis/GROUP/VERSION`, returns the name of the APIService that
-/// assigns that group version to an aggregated server.
-fn api_service_for_prefix(server: &Server, path: &str) -> Option<String> {
-    let mut segments = path.strip_prefix("apis/")?.split('/');
-    let (group, version) = segments.next().zip(segments.next())?;
-    serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
 /// Proxies a request to an aggregated server. Except for watches and upgrades, the request keeps

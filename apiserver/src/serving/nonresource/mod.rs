@@ -26,7 +26,7 @@ use codec::json;
 
 #[doc(hidden)]
 pub use crate::serving::health::Health;
-pub(crate) use aggregated::{api_service, forward};
+pub(crate) use aggregated::forward;
 pub(crate) use documents::build_info;
 #[doc(hidden)]
 pub use registry::documents::{AboutServer, Documents};

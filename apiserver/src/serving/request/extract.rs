@@ -3,10 +3,9 @@
 
 use std::sync::Arc;
 
-use api::status::Status;
 use auth::User;
 use auth::request_info::RequestInfo;
-use axum::extract::{FromRequest, Request};
+use axum::extract::Request;
 use http::Uri;
 use tokio::time::Instant;
 
@@ -14,7 +13,6 @@ use super::body::SharedContent;
 use super::query::Query;
 use super::{AuthorizationProof, AuthorizedRequest, RequestBody, RequestContext};
 use crate::connections::ConnectionInfo;
-use crate::serving::response::RequestFailure;
 
 /// The request extension with the results of the filters. Only an authorized request can make one.
 #[derive(Clone)]
@@ -53,20 +51,14 @@ impl AuthorizedRequest {
         });
         request
     }
-}
 
-#[doc(hidden)]
-impl FromRequest<()> for AuthorizedRequest {
-    type Rejection = RequestFailure;
-
-    async fn from_request(request: Request, (): &()) -> Result<Self, RequestFailure> {
+    /// The reverse of [`Self::into_http`]. `None` if the request has not passed the filters.
+    pub(crate) fn from_http(request: Request) -> Option<Self> {
         let (mut parts, body) = request.into_parts();
-        let Some(results) = parts.extensions.remove::<FilterResults>() else {
-            return Err(Status::internal_error("the request has not passed the filters").into());
-        };
+        let results = parts.extensions.remove::<FilterResults>()?;
         parts.uri = results.uri;
         let record = results.record;
-        Ok(Self {
+        Some(Self {
             body: RequestBody::new(body, &parts, Arc::clone(&record), results.shared_content),
             parts: Box::new(parts),
             record,

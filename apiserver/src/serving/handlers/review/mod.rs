@@ -20,7 +20,7 @@ use super::{OBJECT_TYPES, body_type, check_accept, options};
 use crate::serving::request::{AuthorizedRequest, read_body};
 use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
-use crate::serving::target::Target as RequestTarget;
+use crate::serving::target::{ReviewKind, Target as RequestTarget};
 use codec::accept::{self, Transform};
 use codec::body::{self, Body, Typed};
 use registry::admission::{self, Operation};
@@ -28,87 +28,6 @@ use registry::internal::unstored;
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
 use registry::write::track_fields_of_unstored;
-
-const AUTHENTICATION: &str = "authentication.k8s.io";
-const AUTHORIZATION: &str = "authorization.k8s.io";
-const VERSION: &str = "v1";
-
-/// The kind of a review.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum ReviewKind {
-    /// A SelfSubjectReview, which returns the caller's user information.
-    SelfSubject,
-    /// A TokenReview, which authenticates a token.
-    Token,
-    /// A SelfSubjectAccessReview, which checks a permission of the caller.
-    SelfSubjectAccess,
-    /// A SubjectAccessReview, which checks a permission of any user.
-    SubjectAccess,
-    /// A LocalSubjectAccessReview, with the namespace from its URL.
-    LocalSubjectAccess(String),
-    /// A SelfSubjectRulesReview, which lists the caller's permissions in a namespace.
-    SelfSubjectRules,
-}
-
-impl ReviewKind {
-    pub(crate) fn has_group(group: &str) -> bool {
-        registry::catalog::REVIEW_GROUPS.contains(&group)
-    }
-
-    pub(crate) fn has_version(group: &str, version: &str) -> bool {
-        Self::has_group(group) && version == VERSION
-    }
-
-    pub(crate) fn find(group: &str, version: &str, parts: &[&str]) -> Option<Self> {
-        if !Self::has_version(group, version) {
-            return None;
-        }
-        match (group, parts) {
-            (AUTHENTICATION, ["selfsubjectreviews"]) => Some(Self::SelfSubject),
-            (AUTHENTICATION, ["tokenreviews"]) => Some(Self::Token),
-            (AUTHORIZATION, ["selfsubjectaccessreviews"]) => Some(Self::SelfSubjectAccess),
-            (AUTHORIZATION, ["subjectaccessreviews"]) => Some(Self::SubjectAccess),
-            (AUTHORIZATION, ["selfsubjectrulesreviews"]) => Some(Self::SelfSubjectRules),
-            (AUTHORIZATION, ["namespaces", namespace, "localsubjectaccessreviews"]) => {
-                Some(Self::LocalSubjectAccess((*namespace).to_owned()))
-            }
-            _ => None,
-        }
-    }
-
-    fn group(&self) -> &'static str {
-        match self {
-            Self::SelfSubject | Self::Token => AUTHENTICATION,
-            _ => AUTHORIZATION,
-        }
-    }
-
-    fn namespace(&self) -> &str {
-        match self {
-            Self::LocalSubjectAccess(namespace) => namespace,
-            _ => "",
-        }
-    }
-
-    fn group_version(&self) -> String {
-        format!("{}/{VERSION}", self.group())
-    }
-
-    fn group_version_kind(&self) -> GroupVersionKind {
-        GroupVersionKind::new(self.group(), VERSION, self.kind())
-    }
-
-    fn kind(&self) -> &'static str {
-        match self {
-            Self::SelfSubject => "SelfSubjectReview",
-            Self::Token => "TokenReview",
-            Self::SelfSubjectAccess => "SelfSubjectAccessReview",
-            Self::SubjectAccess => "SubjectAccessReview",
-            Self::LocalSubjectAccess(_) => "LocalSubjectAccessReview",
-            Self::SelfSubjectRules => "SelfSubjectRulesReview",
-        }
-    }
-}
 
 /// Serves a POST of a review.
 pub(crate) async fn create(
