@@ -107,6 +107,10 @@ async fn the_next_request_follows_a_new_flow_schema_among_many() {
     let mut alice = connect_as(&server, "alice", &[]).await;
     // Each FlowSchema precedes the earlier ones.
     for number in 0..520 {
+        if number == 500 {
+            // On a busy machine, the server has closed her idle connection by now.
+            alice = connect_as(&server, "alice", &[]).await;
+        }
         let rule = json!({"subjects": [{"kind": "User", "user": {"name": "alice"}}],
             "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]});
         let schema = json!({"metadata": {"name": format!("s{number}")}, "spec": {"rules": [rule],
