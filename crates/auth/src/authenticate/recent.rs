@@ -39,8 +39,15 @@ impl<T> Default for Recent<T> {
 
 impl<T: Clone> Recent<T> {
     pub(super) fn get(&self, key: &Key, now: i64) -> Option<T> {
-        let entries = self.0.lock();
-        entries.get(key).filter(|entry| entry.is_current(now)).map(|entry| entry.value.clone())
+        let mut entries = self.0.lock();
+        let entry = entries.get(key)?;
+        if entry.is_current(now) {
+            return Some(entry.value.clone());
+        }
+
+        // If only the wall clock has ended the entry, a step back would revive it.
+        entries.remove(key);
+        None
     }
 
     #[expect(clippy::disallowed_methods, reason = "the released callers pass only the wall time")]
@@ -80,6 +87,14 @@ mod tests {
             recent.0.lock().get_mut(&KEY).unwrap().stored -= passed;
             assert_eq!(recent.get(&KEY, now), expected, "{passed:?} {now}");
         }
+    }
+
+    #[test]
+    fn an_entry_that_has_ended_stays_ended_if_the_clock_steps_back() {
+        let recent = Recent::default();
+        recent.put(KEY, (), 10_000);
+        assert_eq!(recent.get(&KEY, 10_010), None);
+        assert_eq!(recent.get(&KEY, 10_010 - 3600), None);
     }
 
     #[test]
