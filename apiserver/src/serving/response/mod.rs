@@ -1,4 +1,4 @@
-//! What handlers return, and [`encode`], which prepares their response for its client.
+//! What handlers return, and `encode`, which prepares their response for its client.
 
 mod audited;
 mod gzip;
