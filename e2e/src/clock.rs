@@ -90,7 +90,8 @@ fn repeat<T, E>(
 ) -> Result<T, E> {
     let begin = now();
     loop {
-        let (outcome, left) = (attempt(), limit.saturating_sub(begin.elapsed()));
+        let outcome = attempt();
+        let left = limit.saturating_sub(begin.elapsed());
         if outcome.is_ok() || left.is_zero() {
             return outcome;
         }

@@ -129,7 +129,8 @@ fn run_with(
     rewrites: Option<&mut RewriteKills>,
     mut after_each: impl FnMut(&Report),
 ) -> Result<Report, Error> {
-    let (rng, report) = (SeededRng::new(plan.seed), Report::default());
+    let rng = SeededRng::new(plan.seed);
+    let report = Report::default();
     let mut run = Run { plan, rewrites, rng, start_time: None, report };
     while run.report.kills() < plan.kills {
         run.use_new_store(&mut after_each)?;
@@ -162,7 +163,8 @@ impl Run<'_> {
             }
             Ok(())
         });
-        let (kill, seed) = (self.report.kills(), self.plan.seed);
+        let kill = self.report.kills();
+        let seed = self.plan.seed;
         done.map_err(|why| Error::Broken {
             kill,
             seed,
@@ -240,7 +242,8 @@ impl Run<'_> {
 
     /// Adds a round to the report, and checks what only this test can expect.
     fn count(&mut self, stage: &Stage) -> Result<(), Error> {
-        let (report, tally) = (&mut self.report, stage.shared.tally.take());
+        let report = &mut self.report;
+        let tally = stage.shared.tally.take();
         let narrow = |count| u32::try_from(tally.get(count)).unwrap_or(u32::MAX);
         report.acknowledged += tally.get(Count::Acknowledged);
         report.made += tally.get(Count::StoredUnacknowledged);

@@ -125,7 +125,8 @@ pub fn diff(want: &Value, got: &Value) -> Option<String> {
     if want == got {
         return None;
     }
-    let (want, got) = (pretty(want), pretty(got));
+    let want = pretty(want);
+    let got = pretty(got);
     let diff = similar::TextDiff::from_lines(&want, &got);
     let mut unified = diff.unified_diff();
     Some(unified.context_radius(2).header("recorded", "this server").to_string())

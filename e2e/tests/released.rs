@@ -422,9 +422,11 @@ mod etcd {
         let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let launches =
             directories.each_ref().map(|it| released.launch(it.path(), &["snapshot.db"]));
-        let (first, directory) = (&launches[0], directories[0].path());
+        let first = &launches[0];
+        let directory = directories[0].path();
         let (_member, url) = restore(directory);
-        let (servers, prefix) = (format!("--etcd-servers={url}"), "--etcd-prefix=/imported");
+        let servers = format!("--etcd-servers={url}");
+        let prefix = "--etcd-prefix=/imported";
         export_when_up(first, &servers);
 
         let widget = |export: &str| -> Value {

@@ -51,7 +51,8 @@ fn within<T>(fuel: Duration, work: impl FnOnce() -> T) -> T {
 
 fn processor_time() -> Duration {
     let now = clock_gettime(ClockId::ProcessCPUTime);
-    let (seconds, nanoseconds) = (now.tv_sec.unsigned_abs(), now.tv_nsec.unsigned_abs());
+    let seconds = now.tv_sec.unsigned_abs();
+    let nanoseconds = now.tv_nsec.unsigned_abs();
     Duration::from_secs(seconds) + Duration::from_nanos(nanoseconds)
 }
 

@@ -173,7 +173,8 @@ struct Issuer {
 
 impl Issuer {
     async fn start() -> Self {
-        let (curve, random) = (&ECDSA_P256_SHA256_FIXED_SIGNING, SystemRandom::new());
+        let curve = &ECDSA_P256_SHA256_FIXED_SIGNING;
+        let random = SystemRandom::new();
         let pkcs8 = EcdsaKeyPair::generate_pkcs8(curve, &random).unwrap();
         let key = EcdsaKeyPair::from_pkcs8(curve, pkcs8.as_ref(), &random).unwrap();
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
@@ -275,7 +276,8 @@ async fn only_an_allowed_front_proxy_names_a_user_and_in_the_headers_of_the_flag
     let dave = json!({"username": "dave", "uid": "7", "groups": ["dev", "system:authenticated"],
         "extra": {"scope": ["all"]}});
     for (name, expected) in [("proxy", dave), ("other", Value::Null)] {
-        let (mut subject, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let mut subject = CertificateParams::default();
+        let key = KeyPair::generate().unwrap();
         subject.distinguished_name.push(DnType::CommonName, name);
         let certificate = subject.signed_by(&key, &ca).unwrap();
         let user = json!({"client-certificate-data": STANDARD.encode(certificate.pem()),

@@ -268,7 +268,8 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
     let names = PLUGINS.iter().map(|(name, _)| *name);
     let disabled: Vec<_> = names.filter(|name| !enabled.contains(name)).collect();
     let plugins = AdmissionPlugins::parse(enabled, &disabled).unwrap();
-    let (config, dynamic) = (Config { plugins, ..Config::default() }, DynamicAdmission::default());
+    let config = Config { plugins, ..Config::default() };
+    let dynamic = DynamicAdmission::default();
     dynamic.reload(&cluster.registry.served());
     cluster.registry.admission = chain(&config, &dynamic, &QuotaLocks::default());
     cluster.user = Some(Arc::new(User::new("system:node:n").with_groups(["system:nodes"])));
@@ -370,8 +371,8 @@ async fn a_class_is_the_default_only_by_an_annotation_of_its_own_kind() {
         }
 
         let plugins = AdmissionPlugins::parse(&[], &["NamespaceLifecycle"]).unwrap();
-        let (config, dynamic) =
-            (Config { plugins, ..Config::default() }, DynamicAdmission::default());
+        let config = Config { plugins, ..Config::default() };
+        let dynamic = DynamicAdmission::default();
         dynamic.reload(&cluster.registry.served());
         cluster.registry.admission = chain(&config, &dynamic, &QuotaLocks::default());
         let created = cluster.create(&written).await.unwrap().to_string();

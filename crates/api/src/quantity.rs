@@ -410,7 +410,8 @@ impl Quantity {
 
     /// The exponent of a sum or a difference.
     fn exponent_with(self, other: Self) -> Option<i32> {
-        let (own, others) = (self.exponent?, other.exponent?);
+        let own = self.exponent?;
+        let others = other.exponent?;
         Some(match (self.nanos, other.nanos) {
             (_, 0) => own,
             (0, _) => others,

@@ -82,7 +82,8 @@ fn collect(
     rest: &[u8],
     encoding: &'static str,
 ) -> (String, Option<EncodingError>) {
-    let (mut text, mut error) = (String::new(), None);
+    let mut text = String::new();
+    let mut error = None;
     for character in characters.chain(rest.first().map(|_| None)) {
         if character.is_none() && error.is_none() {
             error = Some(EncodingError { line: text.split('\n').count(), encoding });

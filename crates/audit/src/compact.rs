@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 /// not validated.
 pub(crate) fn compact(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
-    let (mut in_string, mut escaped) = (false, false);
+    let mut in_string = false;
+    let mut escaped = false;
     for c in text.chars() {
         match c {
             ' ' | '\t' | '\n' | '\r' if !in_string => continue,

@@ -257,7 +257,8 @@ mod tests {
 
     #[test]
     fn size_includes_all_client_controlled_fields() {
-        let (small, long) = (event(), "x".repeat(10_000));
+        let small = event();
+        let long = "x".repeat(10_000);
         let user = User::new("bob").with_groups([long.as_str()]);
         let longer = Event {
             facts: Arc::new(Facts {

@@ -23,7 +23,8 @@ pub(crate) fn without_managed_fields(text: &str) -> Option<String> {
     let mut all: Vec<_> = all.map(RawValue::get).collect();
     all.sort_by_key(|metadata| metadata.as_ptr());
 
-    let (mut without, mut copied) = (String::with_capacity(text.len()), 0);
+    let mut without = String::with_capacity(text.len());
+    let mut copied = 0;
     for metadata in all {
         let Some(stripped) = stripped(metadata) else { continue };
         let begin = metadata.as_ptr().addr() - text.as_ptr().addr();

@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn files_read_the_same_however_they_were_saved() {
-        let (one, two) = (encode("CERTIFICATE", &[1; 100]), encode("CERTIFICATE", &[2]));
+        let one = encode("CERTIFICATE", &[1; 100]);
+        let two = encode("CERTIFICATE", &[2]);
         let both = format!("{one}{two}");
         for bytes in [
             format!("\u{feff}{one}\u{feff}{two}").into_bytes(),

@@ -38,7 +38,8 @@ impl Background {
     /// Leaves the caller's session, and takes the server's lock until the process ends.
     pub fn detach(arguments: &[OsString]) -> Result<Self, Error> {
         let word = |index: usize| arguments.get(index).and_then(|it| it.to_str()).unwrap_or("");
-        let (cluster, id) = (Cluster::named(word(1))?, word(2).to_owned());
+        let cluster = Cluster::named(word(1))?;
+        let id = word(2).to_owned();
         let path = cluster.server_lock(&id);
         let lock = os::start_session().and_then(|()| os::hold_lock(&path));
         let lock = lock.map_err(Error::file(&path))?;

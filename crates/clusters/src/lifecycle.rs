@@ -83,7 +83,8 @@ fn start(
         output_file::write(path, content.as_bytes(), 0o600).map_err(Error::file(path))?;
     }
     let mut server = spawn(cluster, record, &launch.flags)?;
-    let (mut entries, mut ended) = (None, None);
+    let mut entries = None;
+    let mut ended = None;
     holds_within(Duration::MAX, || {
         entries = cluster.entries()?;
         ended = server.try_wait().map_err(Error::file(&cluster.directory))?;

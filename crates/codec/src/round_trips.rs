@@ -49,7 +49,8 @@ fn check(media_type: MediaType, write: impl Fn(&Value) -> Vec<u8>) {
             let value = canonical(&kind, &type_def, seed << 32 | kinds);
             let text = write(&value);
             let found = read(&type_def, &text, media_type).map(|found| found.to_string());
-            let (found, value) = (found.unwrap_or_else(|error| error), value.to_string());
+            let found = found.unwrap_or_else(|error| error);
+            let value = value.to_string();
             assert!(found == value, "{} {seed}:\n{}", kind.kind, difference(&found, &value));
         }
     }
@@ -114,7 +115,9 @@ fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
 #[test]
 fn decoding_in_place_gives_the_same_object_problems_and_error() {
     let text = |decoded: Decoded| (decoded.value.to_string(), decoded.problems);
-    let (mut source, mut accepted, mut rejected) = (Source::new(1), 0, 0);
+    let mut source = Source::new(1);
+    let mut accepted = 0;
+    let mut rejected = 0;
     for (kind, type_def) in known::kinds() {
         for rarity in [3, 5, 8, 12, 20, 50, 100, 1000] {
             let mut value = object(&mut source, &type_def, DEPTH);
@@ -129,7 +132,9 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
 
 #[test]
 fn text_gives_the_same_message_as_its_value() {
-    let (mut source, mut transcoded, mut declined) = (Source::new(1), 0, 0);
+    let mut source = Source::new(1);
+    let mut transcoded = 0;
+    let mut declined = 0;
     for (kind, type_def) in known::kinds() {
         let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
         for seed in 0..OBJECTS {

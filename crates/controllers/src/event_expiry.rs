@@ -162,8 +162,8 @@ impl Expiry {
         let now = Instant::now();
         match event {
             InformerEvent::All(_, list) => {
-                let (before, unix_now) =
-                    (std::mem::take(&mut self.due), self.client.clock.timestamp().unix_seconds());
+                let before = std::mem::take(&mut self.due);
+                let unix_now = self.client.clock.timestamp().unix_seconds();
                 for entry in list.entries.iter() {
                     if let Some((write, deadline)) = before.get(&entry.key, entry.modified) {
                         self.due.set(&entry.key, write, deadline);
@@ -267,7 +267,8 @@ mod tests {
         }
 
         async fn write(&self, name: &str, metadata: serde_json::Value) {
-            let (key, store) = (self.1.resource.key("a", name), &self.1);
+            let key = self.1.resource.key("a", name);
+            let store = &self.1;
             let mut event = json!({"kind": "Event", "apiVersion": "v1", "metadata": metadata});
             event["metadata"]["name"] = json!(name);
             let written = match store.cache.peek(&key) {

@@ -109,7 +109,8 @@ impl HotLoops {
     }
 
     fn count(&self, key: String, fingerprint: u64, pause_max: Duration) {
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         let last = state.written.get(&key);
         let last = last.filter(|last| last.fingerprint == fingerprint && now < last.forgotten_at);
         let count = last.map_or(1, |last| last.count.saturating_add(1));
@@ -119,7 +120,8 @@ impl HotLoops {
         let pause = count.checked_sub(FREE_WRITES).map_or(Duration::ZERO, |doublings| {
             FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(pause_max)
         });
-        let (paused_until, forgotten_at) = (now + pause, now + SETTLED_AFTER);
+        let paused_until = now + pause;
+        let forgotten_at = now + SETTLED_AFTER;
         if state.written.len() >= state.sweep_at {
             state.written.retain(|_, last| now < last.forgotten_at);
             state.sweep_at = 2 * state.written.len();

@@ -192,8 +192,8 @@ impl Leadership {
 
     /// Fails if the Lease has changed since it was read.
     async fn write(&self, mut lease: Value, holder: &str) -> Result<(), Status> {
-        let (is_new, now) =
-            (lease.is_null(), MicroTime::from_system_time(self.leases.client.clock.now()));
+        let is_new = lease.is_null();
+        let now = MicroTime::from_system_time(self.leases.client.clock.now());
         lease["metadata"]["name"] = json!(OURS);
         lease["spec"] = json!({"holderIdentity": holder, "leaseDurationSeconds": LEASE_SECONDS, "renewTime": now.to_string()});
         let lease = self.leases.canonical(&lease)?;

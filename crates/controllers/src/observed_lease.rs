@@ -31,7 +31,8 @@ impl ObservedLease {
         lease: &'a Value,
         clock: &dyn Clock,
     ) -> Option<&'a str> {
-        let (spec, now) = (lease.member("spec"), Instant::now());
+        let spec = lease.member("spec");
+        let now = Instant::now();
         let end = match &self.latest {
             Some((seen, end)) if seen == spec => *end,
             earlier => {
@@ -48,7 +49,8 @@ impl ObservedLease {
         let was_long = self.is_long;
         self.is_long = holder(lease).is_some() && lasts > SILENT_WAIT_MAX;
         if self.is_long && !was_long {
-            let (name, seconds) = (lease.member("metadata").text("name"), lasts.as_secs());
+            let name = lease.member("metadata").text("name");
+            let seconds = lasts.as_secs();
             tracing::warn!(
                 "the Lease kube-system/{name} keeps this server from doing its holder's work for \
                  {seconds} s, even if it is not renewed. If its holder is gone, delete it"

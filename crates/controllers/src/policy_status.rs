@@ -84,7 +84,8 @@ fn checked_status(client: &Client, policy: &Value) -> Value {
 
 fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
     let kinds = kinds(client, &spec["matchConstraints"]["resourceRules"]);
-    let (served, kind) = (client.served(), spec.member("paramKind"));
+    let served = client.served();
+    let kind = spec.member("paramKind");
     let params = match serving::locate(&served, kind.text("apiVersion"), kind.text("kind")) {
         KindLocation::Local(resource, _) => Some(Arc::clone(resource.type_def())),
         KindLocation::Aggregated(_) | KindLocation::Unserved => None,

@@ -54,7 +54,9 @@ impl Batch {
         object: String,
         write: impl FnOnce() -> F + Clone + Send + Sync + 'static,
     ) {
-        let (begun, untried, kept) = (self.begun.clone(), self.untried.clone(), client.clone());
+        let begun = self.begun.clone();
+        let untried = self.untried.clone();
+        let kept = client.clone();
         untried.send_modify(|count| *count += 1);
         client.spawn(async move {
             begun.cancelled().await;

@@ -160,7 +160,8 @@ impl Counter {
 
     fn extend_pause(&self, counting: Duration) {
         let window = if self.quotas.store.is_shared() { SHARED_BATCH_WINDOW } else { BATCH_WINDOW };
-        let (mut until, now) = (self.paused_until.lock(), Instant::now());
+        let mut until = self.paused_until.lock();
+        let now = Instant::now();
         *until = (now.max(*until) + pause_after(counting)).clamp(now + window, now + PAUSE_MAX);
     }
 
@@ -177,7 +178,8 @@ impl Counter {
         let tallies = &mut Tallies::default();
         self.usages(namespace, None, tallies);
         let _lock = self.locks.lock(namespace).await;
-        let (mut store, barrier) = (self.quotas.store.clone(), QuotaLocks::barrier(namespace));
+        let mut store = self.quotas.store.clone();
+        let barrier = QuotaLocks::barrier(namespace);
         store.cache.wait_until(Freshness::Consistent).await.map_err(|it| errors::read(&it))?;
         let seen = store.cache.progress();
         let Some(mut usages) = self.usages(namespace, None, tallies) else {
@@ -209,7 +211,8 @@ impl Counter {
         let mut is_done = true;
         let mut denial = None;
         for (quota, sums) in usages.iter().filter(|(it, sums)| counted_status(it, sums).is_some()) {
-            let (client, name) = (&self.quotas.client, metadata::text(quota, "name"));
+            let client = &self.quotas.client;
+            let name = metadata::text(quota, "name");
             aggregated::warn_of_uncounted(&client.served(), quota);
             let context = WriteContext::internal(
                 client,
@@ -271,7 +274,8 @@ impl Counter {
         at: Option<Revision>,
         tallies: &mut Tallies,
     ) -> Option<Vec<(Value, Amounts)>> {
-        let (begin, store) = (Instant::now(), &self.quotas.store);
+        let begin = Instant::now();
+        let store = &self.quotas.store;
         let objects = |store: &ObjectStore| match at {
             Some(at) => store.cache.peek_below_at(&store.resource.key_prefix_in(namespace), at),
             None => Some(store.peek_in(namespace)),

@@ -112,7 +112,8 @@ impl Controller {
     fn find_unused(&self, entries: &[ObjectEntry]) -> BTreeMap<String, ObjectEntry> {
         let ResourceClient { client, store } = &self.objects;
         let Protected { finalizer, used, is_bound, .. } = *self.protected;
-        let (mut by_namespace, mut unused) = (BTreeMap::new(), BTreeMap::new());
+        let mut by_namespace = BTreeMap::new();
+        let mut unused = BTreeMap::new();
         for entry in entries {
             let metadata = &entry.object.metadata;
             let is_held = metadata.deletion_timestamp.is_some()

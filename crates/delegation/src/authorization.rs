@@ -99,7 +99,8 @@ impl AccessWebhook {
                 Err(failure) => return Err(failure.why),
             };
             let Policy { authorized_ttl, unauthorized_ttl, .. } = self.policy;
-            let (allowed, denied) = (status.flag("allowed"), status.flag("denied"));
+            let allowed = status.flag("allowed");
+            let denied = status.flag("denied");
             let (decision, lasts) = match (denied, allowed) {
                 (true, true) => (Decision::Deny, authorized_ttl),
                 (true, false) => (Decision::Deny, unauthorized_ttl),
@@ -227,7 +228,8 @@ impl Chain {
 
     /// Calls the webhooks in order, until an authorizer allows or denies.
     pub async fn resolve(&self, attributes: &Attributes<'_>) -> Resolved {
-        let (mut decided, mut failure) = (Vec::<Arc<dyn Authorizer>>::new(), None);
+        let mut decided = Vec::<Arc<dyn Authorizer>>::new();
+        let mut failure = None;
         for link in &self.0 {
             match link {
                 Link::Local(local) => decided.push(Arc::clone(local)),

@@ -113,7 +113,8 @@ mod tests {
             (Sharing::OnlyCached, Ok((1, Some(Duration::ZERO))), Ok(2)),
             (Sharing::OnlyCached, Ok((1, Some(Duration::from_secs(3600)))), Ok(1)),
         ] {
-            let (cache, question) = (Cache::<u8>::new(sharing), Value::Null);
+            let cache = Cache::<u8>::new(sharing);
+            let question = Value::Null;
             let get = |result| cache.get(&question, std::future::ready(result));
             let (_, second) = tokio::join!(get(first), get(Ok((2, None))));
             assert_eq!(second, expected);
@@ -122,7 +123,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_response_is_shared_until_it_expires_and_an_error_is_not_kept() {
-        let (cache, calls) = (Cache::new(Sharing::All), AtomicU32::new(0));
+        let cache = Cache::new(Sharing::All);
+        let calls = AtomicU32::new(0);
         let get = async || {
             let call = async {
                 tokio::time::sleep(Duration::from_secs(1)).await;
@@ -143,7 +145,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_response_also_expires_while_the_machine_sleeps() {
-        let (cache, hour) = (Cache::new(Sharing::All), Duration::from_secs(3600));
+        let cache = Cache::new(Sharing::All);
+        let hour = Duration::from_secs(3600);
         let get = async |value| {
             cache.get(&Value::Null, std::future::ready(Ok((value, Some(hour))))).await
         };

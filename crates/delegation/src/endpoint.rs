@@ -135,7 +135,8 @@ async fn send(
     review: Bytes,
     timeout: Duration,
 ) -> Result<Bytes, Failure> {
-    let (mut pause, mut tries) = (FIRST_PAUSE, 1);
+    let mut pause = FIRST_PAUSE;
+    let mut tries = 1;
     loop {
         let sent = connection.send(review.clone(), timeout).await;
         if !is_transient(&sent) || tries == TRIES {
@@ -201,7 +202,8 @@ mod tests {
     async fn each_try_has_the_whole_timeout_except_for_tokens() {
         // The four pauses alone take longer.
         let endpoint = || failing(vec!["500 No"; 4], Duration::from_secs(4));
-        let (access, token) = (endpoint().await, endpoint().await.with_one_timeout_for_all_tries());
+        let access = endpoint().await;
+        let token = endpoint().await.with_one_timeout_for_all_tries();
         assert_eq!(tokio::join!(responds(access), responds(token)), (true, false));
     }
 }

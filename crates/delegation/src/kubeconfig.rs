@@ -157,7 +157,8 @@ fn parse(path: &Path) -> Result<Value, Problem> {
 }
 
 fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
-    let (config, directory) = (parse(path)?, path.parent().unwrap_or(path));
+    let config = parse(path)?;
+    let directory = path.parent().unwrap_or(path);
     if !matches!(config, Value::Object(_) | Value::Null)
         || !matches!(config.text("kind"), "" | "Config")
         || !matches!(config.member("users"), Value::Array(_) | Value::Null)

@@ -127,8 +127,8 @@ mod tests {
     fn no_ca_is_trusted_from_an_oversized_file_until_a_usable_one() {
         let ca = include_str!("../../auth/tests/data/keys/ec-certificate.pem");
         let file = tempfile::NamedTempFile::new().unwrap();
-        let (settings, watched) =
-            (ClientSettings { identity: None, name: None }, WatchedFile::open(file.path()).ok());
+        let settings = ClientSettings { identity: None, name: None };
+        let watched = WatchedFile::open(file.path()).ok();
         let mut client = ReloadingClient::new(settings, roots_of(ca).unwrap(), watched).unwrap();
         let mut reloaded = || {
             client.refresh();

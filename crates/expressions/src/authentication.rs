@@ -291,7 +291,8 @@ mod tests {
             "c__foo__d": 1, "n": 0, "l": [{ "k-1": 1 }],
             "m": { "k-1": 1, "lit__dash__x": 1, "c__foo__d": 1, "in": { "d.e": 1 } },
         }));
-        let (yes, no) = (Some(true), Some(false));
+        let yes = Some(true);
+        let no = Some(false);
         for (text, now, before) in [
             ("has(claims.is__dash__x)", yes, no),
             ("claims['is__dash__x'] == true", yes, None),

@@ -229,7 +229,8 @@ fn bad_escape(text: &[u8]) -> Problem {
 }
 
 fn decode(text: &str) -> Result<Vec<u8>, Problem> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.as_bytes();
     while let Some(&first) = rest.first() {
         let (byte, length) = match first {
             b'%' => (escaped_byte(rest).ok_or_else(|| bad_escape(rest))?, 3),

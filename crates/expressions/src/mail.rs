@@ -67,7 +67,8 @@ fn quoted(text: &str) -> Option<&str> {
 
 /// Any blanks and comments, which may nest; `None` if a comment is not closed.
 fn comments(text: &str) -> Option<&str> {
-    let (mut depth, mut characters) = (0_usize, text.chars());
+    let mut depth = 0_usize;
+    let mut characters = text.chars();
     loop {
         let rest = characters.as_str();
         match (characters.next(), depth) {

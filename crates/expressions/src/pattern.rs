@@ -170,7 +170,8 @@ impl Pattern {
         let translated = alphabet.translate(text);
         // A character and the one that stands for it may differ in length.
         let starts = |text: &str| Vec::from_iter(text.char_indices().map(|(at, _)| at));
-        let (from, to) = (starts(&translated), starts(text));
+        let from = starts(&translated);
+        let to = starts(text);
         let original = |at| from.binary_search(&at).map_or(text.len(), |index| to[index]);
         let found = regex.find_iter(&translated).take(count);
         found.map(|found| &text[original(found.start())..original(found.end())]).collect()

@@ -186,7 +186,8 @@ impl Features {
         release: Release,
         values: impl IntoIterator<Item = &'a str>,
     ) -> Result<Self, FlagError> {
-        let (mut features, mut locked) = (Self::of(release), Vec::new());
+        let mut features = Self::of(release);
+        let mut locked = Vec::new();
         for (name, value) in settings(values)? {
             let known = Gate::named(name).and_then(|gate| Some((gate, gate.spec_in(release)?)));
             let (gate, spec) = known.ok_or_else(|| FlagError::UnknownGate(name.to_owned()))?;
@@ -217,11 +218,13 @@ impl Features {
 fn settings<'a>(
     values: impl IntoIterator<Item = &'a str>,
 ) -> Result<BTreeMap<&'a str, bool>, FlagError> {
-    let (mut settings, mut prefixed) = (BTreeMap::new(), None);
+    let mut settings = BTreeMap::new();
+    let mut prefixed = None;
     for item in items(values) {
         let (name, value) =
             item.split_once('=').ok_or_else(|| FlagError::MissingValue(item.to_owned()))?;
-        let (name, value) = (name.trim(), value.trim());
+        let name = name.trim();
+        let value = value.trim();
         let value = parse_bool(value).map_err(|cause| FlagError::InvalidValue {
             name: name.to_owned(),
             value: value.to_owned(),

@@ -81,7 +81,8 @@ impl Gate {
     }
 
     pub(crate) const fn default_in(self, release: Release) -> bool {
-        let (mut history, mut default) = (ROWS[self as usize].history, false);
+        let mut history = ROWS[self as usize].history;
+        let mut default = false;
         while let [(since, Some(spec)), later @ ..] = history
             && *since <= release.0
         {
@@ -95,7 +96,8 @@ impl Gate {
 pub(crate) const fn by_name<const N: usize>(mut gates: [Gate; N]) -> [Gate; N] {
     let mut next = 1;
     while next < N {
-        let (gate, mut place) = (gates[next], next);
+        let gate = gates[next];
+        let mut place = next;
         while place > 0
             && precedes(
                 ROWS[gate as usize].name.as_bytes(),
@@ -138,7 +140,8 @@ impl GateSet {
     }
 
     pub(crate) const fn set(&mut self, gate: Gate, on: bool) {
-        let (word, bit) = (&mut self.0[gate as usize / 64], 1 << (gate as usize % 64));
+        let word = &mut self.0[gate as usize / 64];
+        let bit = 1 << (gate as usize % 64);
         *word = if on { *word | bit } else { *word & !bit };
     }
 }

@@ -43,7 +43,8 @@ impl Features {
     /// A release with its default gates.
     #[must_use]
     pub const fn of(release: Release) -> Self {
-        let (mut enabled, mut index) = (GateSet::EMPTY, 0);
+        let mut enabled = GateSet::EMPTY;
+        let mut index = 0;
         while index < Gate::ALL.len() {
             enabled.set(Gate::ALL[index], Gate::ALL[index].default_in(release));
             index += 1;
@@ -120,7 +121,8 @@ impl Features {
             let Some(spec) = gate.spec_in(self.release).filter(|spec| !spec.locked) else {
                 continue;
             };
-            let (is_named, value) = (self.named.contains(gate), self.on(gate));
+            let is_named = self.named.contains(gate);
+            let value = self.on(gate);
             match gate.support() {
                 Support::Restricts(restricting) if is_named && value == restricting => {
                     return Err(FlagError::WouldRestrict(gate, value));

@@ -87,7 +87,9 @@ fn peak_memory() -> String {
 fn main() {
     // `cargo test --all-targets` runs the benchmark without this flag, and unoptimised.
     let divisor = if std::env::args().any(|argument| argument == "--bench") { 1 } else { 100 };
-    let (base, new, metrics) = (tenants(0), tenants(100), Metrics::default());
+    let base = tenants(0);
+    let new = tenants(100);
+    let metrics = Metrics::default();
     for requests in [100_000 / divisor, 1_000_000 / divisor] {
         let log = tempfile::NamedTempFile::new().unwrap();
         write_log(BufWriter::new(&log), requests);

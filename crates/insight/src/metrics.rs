@@ -91,7 +91,9 @@ impl Metrics {
     ///
     /// [`MetricsError`]
     pub fn parse(text: &str) -> Result<Self, MetricsError> {
-        let (mut metrics, mut has_sizes, mut started) = (Self::default(), false, None);
+        let mut metrics = Self::default();
+        let mut has_sizes = false;
+        let mut started = None;
         for (number, line) in (1..).zip(text.split_inclusive('\n')) {
             if let Some(seconds) = line.strip_prefix("process_start_time_seconds ") {
                 started = seconds.trim().parse().ok();
@@ -130,7 +132,8 @@ impl Metrics {
                 .find(|(key, _)| key.trim() == name)
                 .map_or("", |(_, value)| value.trim_matches('"'))
         };
-        let (group, resource) = (label("group"), label("resource"));
+        let group = label("group");
+        let resource = label("resource");
         let count = (value >= 0.0).then_some(value as u64);
         match name {
             "resource_objects" => self.resource_stats_mut(group, resource).count = count,

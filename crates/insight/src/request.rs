@@ -121,7 +121,8 @@ pub(crate) fn timeout_parameter(info: &RequestInfo, query: &str) -> Option<Durat
 
 fn impersonated_user(name: &str, groups: &[String]) -> User {
     let wanted = User::new(name).with_groups(groups);
-    let (anybody, anything) = (User::default(), RequestInfo::default());
+    let anybody = User::default();
+    let anything = RequestInfo::default();
     let attributes = Attributes::of_request(&anybody, &anything);
     impersonate(&AlwaysAllow, ConstrainedImpersonation::Disabled, &attributes, &wanted)
         .map_or(wanted, |impersonated| impersonated.user)
@@ -152,6 +153,7 @@ pub(crate) fn describe(info: &RequestInfo) -> String {
         ("", _) => "cluster scope".to_owned(),
         _ => format!("namespace {namespace}"),
     };
-    let (group, subresource) = (after(".", api_group), after("/", subresource));
+    let group = after(".", api_group);
+    let subresource = after("/", subresource);
     format!("{verb} {resource}{group}{subresource}{}, {scope}", after(" ", name))
 }

@@ -72,7 +72,8 @@ impl Configuration {
     ///
     /// [`RemovalError`]
     pub fn without(&self, removals: &[Removal], base: &Self) -> Result<Self, RemovalError> {
-        let (mut objects, base) = (self.objects.clone(), &base.objects);
+        let mut objects = self.objects.clone();
+        let base = &base.objects;
         for Removal { is_schema, name } in removals {
             match is_schema {
                 true => remove(&mut objects.schemas, &base.schemas, "FlowSchema", name)?,

@@ -186,7 +186,8 @@ mod tests {
 
     #[test]
     fn a_null_selector_covers_no_pod_and_an_empty_one_all() {
-        let (mut budget, pod) = (budget(1), pod("Running", "True"));
+        let mut budget = budget(1);
+        let pod = pod("Running", "True");
         assert!(covers(&budget, &pod));
         budget["spec"]["selector"] = json!({});
         assert!(covers(&budget, &json!({ "metadata": {} })));

@@ -324,7 +324,9 @@ impl<'a> ResourcePaths<'a> {
             let below = path.strip_prefix(&root).unwrap_or(path);
             format!("/{root}/watch{below}")
         };
-        let (prefix, kind, scope) = (&self.prefix, &self.resource.kind, self.scope());
+        let prefix = &self.prefix;
+        let kind = &self.resource.kind;
+        let scope = self.scope();
         paths.push(PathItem::new(
             watch_root(collection),
             vec![self.watch("watchlist", format!("watch{prefix}{scope}{kind}List"))],

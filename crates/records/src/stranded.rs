@@ -144,7 +144,8 @@ pub fn findings(entries: &[KeyValue]) -> Vec<String> {
     };
     let is_encrypted = |entry: &&KeyValue| entry.value.starts_with(ENCRYPTED.as_bytes());
     let crds = below(CRDS);
-    let (mut lines, mut has_encrypted) = (Vec::new(), crds.iter().any(is_encrypted));
+    let mut lines = Vec::new();
+    let mut has_encrypted = crds.iter().any(is_encrypted);
     for crd in crds.into_iter().filter_map(|stored| scope.crd(stored)).filter(|crd| crd.has_webhook)
     {
         let objects = below(&crd.prefix);

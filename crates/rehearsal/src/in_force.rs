@@ -67,7 +67,8 @@ impl InForce {
         let gauges =
             Arc::new(Gauges { holding: AtomicI64::new(0), message: Mutex::default(), changed });
         let occupancy = spec.occupy.as_ref().and_then(|occupy| {
-            let (level, gauges) = (occupy.priority_level.clone(), Arc::downgrade(&gauges));
+            let level = occupy.priority_level.clone();
+            let gauges = Arc::downgrade(&gauges);
             let report = move |outcome| note_occupancy(&gauges, outcome);
             let mut keeping = Box::pin(occupancy::keep(controller, name.to_owned(), level, report));
             // Poll once, so that an idle level is occupied before the create returns.

@@ -58,7 +58,8 @@ impl Ledger {
     }
 
     pub(crate) fn matches(&self, stage: Stage, caller: &Caller) -> bool {
-        let (user, target) = (&caller.user, insight::target(&caller.info));
+        let user = &caller.user;
+        let target = insight::target(&caller.info);
         stage == self.stage()
             && self.names.admit(&caller.info.name)
             && caller.user_agent.starts_with(&self.spec.user_agent_prefix)
@@ -80,7 +81,8 @@ impl Ledger {
             status.requests.remove(0);
         }
         let uri = caller.uri[..caller.uri.floor_char_boundary(URI_BYTES_MAX)].to_owned();
-        let (user, verb) = (caller.user.name.clone(), caller.info.verb.clone());
+        let user = caller.user.name.clone();
+        let verb = caller.info.verb.clone();
         status.requests.push(MatchedRequest { time, user, verb, uri, fired });
         fired
     }
@@ -121,7 +123,8 @@ mod tests {
 
     #[test]
     fn a_fault_skips_then_fires_the_set_times_and_keeps_the_last_requests() {
-        let (mut ledger, caller) = (ledger(), caller("a", "/api/v1/pods", ""));
+        let mut ledger = ledger();
+        let caller = caller("a", "/api/v1/pods", "");
         let fired: Vec<_> = (0..103).map(|_| ledger.count(&caller, MicroTime::default())).collect();
         assert_eq!(fired[..5], [false, true, true, false, false]);
         let status = ledger.status;

@@ -205,8 +205,8 @@ mod tests {
     }
 
     fn errors(spec: Value, old: Option<Value>) -> Vec<String> {
-        let (rules, context) =
-            (resource().strategy, Context { gates: Gates::default(), observer: &Silent });
+        let rules = resource().strategy;
+        let context = Context { gates: Gates::default(), observer: &Silent };
         let errors = match old {
             None => rules.validate_create(&fault(spec), context),
             Some(old) => rules.validate_update(&fault(spec), &fault(old), context),

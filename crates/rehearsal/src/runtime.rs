@@ -195,7 +195,8 @@ impl Rehearsal {
     ) -> Option<String> {
         let (name, fault) = self.first_to_fire(faults, Stage::Watching, caller).1?;
         let watch = fault.ledger.spec.watch.as_ref()?;
-        let (events_left, end) = (watch.after_events.unwrap_or(0), watch.end());
+        let events_left = watch.after_events.unwrap_or(0);
+        let end = watch.end();
         slot.send_replace(Some(Claim { events_left, end, held: fault.hold() }));
         Some(name.clone())
     }
@@ -208,8 +209,8 @@ impl Rehearsal {
         let mut gone = std::mem::take(&mut state.faults);
         let mut new = Vec::new();
         for entry in self.store.peek_in("") {
-            let (name, uid) =
-                (entry.object.metadata.name.to_string(), entry.object.metadata.uid.to_string());
+            let name = entry.object.metadata.name.to_string();
+            let uid = entry.object.metadata.uid.to_string();
             let spec = &entry.object.value(&self.store.resource)["spec"];
             let (Ok(spec), Ok(names)) = (FaultSpec::deserialize(spec), Names::deserialize(spec))
             else {

@@ -194,7 +194,8 @@ pub(crate) mod tests {
 
     pub(crate) async fn listening() -> (TcpListener, Backend) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (host, port) = ("127.0.0.1".to_owned(), listener.local_addr().unwrap().port());
+        let host = "127.0.0.1".to_owned();
+        let port = listener.local_addr().unwrap().port();
         let connect_max = Duration::from_secs(60);
         (
             listener,
@@ -230,8 +231,8 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn the_address_that_was_checked_is_dialled_without_another_lookup() {
         let (listener, backend) = listening().await;
-        let (address, backend) =
-            (listener.local_addr().unwrap(), Backend { host: String::new(), ..backend });
+        let address = listener.local_addr().unwrap();
+        let backend = Backend { host: String::new(), ..backend };
         assert_eq!(backend.connect_to(&[address]).await.unwrap().peer_addr().unwrap(), address);
         let backend = Backend { reach: Reach::GlobalUnicast, ..backend };
         assert!(matches!(backend.connect_to(&[address]).await, Err(Error::AddressNotAllowed)));

@@ -84,8 +84,8 @@ pub(crate) async fn run(
     // terminal has no end of input to wait for.
     let unread_input = async move {
         if has_left_input && !streams.tty {
-            let (mut output, mut sink) =
-                ((&mut from_backend).take(ABANDONED_BYTES_MAX), tokio::io::sink());
+            let mut output = (&mut from_backend).take(ABANDONED_BYTES_MAX);
+            let mut sink = tokio::io::sink();
             let discarding = tokio::io::copy(&mut output, &mut sink);
             drop(tokio::time::timeout(ABANDONED_MAX, discarding).await);
         }
@@ -194,12 +194,14 @@ async fn output(
     accepted: &Notify,
     pinged: mpsc::Sender<u32>,
 ) -> Option<Vec<u8>> {
-    let (mut unaccepted, mut open) = (channels.to_vec(), channels.to_vec());
+    let mut unaccepted = channels.to_vec();
+    let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDOUT | STDERR | ERROR));
     // Clients take this empty message as the sign that the connection stands.
     client.queue(&[&[*open.first()?]]);
-    let (mut decoder, mut backend, mut status) =
-        (Decoder::default(), Source::new(backend), Vec::<u8>::new());
+    let mut decoder = Decoder::default();
+    let mut backend = Source::new(backend);
+    let mut status = Vec::<u8>::new();
     while !open.is_empty() {
         match decoder.decode(&mut backend.buffer) {
             Ok(Some(Event::Reply(stream))) => {
@@ -381,7 +383,8 @@ mod tests {
         client.send(Message::binary(&b"\0in"[..])).await.unwrap();
         client.close(None).await.unwrap();
         expect(&mut backend, &[data(1, b"in"), spdy::end(1)].concat()).await;
-        let (frame, mut taken) = (data(3, &[0; CHUNK_BYTES]), 0);
+        let frame = data(3, &[0; CHUNK_BYTES]);
+        let mut taken = 0;
         while backend.write_all(&frame).await.is_ok() {
             taken += frame.len() as u64;
             assert!(taken < 2 * ABANDONED_BYTES_MAX);

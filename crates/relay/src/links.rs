@@ -65,7 +65,9 @@ impl Links<'_> {
 
     /// `None` if the page would grow beyond `bytes_max`.
     pub(crate) fn page(&self, page: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
-        let (mut rewritten, mut copied, mut at) = (Vec::new(), 0, 0);
+        let mut rewritten = Vec::new();
+        let mut copied = 0;
+        let mut at = 0;
         while let Some(tag) = TAG.captures_at(page, at) {
             at = tag.get(0)?.end();
             let Some((element, attributes)) = tag.get(1).zip(tag.get(2)) else { continue };

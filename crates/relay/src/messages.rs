@@ -121,8 +121,10 @@ mod tests {
 
     /// The whole messages, and the payloads of the pings.
     fn decoded(bytes: &[u8], step: usize) -> Result<[Vec<Vec<u8>>; 2], Malformed> {
-        let (mut decoder, mut input) = (Messages::default(), BytesMut::new());
-        let (mut messages, mut pings) = (Vec::<Vec<u8>>::new(), Vec::new());
+        let mut decoder = Messages::default();
+        let mut input = BytesMut::new();
+        let mut messages = Vec::<Vec<u8>>::new();
+        let mut pings = Vec::new();
         for part in bytes.chunks(step) {
             input.extend_from_slice(part);
             while let Some(heard) = decoder.decode(&mut input)? {
@@ -146,7 +148,8 @@ mod tests {
             mask in any::<[u8; 4]>(),
             step in 1..300_usize,
         ) {
-            let (mut bytes, mut pings) = (Vec::new(), Vec::new());
+            let mut bytes = Vec::new();
+            let mut pings = Vec::new();
             for fragments in &messages {
                 for (at, fragment) in fragments.iter().enumerate() {
                     let kind = OpCode::Data(if at == 0 { Data::Binary } else { Data::Continue });

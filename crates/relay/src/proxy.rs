@@ -127,7 +127,8 @@ mod tests {
         let head = format!("HTTP/1.1 {head}\r\nContent-Length: {}\r\n\r\n", body.len());
         let response = [head.as_bytes(), body].concat();
         tokio::spawn(async move {
-            let (mut socket, mut seen) = (listener.accept().await.unwrap().0, Vec::new());
+            let mut socket = listener.accept().await.unwrap().0;
+            let mut seen = Vec::new();
             while !seen.ends_with(b"\r\n\r\nsent") {
                 seen.push(socket.read_u8().await.unwrap());
             }

@@ -108,7 +108,8 @@ mod tests {
     #[tokio::test]
     async fn small_reads_of_a_busy_socket_come_from_one_large_one() {
         let sent = Vec::from_iter((0..=250).cycle().take(CHUNK_BYTES + 99));
-        let (mut socket, mut read) = (ReadAhead::new(&sent[..]), vec![0; 20]);
+        let mut socket = ReadAhead::new(&sent[..]);
+        let mut read = vec![0; 20];
         for (part, unread) in read.chunks_mut(10).zip([CHUNK_BYTES + 89, 89]) {
             socket.read_exact(part).await.unwrap();
             assert_eq!(socket.socket.len(), unread);

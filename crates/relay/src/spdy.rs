@@ -65,8 +65,8 @@ impl Decoder {
                 return Ok(Some(Event::End(stream)));
             }
             let Some((first, second)) = word(input, 0).zip(word(input, 1)) else { return Ok(None) };
-            let (is_last, length) =
-                (second.to_be_bytes()[0] & FIN != 0, (second & 0x00ff_ffff) as usize);
+            let is_last = second.to_be_bytes()[0] & FIN != 0;
+            let length = (second & 0x00ff_ffff) as usize;
             let kind = first & 0xffff;
             let mut event = None;
             if first & CONTROL == 0 {
@@ -178,7 +178,9 @@ pub(crate) mod tests {
 
     /// The events with their data byte by byte, and whether the input was well formed.
     fn decoded(bytes: &[u8], step: usize) -> (Vec<Event>, bool) {
-        let (mut decoder, mut input, mut events) = (Decoder::default(), BytesMut::new(), vec![]);
+        let mut decoder = Decoder::default();
+        let mut input = BytesMut::new();
+        let mut events = vec![];
         for part in bytes.chunks(step) {
             input.extend_from_slice(part);
             loop {
@@ -233,8 +235,8 @@ pub(crate) mod tests {
 
     #[test]
     fn each_frame_that_opens_a_stream_inflates_to_its_headers() {
-        let (frames, mut zlib) =
-            (open([(1, "error"), (3, "stdin")].into_iter()), Decompress::new(true));
+        let frames = open([(1, "error"), (3, "stdin")].into_iter());
+        let mut zlib = Decompress::new(true);
         let mut rest = &frames[..];
         for (stream, kind) in [(1, "error"), (3, "stdin")] {
             assert_eq!((word(rest, 0), word(rest, 2)), (Some(0x8003_0001), Some(stream)));

@@ -34,7 +34,8 @@ pub(crate) struct Receiver<S> {
 
 pub(crate) fn open<S: AsyncRead + AsyncWrite>(client: S) -> (Sender<S>, Receiver<S>) {
     let ((reader, writer), (pinged, pings)) = (tokio::io::split(client), watch::channel(vec![]));
-    let (client, messages) = (Source::new(reader), Messages::default());
+    let client = Source::new(reader);
+    let messages = Messages::default();
     (
         Sender { client: writer, unsent: BytesMut::new(), pings },
         Receiver { client, messages, pings: pinged, end: None },

@@ -129,7 +129,8 @@ pub fn warn_of_unmet_dependencies(config: &Config) {
 /// kube-apiserver's plugin then waits for ever for its list of policies.
 fn warn_of_unserved_mutating_policies(config: &Config) {
     const GROUP: &str = "admissionregistration.k8s.io";
-    let (features, enabled) = (config.features(), &config.runtime_config);
+    let features = config.features();
+    let enabled = &config.runtime_config;
     let version = match features.release() {
         release if release.includes("1.36") => "v1",
         release if release.includes("1.34") => "v1beta1",

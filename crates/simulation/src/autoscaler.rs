@@ -33,7 +33,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     let Some(id) = target_of(pass.object) else {
         return pass.warn_not_simulated_if(true, "the kind in spec.scaleTargetRef");
     };
-    let (mut status, now) = (pass.object.status().clone(), pass.timestamp());
+    let mut status = pass.object.status().clone();
+    let now = pass.timestamp();
     let found = if let Some(target) = pass.cluster.object(&id) {
         scale(pass, target, &mut status)
     } else {
@@ -56,7 +57,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 
 /// Applies the autoscaler's limits to `target`, and returns the autoscaler's new conditions.
 fn scale(pass: &mut ReconcilePass<'_>, target: &Object, status: &mut Value) -> Vec<Value> {
-    let (spec, current) = (pass.object.spec(), target.replicas());
+    let spec = pass.object.spec();
+    let current = target.replicas();
     status.set("currentReplicas", current);
     let (reason, message) = if current == 0 && number(spec, "minReplicas") > 0 {
         status.set("desiredReplicas", 0);
@@ -87,7 +89,8 @@ fn clamp_replicas(
     target: &Object,
     status: &mut Value,
 ) -> Option<Value> {
-    let (spec, current) = (pass.object.spec(), target.replicas());
+    let spec = pass.object.spec();
+    let current = target.replicas();
     let desired = current.max(number(spec, "minReplicas")).min(number(spec, "maxReplicas"));
     let scaled = time::parse(&status["lastScaleTime"])
         .filter(|_| number(status, "desiredReplicas") == desired);

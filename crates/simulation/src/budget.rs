@@ -91,7 +91,8 @@ impl ReconcilePass<'_> {
         if self.plan.is_full || (verb == Verb::Create && !self.may_create(resource)) {
             return false;
         }
-        let (units, budget) = (bounds::units(object), &mut self.budget);
+        let units = bounds::units(object);
+        let budget = &mut self.budget;
         budget.written += units;
         if verb == Verb::Create {
             budget.created_count += 1;

@@ -407,7 +407,8 @@ impl Cluster {
     /// Returns the pods that match the selector of `object`.
     pub(crate) fn selected_by<'a>(&'a self, object: &'a Object) -> Vec<&'a Object> {
         let Some(selector) = &object.selector else { return Vec::new() };
-        let (namespace, matches) = (&object.id.namespace, |pod: &&Object| object.selects(pod));
+        let namespace = &object.id.namespace;
+        let matches = |pod: &&Object| object.selects(pod);
         match self.pods_with_rarest_label(namespace, selector.required_values()) {
             Some(pods) => pods.filter(matches).collect(),
             None => self.list(Resource::Pod, namespace).filter(matches).collect(),
@@ -504,7 +505,8 @@ impl Cluster {
 
     /// Returns all index keys of an object, sorted.
     fn keys(&self, object: &Object) -> Vec<Index> {
-        let (resource, namespace) = (object.id.resource, || Arc::clone(&object.id.namespace));
+        let resource = object.id.resource;
+        let namespace = || Arc::clone(&object.id.namespace);
         let mut keys = Vec::from_iter(self.reserved.get(&object.id).into_iter().flatten().cloned());
         keys.push(match object.controller() {
             Some(owner) => Index::Owned(resource, owner.uid.clone()),

@@ -29,7 +29,8 @@ pub(crate) fn add_for_status(pass: &mut ReconcilePass<'_>, status: &Value) {
     let has_run = |container: &Value| !container.is_null() && !failed_pull::is_waiting(container);
     for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
-            let (old, name) = (&pod.status()[list][index], new.text("name"));
+            let old = &pod.status()[list][index];
+            let name = new.text("name");
             if pod.is_deleted && old["state"].has("running") {
                 pass.event_once("Killing", format!("Stopping container {name}"));
             } else if !pod.is_deleted && has_run(new) && !has_run(old) {

@@ -101,7 +101,8 @@ fn is_older_than(pass: &mut ReconcilePass<'_>, seconds: i64) -> bool {
 /// Signs an approved CertificateSigningRequest for a client certificate.
 /// Upstream: `signer.handle`.
 pub(crate) fn sign_request(pass: &mut ReconcilePass<'_>) {
-    let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
+    let spec = pass.object.spec();
+    let mut status = pass.object.status().clone();
     let Some(signer) = &pass.cluster.signer.0 else { return };
     if spec["signerName"] != CLIENT_SIGNER
         || !status.is_blank("certificate")
@@ -110,7 +111,8 @@ pub(crate) fn sign_request(pass: &mut ReconcilePass<'_>) {
     {
         return;
     }
-    let (usages, now) = (spec.texts("usages"), pass.now / 1000);
+    let usages = spec.texts("usages");
+    let now = pass.now / 1000;
     let signed = if let Some(usage) = usages.iter().find(|it| !USAGES.contains(&it.as_str())) {
         Err(format!("invalid usage for client certificate: {usage}"))
     } else if !usages.iter().any(|usage| usage == CLIENT_USAGE) {

@@ -44,7 +44,8 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
 /// Returns the scheduled time for which a Job should start now, if any. Of several missed times,
 /// only the latest is used.
 fn due_schedule_time(pass: &mut ReconcilePass<'_>) -> Option<Millis> {
-    let (cron_job, spec) = (pass.object, pass.object.spec());
+    let cron_job = pass.object;
+    let spec = pass.object.spec();
     if cron_job.is_deleted || spec.flag("suspend") {
         return None;
     }
@@ -67,11 +68,13 @@ fn due_schedule_time(pass: &mut ReconcilePass<'_>) -> Option<Millis> {
 /// Creates the Job for a scheduled time, if `concurrencyPolicy` and the limits allow it. Returns
 /// whether that Job exists or is about to be created.
 fn start_job(pass: &mut ReconcilePass<'_>, time: Millis, active: &[&Object]) -> bool {
-    let (spec, name) = (pass.object.spec(), format!("{}-{}", pass.object.name(), time / MINUTE));
+    let spec = pass.object.spec();
+    let name = format!("{}-{}", pass.object.name(), time / MINUTE);
     if pass.get_in_namespace(Resource::Job, &name).is_some() {
         return true;
     }
-    let (policy, template) = (spec.text("concurrencyPolicy"), spec.member("jobTemplate"));
+    let policy = spec.text("concurrencyPolicy");
+    let template = spec.member("jobTemplate");
     if policy == "Forbid" && !active.is_empty() {
         return false;
     }
@@ -138,7 +141,9 @@ fn trim_history(pass: &mut ReconcilePass<'_>, mut ended: Vec<&Object>) {
     for (kind, limit) in
         [("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")]
     {
-        let (limit, mut units, mut pods) = (number(pass.object.spec(), limit), 0, 0);
+        let limit = number(pass.object.spec(), limit);
+        let mut units = 0;
+        let mut pods = 0;
         let jobs = ended.iter().filter(|job| conditions::is_true(job.status(), kind));
         for (newer, job) in (0..).zip(jobs) {
             if newer >= limit

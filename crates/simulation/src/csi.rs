@@ -89,7 +89,8 @@ pub(crate) fn nodes_with_capacity(cluster: &Cluster, claim: &Object) -> Option<V
     {
         return None;
     }
-    let (class, size) = (volume::class_name(claim), volume::requested_storage(claim));
+    let class = volume::class_name(claim);
+    let size = volume::requested_storage(claim);
     let pools = cluster.references.list(Capacity).filter(|pool| {
         let largest = pool.get("maximumVolumeSize").or(pool.get("capacity"));
         pool.text("storageClassName") == class && largest.is_some_and(|it| Quantity::of(it) >= size)

@@ -32,7 +32,8 @@ struct PodsOnNode<'a> {
 
 /// Upstream: `DaemonSetsController.syncDaemonSet`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
-    let (set, cluster) = (pass.object, pass.cluster);
+    let set = pass.object;
+    let cluster = pass.cluster;
     let Some(mut pods) = pass.claim_children(Resource::Pod, |_| true).filter(|_| !set.is_deleted)
     else {
         return;
@@ -72,7 +73,9 @@ pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
     }
     let surging =
         count(by_node.values(), |residents| delete_outdated_if_replaced(pass, *residents, hash));
-    let (mut desired, mut placed, mut outdated) = (0, Vec::new(), Vec::new());
+    let mut desired = 0;
+    let mut placed = Vec::new();
+    let mut outdated = Vec::new();
     for node in cluster.list(Resource::Node, "").filter(|node| demands.allows_node(node, &BLOCKING))
     {
         desired += 1;
@@ -187,7 +190,8 @@ fn pin_to_node(mut pod: Value, node: &str) -> Value {
 /// node affinity takes precedence over `spec.nodeName`: if a webhook has assigned the pod to
 /// another node, it would do the same to every replacement.
 pub(crate) fn target_node(pod: &Value) -> &str {
-    let (spec, labels) = (pod.member("spec"), pod.member("metadata").member("labels"));
+    let spec = pod.member("spec");
+    let labels = pod.member("metadata").member("labels");
     let term = &spec.member("affinity")["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];
     match (term["matchFields"][0]["values"][0].as_str(), spec.text("nodeName")) {
         (Some(pinned), bound) if bound.is_empty() || labels.has(POD_LABEL) => pinned,

@@ -14,7 +14,8 @@ const EVICTION_SECONDS: i64 = 3;
 
 /// Upstream: `DisruptionController.trySync`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
-    let (budget, spec) = (pass.object, pass.object.spec());
+    let budget = pass.object;
+    let spec = pass.object.spec();
     let pods = pass.cluster.selected_by(budget);
     let mut disrupted = Map::new();
     for pod in pods.iter().filter(|pod| !pod.is_deleted) {

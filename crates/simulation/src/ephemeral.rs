@@ -62,7 +62,9 @@ pub(crate) fn unschedulable_reason(cluster: &Cluster, pod: &Object) -> Option<St
 
 fn ownership_error(pod: &Object, claim: &Object) -> Option<String> {
     claim.controller().is_none_or(|owner| owner.uid != pod.uid()).then(|| {
-        let (namespace, claim, pod) = (&pod.id.namespace, claim.name(), pod.name());
+        let namespace = &pod.id.namespace;
+        let claim = claim.name();
+        let pod = pod.name();
         format!(
             "PVC {namespace}/{claim} was not created for pod {namespace}/{pod} (pod is not owner)"
         )

@@ -72,7 +72,8 @@ pub(crate) fn is_undeleted_disruption_target(_: &Cluster, pod: &Object) -> bool 
 /// Resets a stale `DisruptionTarget` condition to false on a pod that was never deleted.
 /// Upstream: `syncStalePodDisruption`.
 pub(crate) fn clear_stale_disruption_target(pass: &mut ReconcilePass<'_>) {
-    let (cluster, pod) = (pass.cluster, pass.object);
+    let cluster = pass.cluster;
+    let pod = pass.object;
     let mark = conditions::find(pod.status(), TARGET);
     let stays = match mark.text("reason") {
         "TerminationByKubelet" => true,

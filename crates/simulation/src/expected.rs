@@ -41,7 +41,8 @@ impl CreatingOwner {
         resource: Resource,
         object: &Value,
     ) -> IdentifyingFields {
-        let (metadata, spec) = (object.member("metadata"), object.member("spec"));
+        let metadata = object.member("metadata");
+        let spec = object.member("spec");
         let label = |key| metadata.member("labels").member(key).clone();
         let mut marks = vec![("name", metadata.member("name").clone())];
         if !matches!(resource, Resource::Claim | Resource::Lease) {

@@ -4,10 +4,12 @@
 
 /// Matches the whole text `all` against `glob`, and returns the numbers that each `#` captured.
 pub(crate) fn captures<'a>(glob: &str, all: &'a str) -> Option<Vec<&'a str>> {
-    let (mut numbers, mut text) = (Vec::new(), all);
+    let mut numbers = Vec::new();
+    let mut text = all;
     let mut parts = glob.split('*').enumerate().peekable();
     while let Some((index, part)) = parts.next() {
-        let (kept, is_last) = (numbers.len(), parts.peek().is_none());
+        let kept = numbers.len();
+        let is_last = parts.peek().is_none();
         let literals: Vec<_> = part.split('#').collect();
         let last_start = if index == 0 { 0 } else { all.len() };
         text = (all.len() - text.len()..=last_start).find_map(|start| {

@@ -256,7 +256,8 @@ fn apply_stage(
     stage: ContainerStage,
     outcome_from_rules: Option<PodOutcome>,
 ) {
-    let (pod, now) = (pass.object, pass.timestamp());
+    let pod = pass.object;
+    let now = pass.timestamp();
     status.set("observedGeneration", pod.generation());
     status.set(
         "phase",
@@ -318,7 +319,8 @@ fn container_status(
     stage: ContainerStage,
     now: &Value,
 ) -> Value {
-    let (image, state) = (container.text("image"), old.member("state"));
+    let image = container.text("image");
+    let state = old.member("state");
     let started = state["running"].get("startedAt").unwrap_or(now);
     let terminated = |code: u8| {
         let reason = if code == 0 { "Completed" } else { "Error" };

@@ -190,7 +190,8 @@ impl Controller {
     ) -> Plan {
         let is_concerned = |object: &&Object| deadline.is_some() || self.concerns(cluster, object);
         let Some(object) = cluster.object(id).filter(is_concerned) else { return Plan::default() };
-        let (plan, budget) = (Plan::default(), WriteBudget::new(object, allowance));
+        let plan = Plan::default();
+        let budget = WriteBudget::new(object, allowance);
         let mut pass = ReconcilePass {
             cluster,
             object,

@@ -135,7 +135,8 @@ pub(crate) struct Object {
 impl Object {
     pub(crate) fn new(id: Id, content: LazyJson) -> Self {
         let value = content.get(&id);
-        let (spec, status) = (value.member("spec"), value.member("status"));
+        let spec = value.member("spec");
+        let status = value.member("status");
         let selector = Some(spec.member("selector")).filter(|selector| !selector.is_null());
         let ready = conditions::find(status, "Ready");
         let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");

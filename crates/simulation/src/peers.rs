@@ -149,7 +149,8 @@ impl<'a> AffinityAndSpreadFilter<'a> {
                 if has_empty { 0 } else { count.pods.values().copied().min().unwrap_or(0) };
             spreads.push((spread.key.as_str(), count, fewest + spread.max_pods_above_lowest));
         }
-        let (mut affinity, mut keys) = (Vec::new(), BTreeSet::new());
+        let mut affinity = Vec::new();
+        let mut keys = BTreeSet::new();
         for term in &rules.affinity {
             let key = term.topology_key.as_str();
             if keys.insert(key) {

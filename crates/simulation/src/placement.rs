@@ -124,7 +124,8 @@ impl NodeSelector {
 }
 
 fn requirement(expression: &Value) -> Requirement {
-    let (operator, values) = (expression.text("operator"), expression.texts("values"));
+    let operator = expression.text("operator");
+    let values = expression.texts("values");
     let mut requirement = Requirement::new(expression.text("key"), operator, &values);
     match (operator, values.first().and_then(|bound| bound.parse().ok())) {
         ("Gt", Some(bound)) => requirement.condition = Condition::GreaterThan(bound),

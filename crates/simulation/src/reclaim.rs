@@ -23,8 +23,8 @@ pub(crate) enum ReclaimOutcome {
 /// Decides whether a `Released` volume is kept, deleted or marked as failed.
 /// Upstream: `findDeletablePlugin`.
 pub(crate) fn outcome_for(volume: &Object) -> ReclaimOutcome {
-    let (spec, provisioner) =
-        (volume.spec(), volume.annotation(PROVISIONED_BY).unwrap_or_default());
+    let spec = volume.spec();
+    let provisioner = volume.annotation(PROVISIONED_BY).unwrap_or_default();
     if spec.text(POLICY) != "Delete" || volume.is_deleted {
         return ReclaimOutcome::Kept;
     }

@@ -32,12 +32,14 @@ pub(crate) fn set_allocated_resources(status: &mut Value, source: &Value) {
 /// Applies a requested resize to `status`, or sets `PodResizePending` if the node lacks capacity.
 /// Upstream: `handlePodResourcesResize`.
 pub(crate) fn apply(pass: &mut ReconcilePass<'_>, node: &Object, status: &mut Value) {
-    let (pod, now) = (pass.object, pass.timestamp());
+    let pod = pass.object;
+    let now = pass.timestamp();
     // A spec that has never changed has nothing to resize.
     if pod.generation() == 1 {
         return;
     }
-    let (mut resized, mut differs) = (status.clone(), false);
+    let mut resized = status.clone();
+    let mut differs = false;
     for (containers, statuses) in CONTAINER_LISTS {
         let containers: BTreeMap<_, _> =
             pod.spec().items(containers).iter().map(|it| (it.text("name"), it)).collect();

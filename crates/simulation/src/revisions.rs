@@ -22,7 +22,8 @@ impl<'a> RevisionHistory<'a> {
     /// hash.
     /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
     pub(crate) fn of(pass: &mut ReconcilePass<'a>, hash_label: &str) -> Option<Self> {
-        let (owner, mut old) = (pass.object, pass.claim_children(Resource::Revision, |_| true)?);
+        let owner = pass.object;
+        let mut old = pass.claim_children(Resource::Revision, |_| true)?;
         old.sort_by_key(|revision| number(revision.value(), "revision"));
         let next = old.last().map_or(1, |last| number(last.value(), "revision").saturating_add(1));
         // `kubectl rollout undo` sends the data as a strategic merge patch.

@@ -77,7 +77,8 @@ impl FromStr for Rules {
     type Err = StateError;
 
     fn from_str(text: &str) -> Result<Self, StateError> {
-        let (mut rules, mut globs) = (Vec::new(), 0);
+        let mut rules = Vec::new();
+        let mut globs = 0;
         for entry in text.split(';').map(collapse_whitespace).filter(|entry| !entry.is_empty()) {
             let new = if entry == SHELL_COMMANDS { shell_rules() } else { vec![entry.parse()?] };
             globs += new.iter().map(|rule| rule.globs.len()).sum::<usize>();

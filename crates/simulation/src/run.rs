@@ -189,7 +189,8 @@ impl Run {
         memory.deadline = plan.deadline;
         memory.planned_at = now;
         let taints = evicting_taints_for_new_pods(cluster, &plan.writes);
-        let (earlier, mut steps) = (std::mem::take(&mut memory.repeats), VecDeque::new());
+        let earlier = std::mem::take(&mut memory.repeats);
+        let mut steps = VecDeque::new();
         let mut is_undone = false;
         for mut write in std::mem::take(&mut plan.writes) {
             let change = hash_of_update(cluster, &write);

@@ -82,7 +82,8 @@ pub(crate) fn find_node_and_claims<'a>(
 /// Continues binding the pod to its reserved node. If that node is no longer usable, frees the
 /// reservation and schedules the pod again.
 fn bind_to_reserved_node(pass: &mut ReconcilePass<'_>) {
-    let (cluster, pod) = (pass.cluster, pass.object);
+    let cluster = pass.cluster;
+    let pod = pass.object;
     let chosen = cluster.node_of(pod).zip(usable_claims(cluster, pod).ok());
     match chosen
         .filter(|(node, claims)| claims.iter().all(|it| volume::can_mount(cluster, it, node)))
@@ -99,7 +100,8 @@ fn bind_to_reserved_node(pass: &mut ReconcilePass<'_>) {
 /// and keeps the node reserved for the pod, because the volumes may be tied to that node.
 /// Upstream: `assume`.
 fn bind(pass: &mut ReconcilePass<'_>, node: &Object, claims: &[&Object]) {
-    let (pod, node) = (pass.object, node.name());
+    let pod = pass.object;
+    let node = node.name();
     pass.plan.reserved = Some(Index::Running(node.to_owned()));
     pass.plan.keeps_reservation = !claims.iter().all(|claim| volume::is_bound(claim));
     if !pass.plan.keeps_reservation {
@@ -160,8 +162,8 @@ fn choose_node<'a>(
     pod: &'a Object,
     claims: &[&Object],
 ) -> Result<&'a Object, String> {
-    let (demands, repelled) =
-        (NodeConstraints::of(pod.spec(), cluster.features), AntiAffinityFilter::new(cluster, pod));
+    let demands = NodeConstraints::of(pod.spec(), cluster.features);
+    let repelled = AntiAffinityFilter::new(cluster, pod);
     let demanded = RequirementHashes::of(pod).of_node;
     let needs = RequirementHashes::of(pod).all(&repelled);
     let mut verdicts = cluster.verdicts.lock();

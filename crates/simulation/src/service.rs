@@ -18,7 +18,8 @@ const ENDPOINTS_MAX: usize = 1000;
 
 /// Upstream: `endpointslice.Controller.syncService`.
 pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
-    let (cluster, service) = (pass.cluster, pass.object);
+    let cluster = pass.cluster;
+    let service = pass.object;
     if service.selector.is_none() || service.is_deleted {
         return;
     }
@@ -46,7 +47,8 @@ pub(crate) fn sync_slices(pass: &mut ReconcilePass<'_>) {
 /// Reconciles the Service's EndpointSlices for one IP family.
 /// Upstream: `reconcileByAddressType`.
 fn sync_family<'a>(pass: &mut ReconcilePass<'a>, family: &str, present: Vec<&'a Object>) {
-    let (cluster, service) = (pass.cluster, pass.object);
+    let cluster = pass.cluster;
+    let service = pass.object;
     let groups = group_by_ports(service, backends(pass, family).into_iter());
     let mut wanted = assign_pods_to_slices(&groups, &present);
     // Each slice repeats the Service's labels and ports, so a large Service gets fewer slices.
@@ -108,7 +110,8 @@ fn assign_pods_to_slices<'a>(
             position_of.insert(endpoint.member("targetRef").text("name"), position);
         }
     }
-    let (mut parts, mut taken) = (Vec::new(), BTreeSet::new());
+    let mut parts = Vec::new();
+    let mut taken = BTreeSet::new();
     for (numbers, pods) in groups {
         let (mut staying, mut new) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         for &pod in pods {
@@ -117,7 +120,8 @@ fn assign_pods_to_slices<'a>(
                 None => new.push(pod),
             }
         }
-        let (numbers, mut new) = (Some(numbers), new.into_iter());
+        let numbers = Some(numbers);
+        let mut new = new.into_iter();
         for (position, mut pods) in staying {
             taken.insert(position);
             pods.extend(new.by_ref().take(SLICE_SIZE - pods.len()));
@@ -209,7 +213,8 @@ pub(crate) fn gc_endpoints(pass: &mut ReconcilePass<'_>) {
 /// Assigns an ingress IP address to a Service of type `LoadBalancer`.
 /// Upstream: `syncLoadBalancerIfNeeded`.
 pub(crate) fn sync_load_balancer(pass: &mut ReconcilePass<'_>) {
-    let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
+    let spec = pass.object.spec();
+    let mut status = pass.object.status().clone();
     if spec["type"] != "LoadBalancer" || spec.has("loadBalancerClass") {
         return;
     }

@@ -25,7 +25,8 @@ struct StatefulSetPods<'a> {
 
 /// Upstream: `UpdateStatefulSet`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
-    let (set, spec) = (pass.object, pass.object.spec());
+    let set = pass.object;
+    let spec = pass.object.spec();
     let ordinal = |pod: &Object| {
         pod.name().strip_prefix(set.name())?.strip_prefix('-')?.parse::<u32>().ok().map(i64::from)
     };
@@ -184,8 +185,8 @@ impl StatefulSetPods<'_> {
         } else {
             self.update
         };
-        let (mut pod, name) =
-            (pass.new_pod(revisions::template(revision)), format!("{}-{ordinal}", self.set.name()));
+        let mut pod = pass.new_pod(revisions::template(revision));
+        let name = format!("{}-{ordinal}", self.set.name());
         pod["metadata"].set("name", &*name);
         let labels = pod["metadata"].ensure("labels");
         labels.set(POD_NAME, &*name);
@@ -291,7 +292,8 @@ impl StatefulSetPods<'_> {
         let of = |revision: &Object| {
             count(pods(), |pod| !pod.is_deleted && revisions::of_pod(pod) == revision.name())
         };
-        let (replicas, ready) = (count(pods(), |_| true), count(pods(), |pod| pod.is_ready()));
+        let replicas = count(pods(), |_| true);
+        let ready = count(pods(), |pod| pod.is_ready());
         let is_rolled = self.uses_rolling_update()
             && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
         let current = if is_rolled { self.update } else { self.current };

@@ -53,7 +53,8 @@ pub(crate) struct ObjectSummary {
 
 impl ObjectSummary {
     pub(crate) fn of(resource: Resource, object: &Value) -> Self {
-        let (metadata, status) = (object.member("metadata"), object.member("status"));
+        let metadata = object.member("metadata");
+        let status = object.member("status");
         Self {
             uid: metadata.text("uid").into(),
             resource_version: metadata.text("resourceVersion").into(),
@@ -127,7 +128,8 @@ pub(crate) struct PodSummary {
 
 impl PodSummary {
     pub(crate) fn of(namespace: &str, pod: &Value) -> Self {
-        let (spec, status) = (pod.member("spec"), pod.member("status"));
+        let spec = pod.member("spec");
+        let status = pod.member("status");
         let containers = status.items("containerStatuses");
         let first_state = containers.first().unwrap_or_default().member("state");
         let named_ports = ports(spec).filter(|port| port.has("name")).filter_map(|port| {
@@ -169,7 +171,8 @@ impl PodSummary {
 }
 
 fn claims(pod: &Value) -> impl Iterator<Item = Box<str>> {
-    let (own_name, mut seen) = (pod.member("metadata").text("name"), BTreeSet::new());
+    let own_name = pod.member("metadata").text("name");
+    let mut seen = BTreeSet::new();
     pod.member("spec").items("volumes").iter().filter_map(move |volume| {
         match volume.member("persistentVolumeClaim").member("claimName").as_str() {
             Some(name) => seen.insert(name).then(|| Box::<str>::from(name)),

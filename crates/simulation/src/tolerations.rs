@@ -29,7 +29,8 @@ impl<'a> Tolerations<'a> {
         let mut found = Self { all, ..Self::default() };
         for (index, toleration) in all.iter().enumerate() {
             let scope = (toleration.text("key"), toleration.text("effect"));
-            let (operator, value) = (toleration.text("operator"), toleration.text("value"));
+            let operator = toleration.text("operator");
+            let value = toleration.text("value");
             if !matches!(operator, "Gt" | "Lt") {
                 let value = (operator != "Exists").then_some(value);
                 found.by_value.entry((scope, value)).or_insert(index);
@@ -66,7 +67,8 @@ impl<'a> Tolerations<'a> {
         operator: &str,
         value: &str,
     ) -> Option<usize> {
-        let (bounds, value) = (self.by_bound.get(&(scope, operator))?, parse_canonical_int(value)?);
+        let bounds = self.by_bound.get(&(scope, operator))?;
+        let value = parse_canonical_int(value)?;
         let too_narrow =
             bounds.partition_point(|(bound, _)| !satisfies_bound(value, operator, *bound));
         bounds.get(too_narrow).map(|(_, index)| *index)

@@ -111,7 +111,8 @@ fn allowed_nodes(class: &Object) -> Option<Value> {
 /// Binds a claim to a matching volume, or requests that a volume be provisioned.
 /// Upstream: `PersistentVolumeController.syncClaim`.
 pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
-    let (cluster, claim) = (pass.cluster, pass.object);
+    let cluster = pass.cluster;
+    let claim = pass.object;
     if claim.is_deleted {
         return;
     }
@@ -182,7 +183,8 @@ pub(crate) fn bind(pass: &mut ReconcilePass<'_>) {
 /// Records an event that says what a `WaitForFirstConsumer` claim is waiting for.
 /// Upstream: `emitEventForUnboundDelayBindingClaim`.
 fn report_waiting(pass: &mut ReconcilePass<'_>) {
-    let (cluster, claim) = (pass.cluster, pass.object);
+    let cluster = pass.cluster;
+    let claim = pass.object;
     let mut pods =
         cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
     match pods.find(|pod| pod.is_active() && pod.pod.is_unschedulable) {
@@ -262,7 +264,9 @@ pub(crate) fn set_phase(pass: &mut ReconcilePass<'_>) {
 /// provisioner does. The simulated binder or a real kube-controller-manager sets that annotation.
 /// Upstream: `ProvisionController.provisionClaimOperation`.
 pub(crate) fn provision(pass: &mut ReconcilePass<'_>) {
-    let (cluster, claim, spec) = (pass.cluster, pass.object, pass.object.spec());
+    let cluster = pass.cluster;
+    let claim = pass.object;
+    let spec = pass.object.spec();
     let Some((named, class)) = claim.annotation(PROVISIONER).zip(class(cluster, claim)) else {
         return;
     };
@@ -400,7 +404,8 @@ pub(crate) fn smallest_matching_volume<'a>(
 /// Whether the volume has the size, modes and attributes class that the claim requests.
 /// Upstream: `checkVolumeSatisfyClaim`.
 fn satisfies_claim(volume: &Object, claim: &Object) -> bool {
-    let (offered, asked) = (volume.spec(), claim.spec());
+    let offered = volume.spec();
+    let asked = claim.spec();
     !volume.is_deleted
         && capacity(volume) >= requested_storage(claim)
         && offered["volumeMode"] == asked["volumeMode"]

@@ -106,7 +106,8 @@ fn send(
     names: &BTreeMap<String, Value>,
 ) -> Result<String, Error> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (method, mut uri) = (text(&request["method"]), text(&request["uri"]));
+    let method = text(&request["method"]);
+    let mut uri = text(&request["uri"]);
     if method == "DELETE" {
         uri += "?dryRun=All";
     }

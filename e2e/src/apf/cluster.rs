@@ -110,7 +110,8 @@ impl Cluster {
 
     /// All APF objects as a List, and their names by UID.
     pub(super) fn dump(&self) -> Result<(Value, BTreeMap<String, Value>), Error> {
-        let (mut items, mut names) = (Vec::new(), BTreeMap::new());
+        let mut items = Vec::new();
+        let mut names = BTreeMap::new();
         for resource in RESOURCES {
             for object in self.list(resource)? {
                 let metadata = &object["metadata"];

@@ -66,9 +66,11 @@ pub fn record(
 }
 
 fn plan(load: &Load) -> Vec<Planned<'_>> {
-    let (mut rng, mut plan) = (SeededRng::new(load.seed), Vec::new());
+    let mut rng = SeededRng::new(load.seed);
+    let mut plan = Vec::new();
     for Stream { user, path, per_second, burst, bodies } in &load.streams {
-        let (mut at, mut bodies) = (pause(&mut rng, *per_second), bodies.iter().cycle());
+        let mut at = pause(&mut rng, *per_second);
+        let mut bodies = bodies.iter().cycle();
         while at < load.seconds {
             for number in 0..burst.unwrap_or(1) {
                 let call = match bodies.next() {

@@ -72,7 +72,8 @@ pub fn record(
 
 /// Poisson arrivals, the same for every configuration.
 fn plan(scenario: &Scenario) -> Vec<Planned<'static>> {
-    let (mut rng, mut plan) = (SeededRng::new(2), Vec::new());
+    let mut rng = SeededRng::new(2);
+    let mut plan = Vec::new();
     for stream in &scenario.streams {
         let mut at = stream.seconds.start as f64;
         while at < stream.seconds.end as f64 {
@@ -112,7 +113,8 @@ pub(super) fn send<'a>(
     clients: Vec<Client>,
     plan: &[Planned<'a>],
 ) -> Result<Vec<(&'a str, String)>, Error> {
-    let (start, next) = (now() + Duration::from_secs(1), AtomicUsize::new(0));
+    let start = now() + Duration::from_secs(1);
+    let next = AtomicUsize::new(0);
     let work = |mut client: Client| {
         let mut served = Vec::new();
         while let Some(Planned { at, user, call }) = plan.get(next.fetch_add(1, Ordering::Relaxed))

@@ -89,7 +89,8 @@ pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
         let (ready, watching) = sync_channel(plan.watchers);
         let mut watchers = Vec::new();
         for _ in 0..plan.watchers {
-            let (ready, version) = (ready.clone(), &version);
+            let ready = ready.clone();
+            let version = &version;
             let watcher = std::thread::Builder::new()
                 .stack_size(STACK_BYTES)
                 .spawn_scoped(scope, move || watch(target, version, plan.events, &ready))

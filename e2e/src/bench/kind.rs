@@ -32,7 +32,8 @@ const SYSTEM_PODS: usize = 12;
 ///
 /// If a program does not start, or a new cluster lacks a running system pod.
 pub fn measure(plan: &Plan, idle: Duration) -> Result<String, Error> {
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
     for _ in 0..plan.starts {
         ours.push(Home::new(&plan.server)?.create()?.took);
         theirs.extend(plan.baseline.as_ref().map(start_control_plane).transpose()?);
@@ -57,7 +58,8 @@ pub fn measure(plan: &Plan, idle: Duration) -> Result<String, Error> {
 }
 
 fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
-    let (home, data) = (Home::new(program)?, Folder::new()?);
+    let home = Home::new(program)?;
+    let data = Folder::new()?;
     let cluster = home.create()?;
     let plain = Launch::new(program, data.path(), Backend::Memory);
     // The default, which `Launch` turns off.
@@ -143,7 +145,8 @@ impl Drop for Home<'_> {
 /// The time until all four programs, started together, pass their health checks. There is no
 /// leader election, and no node or pod is waited for.
 fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
-    let (folder, start) = (Folder::new()?, now());
+    let folder = Folder::new()?;
+    let start = now();
     let program = Program::KubeApiserver { baseline: baseline.clone(), replicas: 1 };
     let running = program.start(folder.path())?;
     let path = folder.path().join("kubeconfig");

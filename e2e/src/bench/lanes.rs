@@ -74,7 +74,8 @@ impl Lane {
         let mut connection = target.address.connect(Timeouts { each, whole: None })?;
         // Flushing completes the TLS handshake.
         connection.flush().map_err(Error::io("connecting"))?;
-        let (request, received) = (Vec::new(), Vec::new());
+        let request = Vec::new();
+        let received = Vec::new();
         Ok(Self { connection, request, begin: now(), received, active: true })
     }
 

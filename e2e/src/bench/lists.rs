@@ -80,7 +80,8 @@ fn list_of(
     query: &str,
 ) -> Result<Listed, Error> {
     let list = Call::get(format!("{FLOW_SCHEMAS}{query}")).with_header("Accept", accept).by(USER);
-    let (mut bytes, mut latencies) = (0, Vec::new());
+    let mut bytes = 0;
+    let mut latencies = Vec::new();
     for _ in 0..TRIES {
         let begin = now();
         let response = target.call(&list)?;

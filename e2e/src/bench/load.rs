@@ -180,7 +180,8 @@ impl<'a> Trial<'a> {
 
     fn send(&mut self, end: End) -> Result<(), Error> {
         self.requests.end = end;
-        let (begin, expected) = (now(), self.requests.kind.expected());
+        let begin = now();
+        let expected = self.requests.kind.expected();
         self.latencies.extend(lanes::run(&mut self.lanes, expected, &mut self.requests)?);
         self.took += begin.elapsed();
         Ok(())

@@ -43,7 +43,8 @@ fn starts(programs: &[Program], count: usize) -> Result<Vec<Vec<Duration>>, Erro
     let mut times = vec![Vec::new(); programs.len()];
     for _ in 0..count {
         for (program, times) in programs.iter().zip(&mut times) {
-            let (folder, begin) = (Folder::new()?, now());
+            let folder = Folder::new()?;
+            let begin = now();
             let running = program.start(folder.path())?;
             running.wait_for_timed_start()?;
             times.push(begin.elapsed());

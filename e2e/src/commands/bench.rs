@@ -283,8 +283,8 @@ impl Part {
             }
             Self::ControlPlane => {
                 let idle = Duration::from_secs(flags.idle_seconds);
-                let (pods, nodes) =
-                    (size(flags.control_plane_pods), size(flags.control_plane_nodes));
+                let pods = size(flags.control_plane_pods);
+                let nodes = size(flags.control_plane_nodes);
                 print_line(
                     &comparison.control_plane(plan, Size { pods, nodes }, idle)?.to_string(),
                 );

@@ -120,7 +120,8 @@ impl Diff {
         if self.oracle.is_some() {
             Oracle::complete(&mut plan, self.sequences);
         }
-        let (candidate, save) = (candidate.target(), self.save.as_deref());
+        let candidate = candidate.target();
+        let save = self.save.as_deref();
         let release = self.emulated_version.unwrap_or_default();
         let (text, saved, is_clean) = if self.metrics {
             let expected = Observed::of(reference)?;

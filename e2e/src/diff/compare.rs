@@ -132,7 +132,8 @@ pub(super) type Signature = (Class, String);
 
 impl Difference {
     fn new(class: Class, field: &str, reference: &str, candidate: &str) -> Self {
-        let (reference, candidate) = (reference.to_owned(), candidate.to_owned());
+        let reference = reference.to_owned();
+        let candidate = candidate.to_owned();
         Self { class, field: field.to_owned(), reference, candidate }
     }
 
@@ -291,7 +292,8 @@ mod tests {
 
     #[test]
     fn each_class_is_detected() {
-        let (good, bad) = (accepted(json!({"a": 1})), rejected(&[("a", "x")]));
+        let good = accepted(json!({"a": 1}));
+        let bad = rejected(&[("a", "x")]);
         assert_eq!(classes(&bad, &good), [Class::Accepts]);
         assert_eq!(classes(&good, &bad), [Class::Rejects]);
         assert_eq!(classes(&bad, &Outcome { code: 400, ..bad.clone() }), [Class::Code]);

@@ -36,7 +36,8 @@ pub(super) fn run(
     end: Option<Deadline>,
     report: &mut Report,
 ) -> Result<(), Error> {
-    let (rng, left) = (SeededRng::new(plan.seed), plan.count.unwrap_or(usize::MAX));
+    let rng = SeededRng::new(plan.seed);
+    let left = plan.count.unwrap_or(usize::MAX);
     let examples = check_seeds(pair, &mut subjects, report)?;
     let mut explorer = Explorer { pair, report, examples, rng, left };
     while explorer.left > 0 && !end.is_some_and(Deadline::passed) {
@@ -62,7 +63,8 @@ fn choose(
     until_reached: bool,
     rng: &mut SeededRng,
 ) -> Option<(usize, usize)> {
-    let (mut total, mut chosen) = (0, None);
+    let mut total = 0;
+    let mut chosen = None;
     for (at, subject) in subjects.iter().enumerate() {
         for (number, deck) in subject.decks.iter().enumerate() {
             let is_done = until_reached && deck.reached() == deck.size();
@@ -158,7 +160,8 @@ impl Explorer<'_> {
                 return send(self.pair, &store, self.report).map(|_| ());
             };
             let deck = &mut subject.decks[deck];
-            let (occurrences, body) = (deck.draw(&mut self.rng), trial.unedited(&stored));
+            let occurrences = deck.draw(&mut self.rng);
+            let body = trial.unedited(&stored);
             trial.edits =
                 mutate::edits(&deck.schema, &self.examples, body, &occurrences, &mut self.rng);
             self.left -= 1;

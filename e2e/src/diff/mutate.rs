@@ -72,7 +72,8 @@ impl Mutant<'_> {
     /// Extends `path` along `chain`, and creates all missing fields except the last.
     fn reach(&mut self, mut path: Path, chain: &[usize]) -> Path {
         for (at, &id) in chain.iter().enumerate() {
-            let (schema, examples) = (self.schema, self.examples);
+            let schema = self.schema;
+            let examples = self.examples;
             let parents = chain.get(at + 1..chain.len() - 1).unwrap_or_default();
             let next = &parents[..parents.len().min(1)];
             let segment = self.segment(&path, id, next);
@@ -156,7 +157,8 @@ mod tests {
     use crate::diff::schema::widget;
 
     fn mutants(seed: u64, object: &Value, field: usize) -> Vec<Value> {
-        let (schema, mut rng) = (widget(), SeededRng::new(seed));
+        let schema = widget();
+        let mut rng = SeededRng::new(seed);
         let mutant = |_| {
             let mut mutant = object.clone();
             for edit in edits(&schema, &Examples::default(), object.clone(), &[field], &mut rng) {

@@ -68,7 +68,8 @@ impl Pair {
     }
 
     pub(super) fn send(&mut self, side: Side, call: &Call) -> Result<Outcome, Error> {
-        let (client, target) = (&mut self.clients[side as usize], &self.targets[side as usize]);
+        let client = &mut self.clients[side as usize];
+        let target = &self.targets[side as usize];
         if let Ok(response) = client.call(call) {
             return Ok(Outcome::of(&response));
         }

@@ -60,7 +60,8 @@ pub(super) fn status_step(call: &Call, status: u16) -> Value {
 
 /// Only the part that differs is expected, so that another difference does not fail the case.
 pub(super) fn differing_step(exchange: &Exchange, difference: &Difference) -> Value {
-    let (reference, field) = (&exchange.outcomes[0], difference.field.as_str());
+    let reference = &exchange.outcomes[0];
+    let field = difference.field.as_str();
     let mut step = status_step(&exchange.request, reference.code);
     let mut symbols = Symbols::new(false);
     let pointer = match difference.class {

@@ -69,7 +69,8 @@ pub(super) struct Group {
 
 impl Group {
     pub(super) fn heading(&self) -> String {
-        let (title, operation) = (self.trial.resource.title(), self.trial.operation.name());
+        let title = self.trial.resource.title();
+        let operation = self.trial.operation.name();
         format!("{title}, {operation} {}", self.difference.field).trim_end().to_owned()
     }
 }
@@ -184,7 +185,8 @@ impl Report {
         let mut groups: Vec<_> = self.groups.values().collect();
         groups.sort_by_key(|group| (group.difference.class, std::cmp::Reverse(group.count)));
         groups.into_iter().zip(1..).map(|(group, number): (_, usize)| {
-            let (class, kind) = (group.difference.class, &group.trial.resource.kind);
+            let class = group.difference.class;
+            let kind = &group.trial.resource.kind;
             (format!("{number:03}-{class:?}-{kind}").to_lowercase(), group)
         })
     }

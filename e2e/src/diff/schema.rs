@@ -106,13 +106,15 @@ impl<'a> Builder<'a> {
         if depth >= MAX_RECURSION || SERVER_OWNED.contains(&label.as_str()) {
             return;
         }
-        let (id, shape) = (self.fields.len(), shape(schema, name));
+        let id = self.fields.len();
+        let shape = shape(schema, name);
         let owner = name.map_or_else(|| label.clone(), str::to_owned);
         let choices = match items(&schema["enum"]) {
             [] if shape == Shape::Text => quoted_words(&site["description"]),
             values => values.to_vec(),
         };
-        let (children, edges) = (Vec::new(), edges(schema));
+        let children = Vec::new();
+        let edges = edges(schema);
         self.fields.push(Field { label, step, shape, required, parent, children, choices, edges });
         if id != 0 {
             self.fields[parent].children.push(id);

@@ -57,7 +57,8 @@ pub(super) fn gather(
         return Err(Error::program("apiserver", why));
     }
     resources.retain(|r| plan.kinds.is_empty() || plan.kinds.iter().any(|name| is_named(r, name)));
-    let (mut subjects, mut documents) = (Vec::new(), BTreeMap::new());
+    let mut subjects = Vec::new();
+    let mut documents = BTreeMap::new();
     for mut resource in resources {
         let title = resource.title();
         resource.crd = crds.get(&format!("{}.{}", resource.plural, resource.group())).cloned();

@@ -23,7 +23,9 @@ impl Etcd {
     /// Starts it on free ports, with its files in `folder`. It may not respond yet.
     pub(crate) fn start(binary: &Path, folder: &Path) -> Result<Self, Error> {
         let free_url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
-        let (url, peer, log) = (free_url()?, free_url()?, folder.join("etcd.log"));
+        let url = free_url()?;
+        let peer = free_url()?;
+        let log = folder.join("etcd.log");
         let flags = vec![
             "--data-dir=etcd".to_owned(),
             format!("--listen-client-urls={url}"),

@@ -153,7 +153,8 @@ pub(crate) fn output(command: &mut Command) -> Result<Output, Error> {
     let mut errors = tempfile::tempfile().map_err(&failed)?;
     command.stdin(Stdio::null()).stdout(Stdio::piped());
     let process = Process::spawn(command.stderr(errors.try_clone().map_err(&failed)?))?;
-    let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+    let mut stdout = Vec::new();
+    let mut stderr = Vec::new();
     if let Some(mut pipe) = process.take_stdout() {
         io::copy(&mut pipe, &mut stdout).map_err(&failed)?;
     }

@@ -45,7 +45,8 @@ pub(crate) enum Program {
 impl Program {
     /// Starts it in a temporary folder, and waits until it is ready.
     pub(crate) fn serve(&self, flags: &[String]) -> Result<Running, Error> {
-        let (folder, mut flags) = (Folder::new()?, flags.to_vec());
+        let folder = Folder::new()?;
+        let mut flags = flags.to_vec();
         if matches!(self, Self::KubeApiserver { .. }) {
             flags.extend(ON_LOOPBACK.map(str::to_owned));
         }

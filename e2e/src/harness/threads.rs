@@ -23,7 +23,8 @@ pub(crate) fn in_parallel<I: Send, T: Send>(
     work: impl Fn(I) -> T + Sync,
 ) -> Vec<T> {
     let items: Vec<_> = items.into_iter().enumerate().collect();
-    let (threads, waiting) = (threads.min(items.len()), Mutex::new(items.into_iter()));
+    let threads = threads.min(items.len());
+    let waiting = Mutex::new(items.into_iter());
     let parts = all_at_once(0..threads, |_| {
         let own = std::iter::from_fn(|| waiting.lock().next());
         own.map(|(number, item)| (number, work(item))).collect::<Vec<_>>()

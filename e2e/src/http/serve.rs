@@ -19,8 +19,10 @@ pub(crate) fn read_request(reader: &mut impl BufRead) -> io::Result<Option<Messa
     let mut lines = reader.by_ref().lines();
     let Some(first) = lines.next().transpose()? else { return Ok(None) };
     let mut words = first.split(' ').map(str::to_owned);
-    let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let (mut headers, mut body) = (Vec::new(), None);
+    let method = words.next().unwrap_or_default();
+    let path = words.next().unwrap_or_default();
+    let mut headers = Vec::new();
+    let mut body = None;
     for line in lines {
         let line = line?;
         let Some((name, value)) = line.split_once(':') else { break };

@@ -22,7 +22,9 @@ pub(super) enum Verdict {
 
 /// The verdicts by name, and the number of passed specs: Ginkgo names only those that fail.
 pub(super) fn read(output: &str) -> (BTreeMap<String, Verdict>, usize) {
-    let (mut verdicts, mut of_package, mut specs) = (BTreeMap::new(), Vec::new(), 0);
+    let mut verdicts = BTreeMap::new();
+    let mut of_package = Vec::new();
+    let mut specs = 0;
     for line in COLOURS.replace_all(output, "").lines() {
         if let Some(found) = TEST.captures(line).or_else(|| FAILED_SPEC.captures(line)) {
             let verdict = if &found[1] == "PASS" { Verdict::Passed } else { Verdict::Failed };

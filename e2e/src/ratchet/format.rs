@@ -49,7 +49,8 @@ fn entry(line: &str) -> Option<Entry> {
             continue;
         }
         let (first, last) = part.split_once('-').unwrap_or((part, part));
-        let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+        let first = first.parse().ok()?;
+        let last = last.parse().ok()?;
         if first > last || last > MAX_STEP {
             return None;
         }

@@ -32,7 +32,8 @@ impl Variables {
         let mut out = String::with_capacity(text.len());
         let mut copied = 0;
         for found in REFERENCE.captures_iter(text) {
-            let (whole, name) = (found.get_match(), &found[1]);
+            let whole = found.get_match();
+            let name = &found[1];
             out.push_str(&text[copied..whole.start()]);
             out.push_str(self.0.get(name).ok_or_else(|| Error::Variable(name.to_owned()))?);
             copied = whole.end();

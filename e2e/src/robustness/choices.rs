@@ -109,7 +109,8 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
     let collections: Vec<_> = (0..OBJECT_BYTES.len()).map(collection).collect();
     let most = plan.megabytes * CROWD_PER_MEGABYTE;
     let mut count = |most: usize| most / rng.pick(&COUNT_DIVISORS);
-    let (roles, others) = (count(most), count(most / ROLES_PER_OTHER));
+    let roles = count(most);
+    let others = count(most / ROLES_PER_OTHER);
     let configuration = Configuration {
         rules: Rule::ALL
             .into_iter()
@@ -218,7 +219,8 @@ pub(super) fn rounds(
     megabytes: usize,
     rng: &mut SeededRng,
 ) -> Vec<Round> {
-    let (collections, packages) = (&scenario.collections, megabytes * PACKAGES_PER_MEGABYTE);
+    let collections = &scenario.collections;
+    let packages = megabytes * PACKAGES_PER_MEGABYTE;
     // The last rounds are chosen first, so that they do not depend on the number of rounds.
     let last = [controllers(collections, megabytes, rng), herd(collections, rng)];
     let packages = packages.div_ceil(MIXED_PACKAGES_DIVISOR);
@@ -227,7 +229,8 @@ pub(super) fn rounds(
 
 fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRng) -> Round {
     let mut round = Round::default();
-    let (busy_user, collections) = (rng.index(USERS.len()), &scenario.collections);
+    let busy_user = rng.index(USERS.len());
+    let collections = &scenario.collections;
     if rng.percent(percent::BUSY_USER) {
         let count = *rng.pick(&CLIENTS_OF_BUSY_USER);
         let (count, job) = match rng.percent(percent::BUSY_USER_WRITES) {
@@ -260,7 +263,8 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
 
 /// A round in which each user is a controller, beside a large installation and a busy writer.
 fn controllers(collections: &[Collection], megabytes: usize, rng: &mut SeededRng) -> Round {
-    let (mut round, packages) = (Round::default(), megabytes * PACKAGES_PER_MEGABYTE);
+    let mut round = Round::default();
+    let packages = megabytes * PACKAGES_PER_MEGABYTE;
     round.summary.push(format!("controllers, {packages} packages"));
     let written = costly(collections, rng);
     for user in 0..USERS.len() {

@@ -45,8 +45,9 @@ impl Connections {
         address: &Address,
         epoch: u64,
     ) -> Result<Arc<Multiplexed>, Error> {
-        let (shared, key, mut all) =
-            (session.shared, (session.user, session.replica), self.0.lock());
+        let shared = session.shared;
+        let key = (session.user, session.replica);
+        let mut all = self.0.lock();
         let kept = all.remove(&key).filter(|it| it.epoch == epoch && !it.idle.passed());
         let closed = kept.as_ref().and_then(|it| it.connection.why_closed());
         if let Some(why) = &closed

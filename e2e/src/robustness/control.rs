@@ -87,8 +87,10 @@ impl Control {
             }
         };
         for number in 0.. {
-            let (begin, renewal) = (now(), apply(&lease("default", round.number, number)));
-            let (write, work) = (time(&renewal)?, time(&work)?);
+            let begin = now();
+            let renewal = apply(&lease("default", round.number, number));
+            let write = time(&renewal)?;
+            let work = time(&work)?;
             let is_last = round.ended.lock().is_some();
             let sleep = if is_last { Duration::ZERO } else { (work * 4).clamp(PAUSE, NEARBY / 2) };
             std::thread::sleep(sleep);
@@ -104,11 +106,13 @@ impl Control {
     /// Renews a Lease in a priority level of its own, until the round ends.
     pub(super) fn renew_leases(&self, shared: &Shared, round: &Round<'_>) {
         let replica = usize::try_from(round.number).unwrap_or(0) % shared.scenario.setup.replicas();
-        let (mut session, mut number) = (Session::new(shared, RENEWER, replica), 0);
+        let mut session = Session::new(shared, RENEWER, replica);
+        let mut number = 0;
         let mut calm_since = None;
         while round.ended.lock().is_none() {
             number += 1;
-            let (epoch, begin) = (shared.addresses.epoch(), now());
+            let epoch = shared.addresses.epoch();
+            let begin = now();
             let renewal = apply(&lease(LEASES, round.number, number));
             while session.send(&renewal, &[200, 201]).is_err() && round.ended.lock().is_none() {}
             if shared.addresses.has_failed_since(epoch) {
@@ -192,7 +196,8 @@ mod tests {
 
     #[test]
     fn only_the_control_near_a_wait_raises_its_limit() {
-        let (start, ms) = (now(), Duration::from_millis);
+        let start = now();
+        let ms = Duration::from_millis;
         let sample = |at, write, pause| Sample {
             begin: start + ms(at),
             write: ms(write),

@@ -74,7 +74,8 @@ impl Stamp {
     }
 
     pub(super) fn labels(self) -> Value {
-        let (step, content) = (self.step.to_string(), self.content.to_string());
+        let step = self.step.to_string();
+        let content = self.content.to_string();
         json!({ "step": step, "content": content, "even": self.is_selected().to_string() })
     }
 }

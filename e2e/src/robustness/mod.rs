@@ -108,7 +108,8 @@ fn play(
     let count = plan.lasts.as_secs().div_ceil(ROUND.as_secs()) as usize;
     let rounds = choices::rounds(&stage.shared.scenario, count, plan.megabytes, rng);
     stage.load()?;
-    let (mut memory, mut disk) = (MemoryBound::default(), DiskBound::default());
+    let mut memory = MemoryBound::default();
+    let mut disk = DiskBound::default();
     let mut play_round = |stage: &mut Stage, round: Round, wait: &dyn Fn(&Shared)| {
         print(&format!("round {}: {round}", stage.rounds + 1));
         let installers = round.clients.iter().filter(|it| matches!(it.job, Job::Install { .. }));

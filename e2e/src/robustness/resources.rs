@@ -194,8 +194,10 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
 /// Waits for a time in which the server neither writes nor uses CPU time by itself.
 pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> Result<(), Error> {
     let rest = rest.clamp(REST_MIN, REST_MAX);
-    let (mut session, deadline) = (Session::admin(shared), Deadline::after(PATIENCE));
-    let (begin, setup) = (now(), &shared.scenario.setup);
+    let mut session = Session::admin(shared);
+    let deadline = Deadline::after(PATIENCE);
+    let begin = now();
+    let setup = &shared.scenario.setup;
     // Each compaction writes a mark.
     let compactions = (rest * 3 / 2).div_duration_f64(setup.compaction_interval) as u64;
     let allowed = compactions * setup.replicas() as u64
@@ -212,10 +214,11 @@ pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> 
     let cpu_time =
         || servers.running().filter_map(|it| os::processor_time(it.pid())).sum::<Duration>();
     loop {
-        let (first, before) = (write()?, cpu_time());
+        let first = write()?;
+        let before = cpu_time();
         std::thread::sleep(rest);
-        let (used, writes) =
-            (cpu_time().saturating_sub(before), write()?.saturating_sub(first + 1));
+        let used = cpu_time().saturating_sub(before);
+        let writes = write()?.saturating_sub(first + 1);
         if writes <= allowed && used <= rest / CORE_PARTS {
             return Ok(());
         }

@@ -119,7 +119,8 @@ pub(crate) struct Servers {
 impl Servers {
     /// Writes the files and starts etcd, but no replica.
     pub(crate) fn new(binary: &Path, setup: &Setup, folder: &Path) -> Result<Self, Error> {
-        let (mut program, mut flags) = (binary.to_owned(), common_flags(setup, folder)?);
+        let mut program = binary.to_owned();
+        let mut flags = common_flags(setup, folder)?;
         let mut etcd = None;
         if let Store::Etcd { binary: etcd_binary, is_cluster_mode, .. } = &setup.store {
             let url = &etcd.insert(Etcd::start(etcd_binary, folder)?).url;

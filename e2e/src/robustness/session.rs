@@ -82,7 +82,8 @@ impl<'a> Session<'a> {
         if Connections::latency(self).is_some() {
             return self.send_and_read(call, expected, 0);
         }
-        let (epoch, begin) = (self.shared.addresses.epoch(), now());
+        let epoch = self.shared.addresses.epoch();
+        let begin = now();
         let kept = self.connection.take().filter(|it| {
             it.epoch == epoch
                 && it.requests < REQUESTS_PER_CONNECTION
@@ -120,7 +121,8 @@ impl<'a> Session<'a> {
         expected: &[u16],
         pauses: usize,
     ) -> Result<Response, Failed> {
-        let (epoch, begin) = (self.shared.addresses.epoch(), now());
+        let epoch = self.shared.addresses.epoch();
+        let begin = now();
         let (head, mut stream) = self.open(call, expected)?;
         let mut body = Vec::new();
         let mut read = || {
@@ -140,8 +142,10 @@ impl<'a> Session<'a> {
         call: &Call,
         expected: &[u16],
     ) -> Result<(Head, Box<dyn Read>), Failed> {
-        let (epoch, begin) = (self.shared.addresses.epoch(), now());
-        let (target, signed) = (self.target()?, self.signed(call));
+        let epoch = self.shared.addresses.epoch();
+        let begin = now();
+        let target = self.target()?;
+        let signed = self.signed(call);
         let open = || -> Result<(Head, Box<dyn Read>), Error> {
             if Connections::latency(self).is_none() {
                 let (head, body) = target.open(&signed, STREAM_TIMEOUTS)?;
@@ -213,8 +217,8 @@ impl<'a> Session<'a> {
         if expected.contains(&head.status) {
             return Ok(());
         }
-        let (text, is_on_etcd) =
-            (String::from_utf8_lossy(body), self.shared.scenario.setup.is_on_etcd());
+        let text = String::from_utf8_lossy(body);
+        let is_on_etcd = self.shared.scenario.setup.is_on_etcd();
         Err(match head.status {
             429 if head.header("retry-after").is_some() => {
                 match Cause::of(&text, begin.elapsed()) {

@@ -173,7 +173,8 @@ impl Stage {
             findings: Findings::default(),
             scenario,
         };
-        let (control, timing) = (control.transpose()?, String::new());
+        let control = control.transpose()?;
+        let timing = String::new();
         Ok(Self { servers, shared, timing, control, histories: Vec::new(), rounds: 0 })
     }
 
@@ -195,7 +196,8 @@ impl Stage {
         meanwhile: impl FnOnce(&mut Servers, &Shared) -> Result<(), Error>,
     ) -> Result<(), Error> {
         self.rounds += 1;
-        let (shared, mut rng) = (&self.shared, SeededRng::new(seed));
+        let shared = &self.shared;
+        let mut rng = SeededRng::new(seed);
         let round = &Round {
             number: self.rounds,
             begun: now(),
@@ -204,7 +206,8 @@ impl Stage {
             stop: AtomicBool::new(false),
             ended: Mutex::default(),
         };
-        let (epoch, before) = (shared.addresses.epoch(), shared.expiry_counts());
+        let epoch = shared.addresses.epoch();
+        let before = shared.expiry_counts();
         let played = std::thread::scope(|scope| {
             if let Some(control) = &self.control {
                 scope.spawn(move || {
@@ -235,7 +238,8 @@ impl Stage {
             self.timing = control.judge(shared, round.begun, suspects);
         }
         played?;
-        let (after, setup) = (shared.expiry_counts(), &shared.scenario.setup);
+        let after = shared.expiry_counts();
+        let setup = &shared.scenario.setup;
         let must_keep_history = after.bytes - before.bytes < KEPT_BYTES
             && after.writes - before.writes < KEPT_WRITES
             && round.begun.elapsed() < KEPT_TIME.min(setup.compaction_interval)
@@ -251,7 +255,8 @@ impl Stage {
 
     /// Lists a collection through every version, checks its history, and begins the next.
     fn check(&self, at: usize) -> Result<(), Error> {
-        let (shared, history) = (&self.shared, &self.histories[at]);
+        let shared = &self.shared;
+        let history = &self.histories[at];
         let collection = &shared.scenario.collections[at];
         let replica = usize::try_from(self.rounds).unwrap_or(0) % shared.scenario.setup.replicas();
         let listed =

@@ -80,15 +80,20 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
     let mut stage =
         Stage::start(servers, Scenario::new(setup, collections.collect(), configuration))?;
     stage.load()?;
-    let (begin, end, clients) = (now(), Deadline::after(plan.lasts), clients(plan));
+    let begin = now();
+    let end = Deadline::after(plan.lasts);
+    let clients = clients(plan);
     let warm = (plan.lasts / WARM_UP_PARTS).max(WARM_UP_MIN);
-    let (mut samples, mut surprises, mut seed) = (Vec::new(), Vec::new(), 0);
+    let mut samples = Vec::new();
+    let mut surprises = Vec::new();
+    let mut seed = 0;
     while !end.passed() {
         seed += 1;
         stage.play(&clients, seed, |servers, shared| {
             std::thread::sleep(plan.lasts / SAMPLES);
             for server in servers.running() {
-                let (after, latencies) = (begin.elapsed(), shared.tally.take_latencies());
+                let after = begin.elapsed();
+                let latencies = shared.tally.take_latencies();
                 let sample = Sample::take(server, servers.launch().folder(), after, latencies)?;
                 on_sample(&sample);
                 samples.extend((after >= warm).then_some(sample));
@@ -115,6 +120,7 @@ fn clients(plan: &Plan) -> Vec<Client> {
     };
     let changer = |job| Client { job, user: 0, pause: Duration::from_millis(500) };
     let changers = [Job::Change(Rule::FlowSchema), Job::Churn].map(changer);
-    let (workers, watchers) = (0..plan.workers as usize, 0..plan.watchers as usize);
+    let workers = 0..plan.workers as usize;
+    let watchers = 0..plan.watchers as usize;
     workers.map(worker).chain(watchers.map(watcher)).chain(changers).collect()
 }

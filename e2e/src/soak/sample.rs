@@ -39,7 +39,8 @@ impl Sample {
         after: Duration,
         mut latencies: Vec<Duration>,
     ) -> Result<Self, Error> {
-        let (pid, data) = (server.pid(), folder.join("data"));
+        let pid = server.pid();
+        let data = folder.join("data");
         let descriptors = crate::os::open_files(pid).map_err(Error::io("counting open files"))?;
         latencies.sort_unstable();
         let part = |hundredth: usize| latencies.get(latencies.len() * hundredth / 100).copied();

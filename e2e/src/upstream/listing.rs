@@ -50,7 +50,8 @@ impl Listing {
         let compile = |text: &str| {
             Regex::new(text).map_err(|why| Error::program("the spec filter", why.to_string()))
         };
-        let (focus, skip) = (compile(focus)?, compile(skip)?);
+        let focus = compile(focus)?;
+        let skip = compile(skip)?;
         let chosen = self.0.iter().filter(|name| focus.is_match(name) && !skip.is_match(name));
         Ok(chosen.cloned().collect())
     }

@@ -86,8 +86,8 @@ fn run_part(plan: &Plan, folder: &Path, specs: &[String]) -> Result<Report, Erro
     let log = folder.join("specs.log");
     let output = File::create(&log).map_err(Error::file(&log))?;
     let errors = output.try_clone().map_err(Error::file(&log))?;
-    let (mut command, temporary) =
-        (command(plan, specs, &launch.kubeconfig(), &report), Folder::new()?);
+    let mut command = command(plan, specs, &launch.kubeconfig(), &report);
+    let temporary = Folder::new()?;
     command.env("TMPDIR", temporary.path()).stdout(output).stderr(errors);
     // The exit status is ignored: the report has the results, and failed specs are not an error.
     Process::spawn(&mut command)?.finish(Duration::MAX)?;

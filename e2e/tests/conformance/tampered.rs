@@ -145,7 +145,8 @@ fn start(folder: &Path, version: &str, fault: (&'static str, Tamper)) -> (Server
     let launch = launch(folder, Backend::Memory);
     let server = launch.flag(format!("--emulated-version={version}")).start().unwrap();
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let (chain, key) = (signed.cert.pem(), signed.signing_key.serialize_pem());
+    let chain = signed.cert.pem();
+    let key = signed.signing_key.serialize_pem();
     let config = Arc::new(tls(chain.as_bytes(), key.as_bytes()));
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let lines = format!("echo https://{}\nexec sleep 600", listener.local_addr().unwrap());

@@ -41,8 +41,10 @@ impl Recording {
     /// Loses power after each response, and after each later change of a directory.
     fn assert_nothing_can_be_lost(&self) {
         let store = self.folder.path().canonicalize().unwrap().join("data/objects");
-        let (events, mut disk) = (self.events(), Disk::default());
-        let (mut expected, mut exports) = (BTreeMap::new(), BTreeMap::new());
+        let events = self.events();
+        let mut disk = Disk::default();
+        let mut expected = BTreeMap::new();
+        let mut exports = BTreeMap::new();
         for event in events.lines() {
             let fields: Vec<_> = event.split('\t').collect();
             match fields[..] {

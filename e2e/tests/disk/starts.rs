@@ -48,7 +48,8 @@ fn run(folder: &Path, arguments: &[&str]) -> std::process::Output {
 fn every_failure_changes_nothing(folder: &Path) {
     FILES.iter().for_each(|(name, text)| fs::write(folder.join(name), text).unwrap());
     let state = || (run(folder, &["storage", "export"]).stdout, files(folder));
-    let (before, taken) = (state(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let before = state();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = format!("--secure-port={}", taken.local_addr().unwrap().port());
     // Each of these makes a start write something.
     let writing = [

@@ -7,7 +7,8 @@ use crate::support::{launch, start};
 
 #[test]
 fn a_store_can_be_checked_compacted_exported_and_imported() {
-    let (folder, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let copy = tempfile::tempdir().unwrap();
     let launch_one = launch(folder.path(), Backend::Sled);
     let server = start(&launch_one);
     for number in 0..10 {

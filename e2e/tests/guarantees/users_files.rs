@@ -146,7 +146,8 @@ fn a_key_is_replaced_only_if_it_was_generated() {
 
 #[test]
 fn the_version_file_of_an_assets_directory_is_replaced_only_if_it_holds_a_version() {
-    let (with, without) = ("envtest-assets a --emulated-version=1.34", "envtest-assets a");
+    let with = "envtest-assets a --emulated-version=1.34";
+    let without = "envtest-assets a";
     let file = "a/emulated-version";
     let rows: &[Row] = &[
         ("overwritten", with, file, ENCRYPTED, Fate::Refused),

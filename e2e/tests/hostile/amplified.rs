@@ -144,7 +144,8 @@ fn validation_errors_of_a_review_are_capped() {
 
 #[test]
 fn validation_errors_of_a_pod_are_capped() {
-    let (variables, ports) = (vec![json!({}); 150_000], vec![json!({ "name": "-" }); 50_000]);
+    let variables = vec![json!({}); 150_000];
+    let ports = vec![json!({ "name": "-" }); 50_000];
     let container = json!({ "name": "c", "image": "i", "env": variables, "ports": ports });
     let pod = json!({ "metadata": { "name": "p" }, "spec": { "containers": [container] } });
     Victim::start().assert_memory_is_bounded(&post(PODS, pod), 422);

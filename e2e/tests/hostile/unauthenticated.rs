@@ -98,7 +98,8 @@ fn tokens_waiting_for_a_webhook_are_limited() {
 #[test]
 fn a_response_echoes_only_a_bounded_part_of_the_request() {
     let victim = Victim::start();
-    let (long, escaped) = ("<".repeat(200_000), "%3C".repeat(20_000));
+    let long = "<".repeat(200_000);
+    let escaped = "%3C".repeat(20_000);
     let get = |path: String| Call::of("GET", path).sent_by(Sender::Anonymous);
     let version = || get("/version".to_owned());
     for (call, status) in [

@@ -94,15 +94,19 @@ fn request(random: &mut Random) -> Call {
 fn random_edits_under_load_leave_no_request_stuck() {
     let mut loaded =
         Loaded::start(&["--max-requests-inflight=30", "--max-mutating-requests-inflight=10"]);
-    let (stop, responses, clients) =
-        (Stop::default(), AtomicUsize::new(0), if at_full_size() { 64 } else { 16 });
+    let stop = Stop::default();
+    let responses = AtomicUsize::new(0);
+    let clients = if at_full_size() { 64 } else { 16 };
     let mut edits = 0;
     std::thread::scope(|scope| {
         let _stop = stop.at_end();
-        let (loaded, stop, responses) = (&loaded, &stop, &responses);
+        let loaded = &loaded;
+        let stop = &stop;
+        let responses = &responses;
         for seed in 1..=clients {
             scope.spawn(move || {
-                let (mut client, mut random) = (loaded.client(), Random(seed));
+                let mut client = loaded.client();
+                let mut random = Random(seed);
                 while !stop.is_set() {
                     let status = client.call(&request(&mut random)).head.status;
                     assert!([200, 201, 429].contains(&status), "answered with {status}");
@@ -110,7 +114,8 @@ fn random_edits_under_load_leave_no_request_stuck() {
                 }
             });
         }
-        let (deadline, mut random) = (Deadline::after(edit_time()), Random(0));
+        let deadline = Deadline::after(edit_time());
+        let mut random = Random(0);
         // A busy machine takes longer for the same number of edits.
         while !deadline.passed() || edits <= 20 {
             let begin = now();

@@ -29,14 +29,17 @@ fn a_mouse_that_shares_a_level_with_an_elephant_waits_about_one_service_time() {
     let stop = Stop::default();
     let (elephant_codes, mouse_codes) = std::thread::scope(|scope| {
         let _stop = stop.at_end();
-        let (loaded, stop) = (&loaded, &stop);
+        let loaded = &loaded;
+        let stop = &stop;
         let elephants = scope.spawn(move || {
             hammer(loaded, heavy_concurrency(), stop, |client| {
                 client.call_slowly("elephant", SERVICE)
             })
         });
         loaded.wait_for_queue("shared", heavy_concurrency() as f64 / 2.0);
-        let (begin, mut mouse, mut codes) = (now(), loaded.client(), Vec::new());
+        let begin = now();
+        let mut mouse = loaded.client();
+        let mut codes = Vec::new();
         // A busy machine takes longer for enough samples.
         while begin.elapsed() < Duration::from_secs(3) || codes.len() <= 10 {
             codes.push(mouse.call_slowly("mouse", SERVICE));
@@ -70,12 +73,14 @@ fn a_saturated_level_does_not_delay_others() {
     let stop = Stop::default();
     std::thread::scope(|scope| {
         let _stop = stop.at_end();
-        let (loaded, stop) = (&loaded, &stop);
+        let loaded = &loaded;
+        let stop = &stop;
         let busy = scope.spawn(move || {
             hammer(loaded, heavy_concurrency(), stop, |client| client.call_slowly(account, SERVICE))
         });
         loaded.wait_for_queue("workload-low", 10.0);
-        let (mut scheduler, mut node) = (loaded.client(), loaded.client());
+        let mut scheduler = loaded.client();
+        let mut node = loaded.client();
         for _ in 0..100 {
             // The Lease does not exist, but the request still takes a seat.
             let codes = [scheduler.call(&lease).head.status, node.call(&exempt).head.status];

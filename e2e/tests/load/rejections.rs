@@ -55,7 +55,8 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
     loaded.create(LEVELS, "narrow", &level(1, 0));
     loaded.route("anybody", &[], "narrow", 500);
     let clients = if at_full_size() { 10_000 } else { 600 };
-    let (few, responses) = (CONNECTIONS.max(clients / 10), Responses::default());
+    let few = CONNECTIONS.max(clients / 10);
+    let responses = Responses::default();
     let seats = loaded
         .metrics()
         .sum("apiserver_flowcontrol_current_limit_seats", &[("priority_level", "narrow")]);
@@ -75,7 +76,8 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
     println!("memory before {before} kB, after {after} kB; {responses:?}");
     assert!(after < before + GROWTH_MAX_KILOBYTES, "{before} kB grew to {after} kB");
 
-    let (served, rejected) = (responses.served.into_inner(), responses.rejected.into_inner());
+    let served = responses.served.into_inner();
+    let rejected = responses.rejected.into_inner();
     assert!(served > 0);
     assert_eq!(served + rejected, (clients + 2 * few) * REQUESTS_EACH);
     let metrics = loaded.metrics();

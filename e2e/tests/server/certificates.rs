@@ -78,7 +78,8 @@ fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
         .flag(flag("client-ca-file", &ca))
         .start()
         .unwrap();
-    let (old_client, new_client) = (old.client(), new.client());
+    let old_client = old.client();
+    let new_client = new.client();
     let (served, known) = connect(&server, &old_client);
     let (_, unknown) = connect(&server, &new_client);
     assert!(known != "nobody" && unknown == "nobody", "{known} and {unknown}");

@@ -25,7 +25,8 @@ fn plan(kinds: &[&str], count: Option<usize>) -> Plan {
 #[test]
 #[ignore = "slow: runs a differential test on two servers"]
 fn the_server_does_not_differ_from_itself() {
-    let (one, other) = (start(&[]), start(&[]));
+    let one = start(&[]);
+    let other = start(&[]);
     let run = |plan| diff::run(one.target(), other.target(), &plan);
 
     let report = run(plan(&["Pod", "Service", "Job", "Gadget"], Some(320))).unwrap();
@@ -48,7 +49,8 @@ fn the_server_does_not_differ_from_itself() {
 #[test]
 #[ignore = "slow: creates an object of every kind"]
 fn every_served_kind_has_a_seed_that_is_accepted() {
-    let (one, other) = (start(&[]), start(&[]));
+    let one = start(&[]);
+    let other = start(&[]);
     let report = diff::run(one.target(), other.target(), &plan(&[], Some(0))).unwrap();
     assert!(report.rejected_seeds.is_empty() && report.notes.is_empty(), "{report}");
     assert!(report.kinds.len() > 70, "{report}");
@@ -56,8 +58,10 @@ fn every_served_kind_has_a_seed_that_is_accepted() {
 
 #[test]
 fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_passes() {
-    let (reference, candidate) = (start(&["--service-node-port-range=30000-30100"]), start(&[]));
-    let (reference, candidate) = (reference.target(), candidate.target());
+    let reference = start(&["--service-node-port-range=30000-30100"]);
+    let candidate = start(&[]);
+    let reference = reference.target();
+    let candidate = candidate.target();
     let report = diff::run(reference, candidate, &plan(&["Service"], Some(64))).unwrap();
     assert!(report.total().differing.contains_key(&Class::Accepts), "{report}");
     let text = report.to_string();
@@ -79,8 +83,10 @@ fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_pass
 #[ignore = "slow: runs kubectl many times"]
 fn kubectls_applies_differ_only_between_servers_that_differ() {
     let Some(kubectl) = crate::support::kubectl_or_skip() else { return };
-    let (one, other) = (start(&[]), start(&[]));
-    let (reference, candidate) = (one.target(), other.target());
+    let one = start(&[]);
+    let other = start(&[]);
+    let reference = one.target();
+    let candidate = other.target();
     let run = |plan| diff_applies(&kubectl.path, reference, candidate, &plan).unwrap();
     let report = run(plan(&["PodDisruptionBudget", "Gadget"], Some(12)));
     assert!(report.is_clean() && report.notes.is_empty(), "{report}");

@@ -37,7 +37,9 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
     let taken = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let port = taken.local_addr().unwrap().port();
     let endpoint = format!("0.0.0.0:{port}");
-    let (name, ip, endpoint) = ("a.default.svc:443", "10.0.0.7:443", endpoint.as_str());
+    let name = "a.default.svc:443";
+    let ip = "10.0.0.7:443";
+    let endpoint = endpoint.as_str();
     for (flag, missing, webhook, aggregated) in [
         ("--enable-aggregator-routing=false", None, ip, ip),
         ("--enable-aggregator-routing=true", None, endpoint, endpoint),

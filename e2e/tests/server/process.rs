@@ -226,7 +226,8 @@ fn a_patch_that_names_no_version_never_conflicts() {
         create(&server, &name);
         std::thread::scope(|scope| {
             for key in ["a", "b", "c"] {
-                let (server, name) = (&server, &name);
+                let server = &server;
+                let name = &name;
                 scope.spawn(move || {
                     for value in ["1", "2", "3"] {
                         let (status, body) = label(server, name, key, value);

@@ -31,7 +31,8 @@ struct Cluster {
 impl Cluster {
     /// With the stub, or else with the etcd on the `PATH`.
     fn new(has_stub: bool) -> Self {
-        let (folder, program) = (tempfile::tempdir().unwrap(), server_binary());
+        let folder = tempfile::tempdir().unwrap();
+        let program = server_binary();
         for name in ["kube-apiserver", "etcd"] {
             std::os::unix::fs::symlink(&program, folder.path().join(name)).unwrap();
         }
@@ -306,7 +307,8 @@ mod etcd {
     fn relay(cluster: &Cluster, open: &Arc<Mutex<Vec<TcpStream>>>) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let (open, etcd) = (Arc::clone(open), cluster.url.replace("http://", ""));
+        let open = Arc::clone(open);
+        let etcd = cluster.url.replace("http://", "");
         std::thread::spawn(move || {
             for near in listener.incoming().flatten() {
                 let mut open = open.lock();
@@ -325,7 +327,8 @@ mod etcd {
     #[test]
     #[ignore = "needs etcd"]
     fn the_log_names_a_member_that_is_left_and_the_metrics_show_an_outage() {
-        let (mut cluster, open) = (Cluster::new(false), Arc::default());
+        let mut cluster = Cluster::new(false);
+        let open = Arc::default();
         let members = [(); 2].map(|()| relay(&cluster, &open));
         let cut_connections = || {
             open.lock().drain(..).for_each(|it| drop(it.shutdown(std::net::Shutdown::Both)));

@@ -51,7 +51,8 @@ mod etcd {
             let mut etcd = TcpStream::connect(etcd)?;
             server.set_nodelay(true).and(etcd.set_nodelay(true))?;
             let to_server = Arc::new(Mutex::new(server.try_clone()?));
-            let (mut responses, out) = (etcd.try_clone()?, Arc::clone(&to_server));
+            let mut responses = etcd.try_clone()?;
+            let out = Arc::clone(&to_server);
             thread::spawn(move || -> io::Result<()> {
                 loop {
                     let frame = read_frame(&mut responses)?;

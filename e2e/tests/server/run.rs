@@ -149,7 +149,8 @@ fn signals_reach_the_command_and_the_server_stays_until_it_ends() {
 #[test]
 fn kubectl_lists_the_loaded_flow_schemas() {
     let Some(kubectl) = crate::support::kubectl_or_skip() else { return };
-    let (manifests, kubectl) = (manifests(), kubectl.path.to_str().unwrap().to_owned());
+    let manifests = manifests();
+    let kubectl = kubectl.path.to_str().unwrap().to_owned();
     let arguments =
         ["--load", manifests.to_str().unwrap(), "--", &kubectl, "get", "flowschemas", "-oname"];
     let (code, stdout, stderr) = run(&arguments, "");

@@ -87,7 +87,8 @@ pub(crate) fn tls(chain: &[u8], key: &[u8]) -> ServerConfig {
 
 /// Reads a request's JSON body, and adds the request path to it as the field `path`.
 fn read_review(stream: &mut Stream) -> std::io::Result<Value> {
-    let (mut length, mut path) = (0, String::new());
+    let mut length = 0;
+    let mut path = String::new();
     loop {
         let mut line = String::new();
         if stream.read_line(&mut line)? == 0 || line == "\r\n" {

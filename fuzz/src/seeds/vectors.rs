@@ -36,7 +36,8 @@ fn created(case: &Value, seeds: &mut Seeds) {
     let Ok(info) = RequestInfo::resolve("POST", path, None) else { return };
     let kind = kinds::choice_of(&info.api_group, &info.api_version, &info.resource);
     let Some(kind) = kind else { return };
-    let (body, answer) = (case["body"].to_string(), case["answer"].to_string());
+    let body = case["body"].to_string();
+    let answer = case["answer"].to_string();
     seeds.insert(("validation", choice_and_texts(kind, &[&body, &answer])));
     seeds.insert(("strategic_patch", choice_and_texts(kind, &[&answer, &body])));
     seeds.insert(("apply", choice_and_texts(kind, &[&answer, &body])));

@@ -19,7 +19,8 @@ pub(super) fn run(data: &[u8]) {
 }
 
 fn check(kind: &Kind, live: &Value, applied: &Value) {
-    let (reset_fields, group_version) = (reset_on_main(), kind.api_version());
+    let reset_fields = reset_on_main();
+    let group_version = kind.api_version();
     let versions = OneVersion { group_version: &group_version, type_def: &kind.type_def };
     let endpoint = Endpoint {
         group_version: &group_version,

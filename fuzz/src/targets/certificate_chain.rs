@@ -73,7 +73,8 @@ fn with_another_key(der: &[u8]) -> Option<CertificateDer<'static>> {
         return None;
     };
     let other = Ed25519KeyPair::from_seed_unchecked(&[0; 32]).ok()?;
-    let (start, mut changed) = (key.as_ptr().addr() - der.as_ptr().addr(), der.to_vec());
+    let start = key.as_ptr().addr() - der.as_ptr().addr();
+    let mut changed = der.to_vec();
     changed[start..start + key.len()]
         .copy_from_slice(ring::signature::KeyPair::public_key(&other).as_ref());
     Some(changed.into())

@@ -30,7 +30,8 @@ pub(super) fn run(data: &[u8]) {
 /// Asserts that a CRD that passes validation can be served.
 fn define(schema: &Value) {
     let definition = definition(schema);
-    let (mut created, mut updated) = (ErrorList::default(), ErrorList::default());
+    let mut created = ErrorList::default();
+    let mut updated = ErrorList::default();
     validate_create(&definition, &mut created);
     validate_update(&definition, &definition, &mut updated);
     if created.is_empty() {

@@ -9,7 +9,9 @@ use crate::bounded;
 
 /// The events with their data byte by byte, and whether the frames were well formed.
 fn decoded(frames: &[u8], step: usize) -> (Vec<Event>, bool) {
-    let (mut decoder, mut input, mut events) = (Decoder::default(), bytes::BytesMut::new(), vec![]);
+    let mut decoder = Decoder::default();
+    let mut input = bytes::BytesMut::new();
+    let mut events = vec![];
     for part in frames.chunks(step) {
         input.extend_from_slice(part);
         loop {

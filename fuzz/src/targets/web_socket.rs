@@ -9,7 +9,9 @@ use crate::bounded;
 
 /// What was heard, with messages byte by byte, and whether the frames were well formed.
 fn decoded(frames: &[u8], step: usize) -> (Vec<Heard>, bool) {
-    let (mut decoder, mut input, mut all) = (Messages::default(), bytes::BytesMut::new(), vec![]);
+    let mut decoder = Messages::default();
+    let mut input = bytes::BytesMut::new();
+    let mut all = vec![];
     for part in frames.chunks(step) {
         input.extend_from_slice(part);
         loop {

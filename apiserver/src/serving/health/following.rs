@@ -301,7 +301,8 @@ mod tests {
 
     #[test]
     fn a_pause_is_noticed_by_either_clock() {
-        let (at, long) = (PollTime::now(), 2 * LAG_MAX);
+        let at = PollTime::now();
+        let long = 2 * LAG_MAX;
         for (monotonic, wall, is_stalled) in [
             (at.monotonic, at.wall - long, false),
             (at.monotonic, at.wall + long, true),

@@ -33,7 +33,8 @@ impl Servers {
     fn start(flags: &str) -> Self {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).enable_all();
-        let (runtime, theirs) = (builder.build().unwrap(), builder.build().unwrap());
+        let runtime = builder.build().unwrap();
+        let theirs = builder.build().unwrap();
         let mock = theirs.block_on(Mock::start(|_| response("200 OK", "{}")));
         let ready = runtime.block_on(start(flags, Shutdown::default()));
         runtime.block_on(async { timeout(TIMEOUT, aggregate(&ready, mock.port)).await.unwrap() });

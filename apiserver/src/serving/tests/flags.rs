@@ -13,7 +13,8 @@ use super::{CONFIG_MAPS, PODS, PausedServer, file, flag, pod, text};
 async fn a_request_lasts_as_long_as_its_flag_says() {
     let silent_kubelet = TcpListener::bind("127.0.0.1:0").unwrap();
     let client = rcgen::generate_simple_self_signed(["client".to_owned()]).unwrap();
-    let (certificate, key) = (file(&client.cert.pem()), file(&client.signing_key.serialize_pem()));
+    let certificate = file(&client.cert.pem());
+    let key = file(&client.signing_key.serialize_pem());
     let server = PausedServer::start(&[
         "--min-request-timeout=70",
         "--pod-deletion-pause=4s",

@@ -42,7 +42,8 @@ impl<'a> Call<'a> {
         request: &'a Request<'a>,
         position: Position,
     ) -> Self {
-        let (context, since) = (current_context(), Instant::now());
+        let context = current_context();
+        let since = Instant::now();
         Self { webhook, request, context, since, position, ending: None, has_mutated: false }
     }
 
@@ -74,8 +75,9 @@ impl<'a> Call<'a> {
 
 impl Drop for Call<'_> {
     fn drop(&mut self) {
-        let (webhook, request, is_mutating) =
-            (self.webhook, self.request, self.position.is_mutating);
+        let webhook = self.webhook;
+        let request = self.request;
+        let is_mutating = self.position.is_mutating;
         let ending = self.ending.unwrap_or_else(|| {
             let has_timed_out = self.context.as_ref().is_some_and(|it| it.has_timed_out());
             if has_timed_out { CallEnding::Failed(UNAVAILABLE) } else { CallEnding::Cancelled }

@@ -37,7 +37,8 @@ impl<'r> CelInputs<'r> {
     /// Binds the inputs to CEL variables.
     pub(super) fn subject(&self) -> Result<Subject<'_>, String> {
         let Self { versioned, described, namespace, .. } = self;
-        let (object, old) = (versioned.object.as_ref(), versioned.old.as_ref());
+        let object = versioned.object.as_ref();
+        let old = versioned.old.as_ref();
         let subject = Subject::new(object, old, described, namespace.as_ref());
         let subject = subject.map_err(|error| error.to_string())?;
         Ok(subject.with_authority(self.sender, self.request_resource.clone()))

@@ -228,7 +228,8 @@ impl Invocation<'_> {
         if !round.is_due(&self.key) {
             return Ok(Mutated::Unchanged);
         }
-        let (before, mut applied) = (object.clone(), Mutated::Unchanged);
+        let before = object.clone();
+        let mut applied = Mutated::Unchanged;
         let mut is_stale = false;
         for index in 0..mutations.len() {
             let Some(current) = object.as_ref() else { break };
@@ -248,7 +249,9 @@ impl Invocation<'_> {
                     ApplyError::Policy(why) => why.as_str(),
                     ApplyError::Object(status) => status.message.as_str(),
                 });
-                let (policy, binding, took) = (&*self.bound.name, self.binding, since.elapsed());
+                let policy = &*self.bound.name;
+                let binding = self.binding;
+                let took = since.elapsed();
                 request.count(&PolicyCheck { policy, binding, action: None, error, took });
             }
             match changed {

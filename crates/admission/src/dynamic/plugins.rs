@@ -87,7 +87,8 @@ impl Plugin for MutatingPolicy {
                 return Ok(Mutated::Unchanged);
             };
             let mut progress = self.0.progress(pass, object);
-            let (policies, round) = (&progress.compiled.mutations, &mut progress.round);
+            let policies = &progress.compiled.mutations;
+            let round = &mut progress.round;
             let mut changed = Some(object.take()).filter(|object| !object.is_null());
             let mutated = mutating_policies::apply_policies(
                 policies,
@@ -127,7 +128,8 @@ impl Plugin for MutatingWebhook {
                 return Ok(Mutated::Unchanged);
             };
             let mut progress = self.0.progress(pass, object);
-            let (webhooks, round) = (&progress.compiled.mutating, &mut progress.round);
+            let webhooks = &progress.compiled.mutating;
+            let round = &mut progress.round;
             if !self.0.calls_webhooks() && !request.is_exempt_from_webhooks() {
                 for webhook in webhooks {
                     let matched = webhook.matches(&request, objects(attributes, object)).await;
@@ -163,7 +165,8 @@ impl Plugin for ValidatingPolicy {
         Box::pin(async move {
             let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
             let request = request.named_after(object);
-            let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
+            let compiled = self.0.0.load_full();
+            let objects = objects(attributes, object);
             validating_policies::check_policies(&compiled.policies, &request, objects).await
         })
     }
@@ -185,7 +188,8 @@ impl Plugin for ValidatingWebhook {
         Box::pin(async move {
             let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
             let request = request.named_after(object);
-            let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
+            let compiled = self.0.0.load_full();
+            let objects = objects(attributes, object);
             validating_webhooks::validate(&compiled.validating, &request, objects).await
         })
     }

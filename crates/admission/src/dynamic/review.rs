@@ -69,7 +69,8 @@ pub fn read(
     mutating: bool,
 ) -> Result<Answer, String> {
     let text = |field: &str| review[field].as_str().unwrap_or_default().to_owned();
-    let (api_version, kind) = (text("apiVersion"), text("kind"));
+    let api_version = text("apiVersion");
+    let kind = text("kind");
     let mut response = review.get_mut("response").map(Value::take).unwrap_or_default();
     if !response.is_object() {
         return Err("webhook response was absent".to_owned());

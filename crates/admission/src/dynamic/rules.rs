@@ -109,7 +109,8 @@ mod tests {
     use super::*;
 
     fn target<'a>(resource: &'a str, subresource: &'a str, namespace: &'a str) -> Target<'a> {
-        let (group, version) = ("", "v1");
+        let group = "";
+        let version = "v1";
         Target { operation: "CREATE", group, version, resource, subresource, namespace, name: "a" }
     }
 

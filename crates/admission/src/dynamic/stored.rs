@@ -28,7 +28,8 @@ impl<T> Stored<T> {
         build: impl Fn(&Value) -> T,
     ) -> Self {
         let Some(store) = served.stores.find(GROUP, plural) else { return Self::default() };
-        let (mut before, mut now) = (self.0.iter().peekable(), Vec::new());
+        let mut before = self.0.iter().peekable();
+        let mut now = Vec::new();
         for entry in store.cache.peek_list().entries.iter() {
             let is_same = |(known, _): &&(ObjectEntry, _)| Arc::ptr_eq(known, entry);
             while before.next_if(|it| it.0.key <= entry.key && !is_same(it)).is_some() {

@@ -162,7 +162,8 @@ impl Bound<Policy> {
             reason,
         };
         let count = |action, error: &str| {
-            let (policy, binding) = (&*self.name, &*binding.name);
+            let policy = &*self.name;
+            let binding = &*binding.name;
             request.count(&PolicyCheck {
                 policy,
                 binding,

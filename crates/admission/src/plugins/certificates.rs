@@ -65,7 +65,8 @@ pub(crate) fn signing() -> Box<dyn Plugin> {
         subresource: "status",
         check: |request, may, object| {
             let stored = request.old.unwrap_or(object);
-            let (new, old) = (&object["status"], &stored["status"]);
+            let new = &object["status"];
+            let old = &stored["status"];
             if new["certificate"] == old["certificate"] && conditions(new) == conditions(old) {
                 return Ok(());
             }

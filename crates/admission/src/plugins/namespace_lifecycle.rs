@@ -84,7 +84,8 @@ pub(super) fn has_active_namespace(request: &Attributes<'_>) -> bool {
 
 /// Whether the request's namespace is being deleted; a 404 if there is none.
 pub(super) async fn is_terminating(request: &Attributes<'_>) -> Result<bool, Status> {
-    let (served, name) = (request.registry.served(), request.namespace);
+    let served = request.registry.served();
+    let name = request.namespace;
     let Some(namespaces) = served.stores.find("", "namespaces") else { return Ok(false) };
     let key = namespaces.resource.key("", name);
     let found = namespaces.cache.get(&key, Freshness::Consistent).await;

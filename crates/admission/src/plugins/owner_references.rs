@@ -29,7 +29,8 @@ impl Plugin for OwnerPermissions {
 
     fn validate<'a>(&'a self, request: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
-            let (new, old) = (owners(object), request.old.map(owners).unwrap_or_default());
+            let new = owners(object);
+            let old = request.old.map(owners).unwrap_or_default();
             let Some(user) = request.user.filter(|_| new != old) else { return Ok(()) };
             let blocking = newly_blocking(new, old);
             let check =
@@ -97,7 +98,8 @@ impl Check<'_> {
     }
 
     fn block(&self, owner: &Value) -> Result<(), Denial> {
-        let (api_version, kind) = (owner.text("apiVersion"), owner.text("kind"));
+        let api_version = owner.text("apiVersion");
+        let kind = owner.text("kind");
         let unknown =
             || Denial::UnknownKind { api_version: api_version.to_owned(), kind: kind.to_owned() };
         let KindMapping { plural, namespaced } =

@@ -114,7 +114,8 @@ impl Enforcer {
 
     /// Warnings about the pods of a namespace whose level is raised.
     fn check_existing_pods(&self, request: &Attributes<'_>, standard: Standard) -> Vec<String> {
-        let (served, namespace) = (request.registry.served(), request.name);
+        let served = request.registry.served();
+        let namespace = request.name;
         let Some(store) = served.stores.find("", "pods") else { return Vec::new() };
         let pods = first_of_each(store.peek_in(namespace), controller);
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;

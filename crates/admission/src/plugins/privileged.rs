@@ -38,7 +38,8 @@ fn privileged(spec: &Value, path: &Path) -> ErrorList {
     let host_process = |holder: &Value| {
         holder.member("securityContext").member("windowsOptions").member("hostProcess").as_bool()
     };
-    let (mut errors, mut has_host_process) = (ErrorList::default(), false);
+    let mut errors = ErrorList::default();
+    let mut has_host_process = false;
     for list in CONTAINER_LISTS {
         for (index, container) in spec.items(list).iter().enumerate() {
             has_host_process |= host_process(container).or(host_process(spec)) == Some(true);

@@ -219,7 +219,8 @@ impl Plugin for ResourceQuota {
     ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
         Box::pin(async move {
             let Attributes { registry, namespace, old, .. } = *request;
-            let (served, counted) = (registry.served(), counted(request));
+            let served = registry.served();
+            let counted = counted(request);
             let Some(store) = served.stores.find("", "resourcequotas") else { return Ok(None) };
             let quotas = || served.objects("", "resourcequotas", namespace);
             let mut cached = quotas();
@@ -379,7 +380,8 @@ impl Reservation for Charged {
 fn refund_after_outage(store: &Arc<ObjectStore>, quota: &ObjectEntry, delta: &Amounts) {
     let mut status = quota.object.value(&store.resource)["status"].take();
     status["used"] = without(&status["used"], delta);
-    let (quotas, quota) = (Arc::clone(store), Arc::clone(quota));
+    let quotas = Arc::clone(store);
+    let quota = Arc::clone(quota);
     undo::after_outage(store, move || {
         undo::restore_status(Arc::clone(&quotas), Arc::clone(&quota), status.clone())
     });

@@ -11,8 +11,10 @@ fn diagnostics(name: &str, source: &str) -> String {
         _ => None,
     });
     let print = |error: syn::Error| {
-        let (start, end) = (error.span().start(), error.span().end());
-        let (line, column) = (start.line, start.column + 1);
+        let start = error.span().start();
+        let end = error.span().end();
+        let line = start.line;
+        let column = start.column + 1;
         let text = source.lines().nth(line - 1).unwrap();
         let marks = " ".repeat(start.column) + &"^".repeat(end.column - start.column);
         format!("error: {error}\n --> {name}:{line}:{column}\n  |\n{line} | {text}\n  | {marks}\n")

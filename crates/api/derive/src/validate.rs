@@ -179,7 +179,8 @@ pub(crate) fn check(
     fields: &[TaggedField<'_>],
 ) -> syn::Result<()> {
     let mut segments = openapi_name.rsplit('.');
-    let (name, package) = (segments.next().unwrap_or(""), segments.next().unwrap_or(""));
+    let name = segments.next().unwrap_or("");
+    let package = segments.next().unwrap_or("");
     let mut types = vec![NamedType {
         name: format!("{package}.{name}"),
         rules: plain(type_tags),

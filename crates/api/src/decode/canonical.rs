@@ -376,7 +376,8 @@ fn canonical_members(type_def: &TypeDef, read: Vec<(usize, String, Value)>) -> M
                 .insert(field.name.clone(), if is_null { Value::Null } else { field.shape.zero() });
         }
     };
-    let (mut members, mut next) = (Map::with_capacity(read.len()), 0);
+    let mut members = Map::with_capacity(read.len());
+    let mut next = 0;
     for (index, name, value) in read {
         if !counts_as_absent(&type_def.fields[index], &value) {
             add_absent(&mut members, &type_def.fields[next..index]);

@@ -79,7 +79,9 @@ impl TypeDef {
     /// Sorts the fields of an object into schema order, recursively.
     pub fn put_in_order(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
-        let (mut fields, mut last, mut in_order) = (self.cursor(), 0, true);
+        let mut fields = self.cursor();
+        let mut last = 0;
+        let mut in_order = true;
         for (name, member) in object.iter_mut() {
             let found = fields.find(name);
             if let (Some((_, field)), Value::Object(_) | Value::Array(_)) = (found, &*member) {
@@ -107,7 +109,8 @@ impl TypeDef {
             if to < from
                 && let Some((name, value)) = object.iter_mut().nth(from)
             {
-                let (name, value) = (name.clone(), value.take());
+                let name = name.clone();
+                let value = value.take();
                 object.shift_insert(to, name, value);
                 positions[to..=from].rotate_right(1);
             }

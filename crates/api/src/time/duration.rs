@@ -77,7 +77,8 @@ fn push_digit(number: u64, digit: u8) -> Option<u64> {
 /// The digits after the point, in nanoseconds. Rounds as Go does: digits beyond 63 bits are
 /// dropped, and the rest is scaled in floating point and truncated.
 fn fraction_nanos(digits: &str, unit: u64) -> u64 {
-    let (mut number, mut scale) = (0, 1.0);
+    let mut number = 0;
+    let mut scale = 1.0;
     for digit in digits.bytes() {
         let Some(longer) = push_digit(number, digit) else { break };
         (number, scale) = (longer, scale * 10.0);
@@ -95,7 +96,8 @@ pub fn go_duration(duration: std::time::Duration) -> String {
         1_000..1_000_000 => format!("{}µs", decimal(nanos, 3)),
         1_000_000..1_000_000_000 => format!("{}ms", decimal(nanos, 6)),
         _ => {
-            let (minutes, rest) = (duration.as_secs() / 60, nanos % 60_000_000_000);
+            let minutes = duration.as_secs() / 60;
+            let rest = nanos % 60_000_000_000;
             let seconds = decimal(rest, 9);
             match (minutes / 60, minutes % 60) {
                 (0, 0) => format!("{seconds}s"),

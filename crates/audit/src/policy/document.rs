@@ -282,7 +282,8 @@ mod tests {
                 { "level": "Request", "omitManagedFields": false },
             ],
         }));
-        let (policy, info) = (policy.unwrap(), auth::request_info::RequestInfo::default());
+        let policy = policy.unwrap();
+        let info = auth::request_info::RequestInfo::default();
         let plan = policy.plan(Some(&auth::User::new("a")), &info);
         assert!(plan.omitted.contains(Stage::RequestReceived));
         assert!(plan.omitted.contains(Stage::Panic) && plan.omits_managed_fields);

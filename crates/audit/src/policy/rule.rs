@@ -84,7 +84,8 @@ impl GroupResources {
 
 /// Matches `*`, `pods`, `pods/log`, `*/log`, or `pods/*`, which includes `pods` itself.
 fn is_resource(rule: &str, info: &RequestInfo) -> bool {
-    let (resource, subresource) = (info.resource.as_str(), info.subresource.as_str());
+    let resource = info.resource.as_str();
+    let subresource = info.subresource.as_str();
     match rule.split_once('/') {
         None => rule == "*" || (rule == resource && subresource.is_empty()),
         Some((of, "*")) if of == resource => true,
@@ -141,8 +142,8 @@ mod tests {
 
     #[test]
     fn resources_are_named_with_their_subresources_and_stars() {
-        let (log, scale) =
-            ("/api/v1/namespaces/a/pods/p/log", "/apis/apps/v1/namespaces/a/deployments/d/scale");
+        let log = "/api/v1/namespaces/a/pods/p/log";
+        let scale = "/apis/apps/v1/namespaces/a/deployments/d/scale";
         for (group, resource, path, matches) in [
             ("", "pods", POD, true),
             ("", "pods", log, false),

@@ -94,7 +94,8 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<(), A::Error> {
-        let (mut fields, mut has_list) = (Fields::new(), false);
+        let mut fields = Fields::new();
+        let mut has_list = false;
         let outer = self.held;
         while let Some(name) = object.next_key::<String>()? {
             if LISTS.contains(&name.as_str()) {

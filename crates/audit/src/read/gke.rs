@@ -30,8 +30,8 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
     bounds::check_trees(members.iter().map(|(_, value)| value.get()))?;
     let fields = members.iter().map(|(name, it)| Ok((&*name.0, try_parse(it.get())?)));
     let entry = Entry(fields.collect::<Result<_, RecordError>>()?);
-    let (service, method) =
-        (entry.text(&[PAYLOAD, "serviceName"]), entry.text(&[PAYLOAD, "methodName"]));
+    let service = entry.text(&[PAYLOAD, "serviceName"]);
+    let method = entry.text(&[PAYLOAD, "methodName"]);
     if method.is_empty() {
         return Err(RecordError::Missing("protoPayload.methodName"));
     }

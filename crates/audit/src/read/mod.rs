@@ -178,7 +178,8 @@ fn read_lines(
     sink: &mut dyn Sink,
 ) -> io::Result<()> {
     let allowance = Allowance::new("a record", limit);
-    let (mut line, mut is_first) = (Vec::new(), true);
+    let mut line = Vec::new();
+    let mut is_first = true;
     while !sink.is_full() {
         line.clear();
         *number += 1;
@@ -187,7 +188,8 @@ fn read_lines(
             break;
         }
         let unmarked = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line);
-        let (text, is_cut) = (unmarked.trim_ascii(), length == limit);
+        let text = unmarked.trim_ascii();
+        let is_cut = length == limit;
         if text.is_empty() {
             continue;
         }

@@ -55,7 +55,8 @@ impl Header {
         sink: &mut dyn Sink,
     ) -> io::Result<()> {
         let input = allowance.reader(input, Some(self.delimiter));
-        let (mut reader, mut row) = (reader(self.delimiter, input), ByteRecord::new());
+        let mut reader = reader(self.delimiter, input);
+        let mut row = ByteRecord::new();
         while !sink.is_full() && reader.read_byte_record(&mut row).map_err(io_error)? {
             allowance.renew(0);
             // Joined exports repeat the header, and Markdown has a rule below it.

@@ -39,7 +39,8 @@ pub(super) fn read(
     // The parser needs the last line to end.
     parser.set_input(BufReader::new(allowance.reader(input, None).chain(&b"\n"[..])));
     // The record so far, and its first line.
-    let (mut json, mut line) = (Json::default(), 0);
+    let mut json = Json::default();
+    let mut line = 0;
     let problem = loop {
         // The parser panics on a tag that a comma follows.
         let Ok(parsed) = catch_unwind(AssertUnwindSafe(|| parser.parse())) else {

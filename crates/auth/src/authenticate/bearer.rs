@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn extra_space_is_warned_about() {
-        let (extra, usual) = (headers(b"Bearer  t"), headers(b"Bearer t"));
+        let extra = headers(b"Bearer  t");
+        let usual = headers(b"Bearer t");
         assert_eq!(Bearer::read(&extra).warning(), Some(EXTRA_SPACE_WARNING));
         assert_eq!(Bearer::read(&extra).token(), None);
         assert_eq!(Bearer::read(&usual).warning(), None);

@@ -229,7 +229,8 @@ impl Authenticator {
         credentials: &Credentials<'_>,
         error: &mut AuthenticationError,
     ) -> Option<User> {
-        let (front_proxy, certificate) = (self.front_proxy.as_ref()?, credentials.certificate?);
+        let front_proxy = self.front_proxy.as_ref()?;
+        let certificate = credentials.certificate?;
         if !certificate.is_front_proxy {
             error.push(UNKNOWN_AUTHORITY);
             return None;

@@ -59,7 +59,8 @@ mod tests {
     #[test]
     fn audiences_are_part_of_the_cache_key() {
         let cache = TokenCache::default();
-        let (ab, a_b) = (["ab".to_owned()], ["a".to_owned(), "b".to_owned()]);
+        let ab = ["ab".to_owned()];
+        let a_b = ["a".to_owned(), "b".to_owned()];
         cache.put("t", &ab, &alice(), 100);
         assert_eq!(cache.get("t", &a_b, 100), None);
         assert_eq!(cache.get("t", &ab, 100), Some(alice()));

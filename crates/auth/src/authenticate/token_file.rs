@@ -71,7 +71,8 @@ impl TokenFile {
     pub fn parse(text: &str, api_audiences: Vec<String>) -> Result<Self, TokenFileError> {
         let mut file = Self::empty(api_audiences);
         for record in csv::records(text)? {
-            let (line, mut mistakes) = (record.line, likely_mistakes(&record.fields));
+            let line = record.line;
+            let mut mistakes = likely_mistakes(&record.fields);
             let (token, user) = read_record(record)?;
             if file.users.contains_key(&hash(&token)) {
                 mistakes.push("an earlier line has the same token, and is ignored");

@@ -228,13 +228,15 @@ mod tests {
     }
 
     fn may(authorizer: &Deferred<'_>, verb: &str) -> bool {
-        let (user, target) = (User::new("a"), Target::NonResource { path: "/" });
+        let user = User::new("a");
+        let target = Target::NonResource { path: "/" };
         authorizer.authorize(&Attributes { user: &user, verb, target }).is_allowed()
     }
 
     /// The result, how often the check ran, and the questions that reached the webhook.
     fn settled(check: impl Fn(&Deferred<'_>) -> bool) -> (bool, usize, Vec<String>) {
-        let (webhook, mut runs) = (Webhook::default(), 0);
+        let webhook = Webhook::default();
+        let mut runs = 0;
         let deferred = Deferred::new(&webhook);
         let counted = |authorizer: &Deferred<'_>| {
             runs += 1;

@@ -74,7 +74,8 @@ fn sentence(attributes: &Attributes<'_>) -> String {
         "" => "at the cluster scope".to_owned(),
         namespace => format!("in the namespace {}", go_quote(namespace)),
     };
-    let (resource, group) = (go_quote(&resource), go_quote(target.group));
+    let resource = go_quote(&resource);
+    let group = go_quote(target.group);
     format!("User {user} cannot {verb} resource {resource} in API group {group} {scope}")
 }
 

@@ -130,7 +130,8 @@ fn the_denial_comes_from_the_first_mode_that_applies() {
 
 #[test]
 fn with_the_gate_off_the_denial_is_the_classic_one() {
-    let (alice, info) = (alice(), RequestInfo::resolve("GET", "/api", None).unwrap());
+    let alice = alice();
+    let info = RequestInfo::resolve("GET", "/api", None).unwrap();
     let refusal = impersonate(
         &only(&[]),
         ConstrainedImpersonation::Disabled,

@@ -57,7 +57,8 @@ impl<'a> Element<'a> {
 
     /// Reads all items of a list.
     pub(super) fn items<T>(self, mut read: impl FnMut(Self) -> Option<T>) -> Option<Vec<T>> {
-        let (mut rest, mut items) = (Fields(self.value), Vec::new());
+        let mut rest = Fields(self.value);
+        let mut items = Vec::new();
         while !rest.is_empty() {
             items.push(read(rest.any()?)?);
         }
@@ -78,7 +79,8 @@ impl<'a> Element<'a> {
     /// The bytes of a BIT STRING, and the number of unused bits at their end.
     pub(super) fn bits(self) -> Option<(&'a [u8], u8)> {
         let bits = BitStringRef::from_der(self.der).ok()?;
-        let (bytes, unused) = (bits.raw_bytes(), bits.unused_bits());
+        let bytes = bits.raw_bytes();
+        let unused = bits.unused_bits();
         let is_padded = bytes.last().is_none_or(|last| last.trailing_zeros() >= unused.into());
         is_padded.then_some((bytes, unused))
     }

@@ -90,7 +90,8 @@ impl<'a> Extension<'a> {
     pub(super) fn list(list: Option<Element<'a>>) -> Result<Vec<Self>, Malformed> {
         let read = |extension: Element<'a>| {
             extension.tagged(SEQUENCE)?.fields(|fields| {
-                let (oid, is_critical) = (fields.oid()?, fields.flag()?);
+                let oid = fields.oid()?;
+                let is_critical = fields.flag()?;
                 Some(Self { oid, is_critical, value: fields.next(OCTET_STRING)?.value })
             })
         };
@@ -217,7 +218,8 @@ fn constraints(all: Element<'_>) -> Option<NameConstraints<'_>> {
     all.fields(|fields| {
         let mut list =
             |tag| Some(fields.optional(tag, |it| it.items(subtree))?.unwrap_or_default());
-        let (permitted, excluded) = (list(CONSTRUCTED)?, list(CONSTRUCTED + 1)?);
+        let permitted = list(CONSTRUCTED)?;
+        let excluded = list(CONSTRUCTED + 1)?;
         let is_empty = permitted.is_empty() && excluded.is_empty();
         (!is_empty).then_some(NameConstraints { permitted, excluded })
     })
@@ -235,7 +237,8 @@ fn policies(all: Element<'_>) -> Option<BTreeSet<&[u8]>> {
     let mut own = BTreeSet::new();
     all.items(|policy| {
         policy.tagged(SEQUENCE)?.fields(|fields| {
-            let (oid, _qualifiers) = (fields.any()?.long_oid()?, fields.next(SEQUENCE));
+            let oid = fields.any()?.long_oid()?;
+            let _qualifiers = fields.next(SEQUENCE);
             own.insert(oid).then_some(())
         })
     })?;

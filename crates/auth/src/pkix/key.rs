@@ -100,7 +100,8 @@ impl<'a> Key<'a> {
     pub fn parse_rsa(der: &'a [u8]) -> Result<Self, Malformed> {
         let read = || {
             Element::only(der, SEQUENCE)?.fields(|fields| {
-                let (modulus, exponent) = (fields.any()?.magnitude()?, fields.next(INTEGER)?);
+                let modulus = fields.any()?.magnitude()?;
+                let exponent = fields.next(INTEGER)?;
                 let is_positive = modulus != [0] && exponent.number()? > 0;
                 is_positive.then_some(Self::Rsa { modulus, exponent: exponent.magnitude()? })
             })

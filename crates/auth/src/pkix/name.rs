@@ -65,7 +65,8 @@ impl<'a> Name<'a> {
 impl<'a> Attribute<'a> {
     fn read(attribute: Element<'a>) -> Option<Self> {
         attribute.tagged(SEQUENCE)?.fields(|fields| {
-            let (oid, value) = (fields.oid()?, fields.any()?);
+            let oid = fields.oid()?;
+            let value = fields.any()?;
             Some(Self { oid, tag: value.tag, text: text(value)? })
         })
     }

@@ -63,7 +63,8 @@ impl<'a> Signed<'a> {
     /// Reads the outermost structure of a certificate or request; `what` is the error.
     pub(super) fn parse(der: &'a [u8], what: &'static str) -> Result<Self, Malformed> {
         let read = |fields: &mut Fields<'a>| {
-            let (message, identifier) = (fields.next(SEQUENCE)?, fields.next(SEQUENCE)?);
+            let message = fields.next(SEQUENCE)?;
+            let identifier = fields.next(SEQUENCE)?;
             let algorithm = identifier.fields(|it| Some(Algorithm::of(it.oid()?, it.any())))?;
             let signature = fields.next(BIT_STRING)?.bytes()?;
             Some(Self { message, identifier: identifier.der, algorithm, signature })
@@ -84,12 +85,14 @@ impl<'a> Signed<'a> {
     }
 
     pub(super) fn verify_allowing_sha1(&self, key: Key<'_>) -> Result<(), SignatureError> {
-        let (message, signature) = (self.message.der, self.signature);
+        let message = self.message.der;
+        let signature = self.signature;
         let (is_right, why) = match (self.algorithm, key) {
             (Algorithm::Md5Rsa, _) => return Err(SignatureError::Insecure("MD5-RSA")),
             (Algorithm::Unknown, _) | (_, Key::Other) => return Err(SignatureError::Unimplemented),
             (Algorithm::Rsa(_) | Algorithm::RsaPss(_), Key::Rsa { modulus: n, exponent: e }) => {
-                let (key, padding) = (RsaPublicKeyComponents { n, e }, rsa(self.algorithm)?);
+                let key = RsaPublicKeyComponents { n, e };
+                let padding = rsa(self.algorithm)?;
                 (key.verify(padding, message, signature).is_ok(), "crypto/rsa: verification error")
             }
             (Algorithm::Ecdsa(hash), Key::Ecdsa(curve, point)) => {
@@ -177,7 +180,8 @@ impl Algorithm {
 /// The hash of RSASSA-PSS, if the mask uses it too and the salt is as long as it.
 fn pss_hash(parameters: Element<'_>) -> Option<Hash> {
     fn hash(fields: &mut Fields<'_>) -> Option<(Hash, u64)> {
-        let (oid, parameters) = (fields.oid()?, fields.any());
+        let oid = fields.oid()?;
+        let parameters = fields.any();
         match oid.strip_prefix(SHA2).filter(|_| parameters.is_none_or(|it| it.der == NULL))? {
             [1] => Some((Hash::Sha256, 32)),
             [2] => Some((Hash::Sha384, 48)),

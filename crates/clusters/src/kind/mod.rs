@@ -157,7 +157,8 @@ fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
                 true => Cluster::all()?.into_iter().map(|cluster| cluster.name).collect(),
                 false => names,
             };
-            let (mut deleted, mut result) = (Vec::new(), Ok(()));
+            let mut deleted = Vec::new();
+            let mut result = Ok(());
             for name in names {
                 match delete_one(&name, &files, note) {
                     Ok(existed) => deleted.extend((existed || !all).then_some(name)),
@@ -209,7 +210,8 @@ fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
 }
 
 fn export_kubeconfig(target: &Target, note: Note<'_>) -> Result<(), Error> {
-    let (cluster, files) = (target.name.cluster(None)?, Files::find(target.kubeconfig.as_deref())?);
+    let cluster = target.name.cluster(None)?;
+    let files = Files::find(target.kubeconfig.as_deref())?;
     let _lock = cluster.lock()?;
     let (mut record, entries) = running(&cluster)?;
     lifecycle::add_entries(&cluster, &mut record, &entries, &files)?;

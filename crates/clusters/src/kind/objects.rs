@@ -85,7 +85,8 @@ pub(crate) async fn install(
     catalog: &Catalog,
     load: impl AsyncFn(&[ManifestSource]) -> Result<(), LoadError>,
 ) -> Result<(), Error> {
-    let (served, version) = (catalog.now(), catalog.features().release().git_version());
+    let served = catalog.now();
+    let version = catalog.features().release().git_version();
     let mut pods = Vec::new();
     for node in topology.nodes.iter().filter(|node| node.role == Role::ControlPlane) {
         let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
@@ -136,8 +137,10 @@ fn dns_address(served: &Served) -> Option<IpAddr> {
 }
 
 fn mirror_pod(component: &str, node: &Value, version: &str) -> Value {
-    let (name, uid) = (node.text("name"), node.text("uid"));
-    let (tag, hash) = (if component == "etcd" { "3.6.4-0" } else { version }, uid.replace('-', ""));
+    let name = node.text("name");
+    let uid = node.text("uid");
+    let tag = if component == "etcd" { "3.6.4-0" } else { version };
+    let hash = uid.replace('-', "");
     json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {

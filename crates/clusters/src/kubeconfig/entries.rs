@@ -61,8 +61,8 @@ impl Entries {
 
     /// Stands for a cluster that has yet to start. No entry in any file is its own.
     pub(super) fn planned(name: &str) -> Self {
-        let (cluster, user) =
-            (json!({ "server": "" }), json!({ "token": uuid::Uuid::new_v4().to_string() }));
+        let cluster = json!({ "server": "" });
+        let user = json!({ "token": uuid::Uuid::new_v4().to_string() });
         Self { name: name.to_owned(), cluster, user, unique: Unique::default() }
     }
 
@@ -133,13 +133,15 @@ impl Entries {
 
     /// Adds the entries, or restores their fields. Other fields, such as a namespace, stay.
     pub(super) fn put_into(&self, source: &mut Source) {
-        let (document, ours) = (&mut source.document, self.document());
+        let document = &mut source.document;
+        let ours = self.document();
         if document.is_empty() {
             document.set("apiVersion", "v1");
             document.set("kind", "Config");
         }
         for list in LISTS {
-            let (ours, body) = (&ours[list][0], body(list));
+            let ours = &ours[list][0];
+            let body = body(list);
             let found = document.named(list, &self.name).first().copied().cloned();
             let mut entry = found.clone().unwrap_or_else(|| ours.clone());
             if let Some((fields, own)) = entry[body].as_object_mut().zip(ours[body].as_object()) {

@@ -135,7 +135,8 @@ fn write(draft: &Path, text: &str, original: &Path) -> io::Result<File> {
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(draft)?;
     file.write_all(text.as_bytes())?;
     if original.try_exists()? {
-        let (before, now) = (original.metadata()?, file.metadata()?);
+        let before = original.metadata()?;
+        let now = file.metadata()?;
         // After `sudo cp` and `chown $USER`, the user is not in the file's group, so fchown fails.
         let group_matters = (before.mode() >> 3) & 0o7 != before.mode() & 0o7;
         if (now.uid(), now.gid()) != (before.uid(), before.gid())

@@ -85,7 +85,8 @@ pub(super) fn remove(
         Err(_) if path.try_exists().is_ok() && !path.is_file() => return Ok(()),
         locked => locked?,
     };
-    let (mut source, name) = (Source::read(path)?, &entries.name);
+    let mut source = Source::read(path)?;
+    let name = &entries.name;
     if entries.owners(&source).contains(&Owner::Other) {
         note(&format!("Entries {name:?} in {} were changed, and stay.", path.display()));
     }
@@ -125,7 +126,8 @@ fn keep_off_namesake(
         return Ok(());
     };
     entries.take_from(&mut source);
-    let (from, to) = (before.destination(entries), before.with(&source).destination(entries));
+    let from = before.destination(entries);
+    let to = before.with(&source).destination(entries);
     let is_switch = to != Destination::Nowhere && !from.may_become(&to);
     let Some((deciding, current)) = before.current().filter(|_| is_switch) else { return Ok(()) };
     let locked = Locked::new(deciding)?;

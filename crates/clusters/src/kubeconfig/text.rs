@@ -144,14 +144,16 @@ impl Document {
     }
 
     fn insert(&mut self, at: usize, indent: usize, value: &Value) {
-        let (text, line_end) = (yaml(value), self.line_end);
+        let text = yaml(value);
+        let line_end = self.line_end;
         self.lines.splice(at..at, text.lines().map(|line| " ".repeat(indent) + line + line_end));
     }
 
     /// Like [`Self::items`], but first writes a list of another style as a block.
     fn block_items(&mut self, list: &str) -> Vec<Range<usize>> {
         if self.items(list).is_empty() && !self.value.items(list).is_empty() {
-            let (at, entries) = (self.set_line(list, "") + 1, self.value[list].clone());
+            let at = self.set_line(list, "") + 1;
+            let entries = self.value[list].clone();
             self.insert(at, 0, &entries);
         }
         self.items(list)
@@ -160,11 +162,13 @@ impl Document {
     /// The lines of each item of a list in block style, without the comments after it.
     fn items(&self, list: &str) -> Vec<Range<usize>> {
         let first = self.line_of(list).map_or(self.lines.len(), |key| key + 1);
-        let (mut items, mut dashes) = (Vec::<Range<usize>>::new(), None);
+        let mut items = Vec::<Range<usize>>::new();
+        let mut dashes = None;
         for (at, line) in self.lines.iter().enumerate().skip(first) {
             let word = line.split_whitespace().next().filter(|word| !word.starts_with('#'));
             let Some(word) = word else { continue };
-            let (indent, column) = (indent_of(line), *dashes.get_or_insert(indent_of(line)));
+            let indent = indent_of(line);
+            let column = *dashes.get_or_insert(indent_of(line));
             match items.last_mut() {
                 Some(item) if indent > column => item.end = at + 1,
                 _ if indent == column && word == "-" => items.push(at..at + 1),

@@ -104,7 +104,9 @@ fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Tree
 }
 
 fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Tree, DecodeError> {
-    let (mut allows, mut schema, mut items) = (false, None::<Vec<u8>>, Vec::new());
+    let mut allows = false;
+    let mut schema = None::<Vec<u8>>;
+    let mut items = Vec::new();
     let mut cursor = Cursor::new(bytes);
     while let Some(tag) = cursor.tag("JSONSchemaProps")? {
         match (form, tag.number) {

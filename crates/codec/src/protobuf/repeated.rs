@@ -64,7 +64,8 @@ impl Reader<'_> {
         bytes: &[u8],
     ) -> Result<(String, Tree), DecodeError> {
         self.charge(1)?;
-        let (mut key, mut value) = (Cow::Borrowed(""), None);
+        let mut key = Cow::Borrowed("");
+        let mut value = None;
         let mut cursor = Cursor::new(bytes);
         while let Some(tag) = cursor.tag(name)? {
             match tag.number {

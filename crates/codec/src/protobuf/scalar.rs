@@ -30,7 +30,8 @@ pub(super) fn time(bytes: &[u8], with_nanos: bool) -> Result<Value, DecodeError>
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
-    let (mut seconds, mut nanos) = (0, 0_i32);
+    let mut seconds = 0;
+    let mut nanos = 0_i32;
     let mut cursor = Cursor::new(bytes);
     while let Some(tag) = cursor.tag("Timestamp")? {
         match tag.number {
@@ -85,7 +86,9 @@ pub(super) fn put_int_or_string(out: &mut Vec<u8>, value: &Value) {
 
 /// Reads an IntOrString.
 pub(super) fn int_or_string(bytes: &[u8]) -> Result<Value, DecodeError> {
-    let (mut is_text, mut number, mut text) = (false, 0_i32, &[][..]);
+    let mut is_text = false;
+    let mut number = 0_i32;
+    let mut text = &[][..];
     let mut cursor = Cursor::new(bytes);
     while let Some(tag) = cursor.tag("IntOrString")? {
         match tag.number {

@@ -118,7 +118,9 @@ impl<'de> Visitor<'de> for Struct<'_> {
     /// Writes the fields in the order of the text, and then replaces that by the order of numbers.
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
         let Self { out, type_def } = self;
-        let (start, layout, mut fields) = (out.len(), Layout::of(type_def), type_def.cursor());
+        let start = out.len();
+        let layout = Layout::of(type_def);
+        let mut fields = type_def.cursor();
         let mut written: Vec<Option<Range<usize>>> = vec![None; type_def.fields.len()];
         while let Some(Name(name)) = members.next_key()? {
             let found = fields.find(&name);

@@ -198,7 +198,8 @@ pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&m
     let start = out.len();
     append(out);
     // Replaces the length 0 by the real one, seven bits at a time.
-    let (mut at, mut length) = (start - 1, out.len() - start);
+    let mut at = start - 1;
+    let mut length = out.len() - start;
     while length >= 0x80 {
         out.insert(at, (length & 0x7f) as u8 | 0x80);
         (at, length) = (at + 1, length >> 7);

@@ -10,7 +10,8 @@ use crate::json;
 /// number formatting are preserved.
 pub(super) fn compact(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     for character in text.chars() {
         if !quoted {
             quoted = character == '"';

@@ -94,8 +94,10 @@ impl Expansion<'_> {
                 }
                 continue;
             }
-            let (line, key_line) = (self.nodes[value].line, self.nodes[key].line);
-            let (key, value) = (self.key(key, depth)?, self.value(value, depth)?);
+            let line = self.nodes[value].line;
+            let key_line = self.nodes[key].line;
+            let key = self.key(key, depth)?;
+            let value = self.value(value, depth)?;
             let Some(name) = key.name() else { return Err(unsupported(&key, &value).at(key_line)) };
             let is_text = matches!(key, Typed::Text(_));
             if let Some(before) = fields.insert((name, is_text), Field { value, is_merged }) {

@@ -12,7 +12,8 @@ pub(super) fn is_excessive_aliasing(aliased: usize, visited: usize) -> bool {
     if aliased <= 100 || visited <= 1_000 {
         return false;
     }
-    let (aliased, visited) = (aliased as f64, visited as f64);
+    let aliased = aliased as f64;
+    let visited = visited as f64;
     let progress = ((visited - 400_000.0) / 3_600_000.0).clamp(0.0, 1.0);
     aliased / visited > 0.99 - 0.89 * progress
 }

@@ -295,7 +295,8 @@ mod tests {
             (71, "   b c", "   b\n    c"),
             (72, "  b c  d", "  b\n    c  d"),
         ] {
-            let (word, mut out) = ("a".repeat(count), String::new());
+            let word = "a".repeat(count);
+            let mut out = String::new();
             write(&mut out, &format!("\t{word}{rest}"), Position::new(5, 4));
             assert_eq!(out, format!("\"\\t{word}{written}\""));
         }

@@ -117,13 +117,15 @@ fn natural_order(a: &str, b: &str) -> Ordering {
     let Some(at) = a.iter().zip(&b).position(|(x, y)| x != y) else {
         return a.len().cmp(&b.len());
     };
-    let (x, y) = (a[at], b[at]);
+    let x = a[at];
+    let y = b[at];
     match (x.is_alphabetic(), y.is_alphabetic()) {
         (true, true) => x.cmp(&y),
         (true, false) => Ordering::Greater,
         (false, true) => Ordering::Less,
         (false, false) => {
-            let (first, second) = (digits(&a[at..]), digits(&b[at..]));
+            let first = digits(&a[at..]);
+            let second = digits(&b[at..]);
             // Zeros inside a number count: `100` sorts after `19`.
             let mut before = a[..at].iter().rev().take_while(|c| c.is_ascii_digit());
             let lead = u128::from((x == '0' || y == '0') && before.any(|digit| *digit != '0'));
@@ -177,7 +179,8 @@ mod tests {
     #[test]
     fn keys_with_a_cyclic_order_are_all_written() {
         let keys = (1..=500_u32).map(|number| format!("k{:x}", number.wrapping_mul(0x9e37_79b9)));
-        let (mut written, mut given) = (keys_as_written(keys.clone()), keys.collect::<Vec<_>>());
+        let mut written = keys_as_written(keys.clone());
+        let mut given = keys.collect::<Vec<_>>();
         written.sort();
         given.sort();
         assert_eq!(written, given);

@@ -45,7 +45,8 @@ pub(super) async fn refuse_calls(mut stream: TcpStream, message: &str) -> io::Re
 
     loop {
         let [high, middle, low, kind] = stream.read_u32().await?.to_be_bytes();
-        let (flags, id) = (stream.read_u8().await?, stream.read_u32().await?);
+        let flags = stream.read_u8().await?;
+        let id = stream.read_u32().await?;
         let length = u32::from_be_bytes([0, high, middle, low]);
         if length > PAYLOAD_BYTES_MAX {
             return Err(io::ErrorKind::InvalidData.into());

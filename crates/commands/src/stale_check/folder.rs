@@ -78,7 +78,8 @@ impl Folder {
             line: 1,
             source,
         })?;
-        let (output, mut failures) = (self.0.join(OUTPUT), Failures::default());
+        let output = self.0.join(OUTPUT);
+        let mut failures = Failures::default();
         for line in BufReader::new(File::open(&output).map_err(Error::at(&output))?).split(b'\n') {
             failures.read(&String::from_utf8_lossy(&line.map_err(Error::at(&output))?));
         }

@@ -64,7 +64,8 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
     let gaps = gaps(baseline, lagging);
     lines.extend(gaps.iter().map(|gap| format!("not all was checked: {gap}")));
     lines.extend(failures_without_lag(baseline));
-    let (code, fails_without_lag) = (lagging.ending.exit_code, baseline.ending.exit_code != 0);
+    let code = lagging.ending.exit_code;
+    let fails_without_lag = baseline.ending.exit_code != 0;
     let differing = Vec::from_iter(lagging.failed_tests.difference(&baseline.failed_tests));
     if !differing.is_empty() {
         lines.push("tests that fail only with lag:".into());
@@ -97,7 +98,8 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
 /// Why a part of the suite was not checked.
 fn gaps(baseline: &Run, lagging: &Run) -> Vec<String> {
     let mut gaps = Vec::new();
-    let (usual, servers) = (baseline.servers.len(), lagging.servers.len());
+    let usual = baseline.servers.len();
+    let servers = lagging.servers.len();
     // A failure may well end the suite early.
     if (1..usual).contains(&servers) && lagging.ending.exit_code == 0 {
         gaps.push(format!("{usual} servers received writes without lag, but {servers} with it"));

@@ -160,7 +160,8 @@ fn wait_until(is_done: impl Fn() -> bool) -> bool {
 
 /// Copies the suite's output to a file and to standard error.
 fn copy(mut from: PipeReader, mut file: File) -> io::Result<()> {
-    let (mut buffer, mut ends_line) = ([0; 8192], true);
+    let mut buffer = [0; 8192];
+    let mut ends_line = true;
     loop {
         match from.read(&mut buffer) {
             Ok(0) => {

@@ -167,7 +167,8 @@ impl Conversion<'_> {
         if let Some(fault) = object.fault {
             return Err(fault.to_string());
         }
-        let (api_version, kind) = (object.api_version(), object.kind());
+        let api_version = object.api_version();
+        let kind = object.kind();
         let from = self.resources.of_kind(api_version, kind).ok_or_else(|| {
             format!("no matches for kind {} in version {}", go_quote(kind), go_quote(api_version))
         })?;

@@ -193,7 +193,8 @@ pub(crate) fn put_copy(program: &Path, asset: &Path) -> io::Result<()> {
 /// Replaces `asset` atomically, so that a concurrent start finds either the old or the new program.
 fn put(asset: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     if let Ok(target) = fs::read_link(asset) {
-        let (link, target) = (asset.display(), target.display());
+        let link = asset.display();
+        let target = target.display();
         drop(writeln!(
             io::stderr(),
             "Note: replacing {link}, an earlier version's link to {target}"

@@ -49,8 +49,8 @@ impl Demo {
         let flags = FLAGS.into_iter().map(Into::into).collect();
         let mut settings = parse_temporary(flags).map_err(|errors| errors.join("; "))?;
         settings.config.load.push(ManifestSource::Text(include_str!("demo.yaml").to_owned()));
-        let (server, kubeconfig) =
-            (server.start_temporary(settings)?, directory.join("kubeconfig"));
+        let server = server.start_temporary(settings)?;
+        let kubeconfig = directory.join("kubeconfig");
         server.write_kubeconfig(&kubeconfig)?;
         Ok(Self { _server: server, kubeconfig })
     }

@@ -87,7 +87,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_failed_login_is_retried_twice_and_then_only_on_request() {
-        let (login, sent) = (Login::default(), Cell::new(0));
+        let login = Login::default();
+        let sent = Cell::new(0);
         let sent_in_an_hour = async |is_accepted: bool| {
             let request = async || {
                 sent.set(sent.get() + 1);

@@ -56,7 +56,8 @@ pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infall
         }
     };
     let objects = async {
-        let (mut ticks, mut linted) = (ticks(SLOW), None);
+        let mut ticks = ticks(SLOW);
+        let mut linted = None;
         loop {
             ticks.tick().await;
             let seats = monitor.lock().seats();
@@ -90,7 +91,8 @@ async fn sample(upstream: &Upstream) -> Result<Sample, Failure> {
 /// Returns how long the response took.
 async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
     let start = Instant::now();
-    let (response, took) = (upstream.get(METRICS, &[]).await, start.elapsed());
+    let response = upstream.get(METRICS, &[]).await;
+    let took = start.elapsed();
     match response.map_err(Failure::from).and_then(|text| Ok(Metrics::parse(&text)?)) {
         Ok(metrics) => monitor.lock().scrape(now(), metrics),
         Err(why) => monitor.lock().fail(Source::Metrics, why.to_string()),

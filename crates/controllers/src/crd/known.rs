@@ -52,7 +52,8 @@ impl Basis {
 /// The fields that decide a CRD's names and conditions.
 fn summary(crd: &Value) -> Value {
     const APPROVAL: &str = "api-approved.kubernetes.io";
-    let (metadata, spec) = (&crd["metadata"], &crd["spec"]);
+    let metadata = &crd["metadata"];
+    let spec = &crd["spec"];
     json!({
         "metadata": {
             "uid": metadata["uid"],
@@ -457,7 +458,8 @@ mod tests {
     #[tokio::test]
     async fn conflicting_crd_is_requeued_when_a_name_is_freed() {
         const GADGETS: &str = "gadgets.example.com";
-        let (catalog, mut known) = (catalog().await, CrdCache::default());
+        let catalog = catalog().await;
+        let mut known = CrdCache::default();
         let mut widgets = settled(&known, "widgets", "Widget");
         known.observe(NAME, widgets.clone(), Revision(1), &catalog).await;
         let waiting = settled(&known, "gadgets", "Widget");
@@ -473,7 +475,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_change_visits_no_other_crd_and_no_schema_is_kept() {
-        let (catalog, mut known) = (catalog().await, CrdCache::default());
+        let catalog = catalog().await;
+        let mut known = CrdCache::default();
         for number in 1..=20 {
             let crd = settled(&known, &format!("things{number}"), &format!("Thing{number}"));
             let crd = definition::established(&crd, "now").unwrap();

@@ -184,8 +184,8 @@ impl Controller {
                 failed.push(name);
                 continue;
             }
-            let (hot_loops, change) =
-                (Arc::clone(&self.name_hot_loops), self.known.naming(summary));
+            let hot_loops = Arc::clone(&self.name_hot_loops);
+            let change = self.known.naming(summary);
             match self.correct_status(hot_loops, &name, change).await {
                 Ok(None) if self.needs_admission(&name) || self.writes.is_busy(&name) => {
                     unlisted.insert(name);
@@ -228,8 +228,8 @@ impl Controller {
         let now = self.now();
         let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();
         for name in self.known.unfinished(ready) {
-            let (hot_loops, change) =
-                (Arc::clone(&self.establish_hot_loops), definition::established);
+            let hot_loops = Arc::clone(&self.establish_hot_loops);
+            let change = definition::established;
             match self.correct_status(hot_loops, &name, change).await {
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => self.fail(&error),
@@ -243,8 +243,9 @@ impl Controller {
         for name in self.known.unfinished(is_due) {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
-                let (crds, owned, uid) =
-                    (Arc::clone(&self.crds), name.clone(), known.uid().to_owned());
+                let crds = Arc::clone(&self.crds);
+                let owned = name.clone();
+                let uid = known.uid().to_owned();
                 let write = async move {
                     cleanup::remove_finalizer(&crds, &owned, &uid).await.map(|()| None)
                 };
@@ -292,7 +293,8 @@ impl Controller {
         change: impl Fn(&Value, &str) -> Option<Value> + Send + Sync + 'static,
     ) -> Result<Option<Value>, Error> {
         let names = self.known.get(name).map(|known| known.summary["spec"]["names"].to_string());
-        let (crds, owned) = (Arc::clone(&self.crds), name.to_owned());
+        let crds = Arc::clone(&self.crds);
+        let owned = name.to_owned();
         let write = async move {
             let context = crds.context(FIELD_MANAGER, "", &owned, Subresource::STATUS);
             let written = hot_loops

@@ -60,7 +60,8 @@ pub(crate) async fn try_start(
     } else {
         consumer.run().await
     };
-    let (rules, user) = (Arc::clone(&client.rules), client.acting_as);
+    let rules = Arc::clone(&client.rules);
+    let user = client.acting_as;
     tokio::spawn(client.until_stopped(async move {
         rules.wait_for_start().await;
         loop {

@@ -126,7 +126,8 @@ async fn ensure<T: Bootstrapped>(
     let plural = &resource_client.store.resource.described.plural;
     if let Some(batch) = Postponed::batch(&resource_client.client, "") {
         for object in objects {
-            let (kept, label) = (resource_client.clone(), format!("{plural} {}", object.name));
+            let kept = resource_client.clone();
+            let label = format!("{plural} {}", object.name);
             batch.add(&resource_client.client, label, move || async move {
                 let stored = kept.list::<T>().await?;
                 ensure_one::<T>(&kept, &object, &stored).await
@@ -187,7 +188,8 @@ async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> R
         }
         let plural = &resource_client.store.resource.described.plural;
         let name = &object.metadata().name;
-        let (kept, obsolete) = (resource_client.clone(), Arc::clone(&object));
+        let kept = resource_client.clone();
+        let obsolete = Arc::clone(&object);
         let removal = move || async move { remove(&kept, obsolete.metadata()).await };
         match Postponed::batch(&resource_client.client, "") {
             Some(batch) => batch.add(&resource_client.client, format!("{plural} {name}"), removal),

@@ -248,7 +248,8 @@ impl Actor {
         judged: &ObjectEntry,
         propagation: Propagation,
     ) -> Result<(), Status> {
-        let (resource, store) = (&resource_client.resource, &*resource_client.store);
+        let resource = &resource_client.resource;
+        let store = &*resource_client.store;
         let found = &judged.object.metadata;
         let options = DeleteOptions {
             uid: Some(found.uid.clone()),

@@ -227,7 +227,8 @@ impl Graph {
             Task::Check(uid) => {
                 let Node { object_ref, owners, .. } = self.nodes.get(uid)?;
                 let deleted = owners.iter().filter_map(|owner| self.deleted.get(&owner.uid));
-                let (object_ref, deleted_owners) = (object_ref.clone(), deleted.cloned().collect());
+                let object_ref = object_ref.clone();
+                let deleted_owners = deleted.cloned().collect();
                 Some(Job::Check { object_ref, dependents: self.below(uid), deleted_owners })
             }
             Task::Finish(uid) => self.finish(uid),

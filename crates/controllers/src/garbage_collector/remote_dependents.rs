@@ -75,7 +75,8 @@ pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<S
         Some(Phase::Orphaning) => vec![(Uid::clone(root), ORPHAN)],
         _ => Vec::new(),
     };
-    let (mut steps, mut visited) = (Vec::new(), BTreeSet::new());
+    let mut steps = Vec::new();
+    let mut visited = BTreeSet::new();
     while let Some((owner, finalizer)) = owners.pop() {
         for &(object, blocks) in by_owner.get(&*owner).into_iter().flatten() {
             let uid = Uid::from(metadata::text(&object.value, "uid"));
@@ -133,7 +134,8 @@ pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
 
 /// Returns whether the dependent needs another step.
 async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
-    let (client, object) = (&actor.client, &step.object);
+    let client = &actor.client;
+    let object = &step.object;
     // A busy server will answer later, so even a dependent that does not block is waited for.
     if object.is_throttled {
         return Err(ContentError::Failed(429).into());
@@ -178,7 +180,8 @@ async fn owner_states(
     actor: &Actor,
     object: &RemoteObject,
 ) -> Result<Vec<(Uid, OwnerState)>, StepError> {
-    let (served, namespace) = (actor.client.served(), metadata::text(&object.value, "namespace"));
+    let served = actor.client.served();
+    let namespace = metadata::text(&object.value, "namespace");
     let mut states = Vec::new();
     for reference in references(object) {
         let owner: OwnerReference = serde_json::from_value(reference.clone())?;

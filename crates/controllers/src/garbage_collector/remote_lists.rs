@@ -139,9 +139,11 @@ impl RemoteLists {
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
     fn discover(&self, namespace: &str) -> Discovered {
-        let (client, mut found) = (&self.client, Discovered::default());
+        let client = &self.client;
+        let mut found = Discovered::default();
         let Some(aggregator) = &client.aggregator else { return found };
-        let (served, listing) = (client.served(), aggregator.listing());
+        let served = client.served();
+        let listing = aggregator.listing();
         let mut seen = BTreeSet::new();
         for (name, api_service) in preferred::aggregated_versions(&served) {
             let remote = listing.remote(&name);
@@ -156,7 +158,8 @@ impl RemoteLists {
                 let id = (group.to_owned(), plural.clone());
                 if seen.insert(id.clone()) && !preferred::is_local(client, &served, group, &plural)
                 {
-                    let (api_service, remote) = (name.clone(), Arc::clone(remote));
+                    let api_service = name.clone();
+                    let remote = Arc::clone(remote);
                     found.sources.push(Arc::new(Source { api_service, plural, remote, id }));
                 }
             }
@@ -166,7 +169,8 @@ impl RemoteLists {
 
     /// Lists all resources now and then, and when there is a new one, to know their objects in an outage.
     pub(super) async fn keep_refreshing(&self) -> Infallible {
-        let (mut tried, mut due) = (BTreeSet::new(), Instant::now());
+        let mut tried = BTreeSet::new();
+        let mut due = Instant::now();
         let mut watches: BoxFuture<'_, Infallible> = Box::pin(pending());
         loop {
             let Err(_elapsed) = timeout(RETRY, &mut watches).await;

@@ -72,7 +72,8 @@ impl Collector {
             }
         }
         if self.lanes.enter(&Arc::from("aggregated dependents"), task, IN_FLIGHT_MAX) {
-            let (actor, task) = (Arc::clone(&self.actor), task.clone());
+            let actor = Arc::clone(&self.actor);
+            let task = task.clone();
             self.in_flight.insert(task.clone());
             self.running.push(Box::pin(async move {
                 (task, Outcome::Listed(actor.remote_lists.list(&namespace).await))

@@ -172,7 +172,8 @@ impl Source {
             false => self.known.insert(key.clone(), Arc::clone(current)),
         };
         let previous = self.unapplied.remove(key).map_or(known, |earlier| earlier.previous);
-        let (store, current) = (Arc::clone(&self.store), Arc::clone(current));
+        let store = Arc::clone(&self.store);
+        let current = Arc::clone(current);
         self.unapplied.insert(key.clone(), Change { store, previous, current, is_deleted });
     }
 }
@@ -194,13 +195,15 @@ mod tests {
         let registry = registry::testing::TestCluster::start().await.registry;
         let client = Client::new(registry.into(), Default::default());
         let store = ResourceClient::find(&client, "", "nodes").unwrap().store;
-        let (in_force, stores) = (InForce::default(), vec![Arc::clone(&store)]);
+        let in_force = InForce::default();
+        let stores = vec![Arc::clone(&store)];
         let follower = Follower::new(in_force.follow("nodes", &stores), stores);
         (client, store, in_force, follower)
     }
 
     async fn create(store: &ObjectStore, name: &str) -> ObjectEntry {
-        let (key, node) = (store.resource.key("", name), json!({ "metadata": { "name": name } }));
+        let key = store.resource.key("", name);
+        let node = json!({ "metadata": { "name": name } });
         store.create(&key, &node, Default::default()).await.unwrap()
     }
 

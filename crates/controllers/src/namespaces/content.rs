@@ -101,7 +101,8 @@ impl Content<'_> {
 
     /// Asks the authorizers, and notes their refusal.
     async fn may_delete(&self, group: &str, version: &str, resource: &str) -> bool {
-        let (client, namespace) = (&self.namespaces.client, self.namespace);
+        let client = &self.namespaces.client;
+        let namespace = self.namespace;
         let target = ResourceTarget { group, version, resource, namespace, ..Default::default() };
         let checked =
             authorization::check(client, users::NAMESPACE.user(), "deletecollection", target);
@@ -121,7 +122,8 @@ impl Content<'_> {
         if entries.is_empty() || !self.is_terminating().await? {
             return Ok(());
         }
-        let (plural, group) = (&resource.described.plural, &resource.kind.group);
+        let plural = &resource.described.plural;
+        let group = &resource.kind.group;
         if !self.may_delete(group, &resource.kind.version, plural).await {
             return Ok(());
         }

@@ -91,8 +91,8 @@ mod tests {
         let mut claims = Vec::new();
         for size in ["1Gi", "2Gi", "4Gi"] {
             let spec = json!({ "resources": { "requests": { "storage": size } } });
-            let (key, claim) =
-                (store.resource.key("a", size), json!({ "metadata": {}, "spec": spec }));
+            let key = store.resource.key("a", size);
+            let claim = json!({ "metadata": {}, "spec": spec });
             claims.push(store.create(&key, &claim, Default::default()).await.unwrap());
         }
         let quota = json!({ "spec": { "hard": { "requests.storage": "9Gi" } } });

@@ -40,7 +40,8 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
     let Some((first, others)) = lines.split_first() else { return Ok(()) };
     let first = first.object()?;
     let client = client_of(clients, &first)?;
-    let (namespace, name) = (metadata::text(&first, "namespace"), metadata::text(&first, "name"));
+    let namespace = metadata::text(&first, "namespace");
+    let name = metadata::text(&first, "name");
     let context = client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let created = async { context.create(client.canonical(&first)?).await };
     let Ok(model) = created.await else {
@@ -89,10 +90,12 @@ mod tests {
     async fn copies_are_what_the_write_path_stores() {
         let all_gates = Features::from_flag(Release::LATEST, ["AllAlpha=true,AllBeta=true"]);
         for features in Release::all().map(Features::of).chain([all_gates.unwrap()]) {
-            let (copied, written) = (new_store().await, new_store().await);
+            let copied = new_store().await;
+            let written = new_store().await;
             bootstrap_policy(&copied, features).await.unwrap();
             try_create_defaults(&written, objects_for(features)).await.unwrap();
-            let (copied, written) = (stored(&copied), stored(&written));
+            let copied = stored(&copied);
+            let written = stored(&written);
             assert!(written.len() > 100 && copied.len() == written.len());
             copied.iter().zip(&written).for_each(|(copied, written)| assert_eq!(copied, written));
         }
@@ -127,7 +130,9 @@ mod tests {
 
     #[tokio::test]
     async fn two_replicas_that_start_at_once_store_each_object_once() {
-        let (shared, alone, features) = (new_store().await, new_store().await, Features::default());
+        let shared = new_store().await;
+        let alone = new_store().await;
+        let features = Features::default();
         let start = |client| bootstrap_policy(client, features);
         tokio::try_join!(start(&shared), start(&shared), start(&alone)).unwrap();
         assert_eq!(stored(&shared), stored(&alone));

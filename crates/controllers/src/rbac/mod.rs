@@ -78,7 +78,8 @@ pub(crate) async fn try_start(
     // The lock is held until the authorizer has the result, so that both sources of changes keep one order.
     let aggregated = Arc::new(Mutex::new(AggregatedRoles::new(has_aggregation_controller)));
     client.rules.listener.get_or_init(|| {
-        let (rbac, aggregated) = (Arc::clone(rbac), Arc::clone(&aggregated));
+        let rbac = Arc::clone(rbac);
+        let aggregated = Arc::clone(&aggregated);
         Box::new(move |registry: &Registry| {
             let mut aggregated = aggregated.lock();
             let changes = aggregated.after_admission_change(registry);
@@ -88,7 +89,8 @@ pub(crate) async fn try_start(
     let planned = client.roles.planned.get_or_init(|| {
         PlannedPolicy::new(Arc::clone(rbac), stores.clone(), Arc::clone(&aggregated))
     });
-    let (rbac, registry) = (Arc::clone(rbac), client.clone());
+    let rbac = Arc::clone(rbac);
+    let registry = client.clone();
     follow(client, (in_force, "roles and bindings"), stores, move |changes| {
         let mut read: Vec<_> = changes.iter().map(|it| policy_change(it, &ignored)).collect();
         let mut aggregated = aggregated.lock();
@@ -112,7 +114,8 @@ fn policy_change(change: &Change, ignored: &[Value]) -> PolicyChange {
         return PolicyChange::Put(objects);
     }
     let metadata = &previous.as_ref().unwrap_or(current).object.metadata;
-    let (namespace, name) = (metadata.namespace.clone(), metadata.name.clone());
+    let namespace = metadata.namespace.clone();
+    let name = metadata.name.clone();
     PolicyChange::Delete { kind: store.resource.kind.kind.clone(), namespace, name }
 }
 
@@ -137,10 +140,12 @@ fn client_of<'a>(
 /// Creates a default role or binding, or reconciles the stored one if it allows that.
 async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error> {
     let resource_client = client_of(clients, object)?;
-    let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
+    let namespace = metadata::text(object, "namespace");
+    let name = metadata::text(object, "name");
     let kind = &resource_client.store.resource.kind.kind;
     if let Some(batch) = Postponed::batch(&resource_client.client, namespace) {
-        let (kept, object) = (resource_client.clone(), object.clone());
+        let kept = resource_client.clone();
+        let object = object.clone();
         let write = move || async move { restore(&kept, &object).await };
         batch.add(&resource_client.client, format!("{kind} {name}"), write);
         return Ok(());
@@ -149,7 +154,8 @@ async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error>
 }
 
 async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(), Status> {
-    let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
+    let namespace = metadata::text(object, "namespace");
+    let name = metadata::text(object, "name");
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let loaded = resource_client.client.roles.left_to_manifests.get();
     let manifest = loaded.and_then(|loaded| loaded.get(&planned::key(object)));

@@ -136,7 +136,8 @@ mod tests {
 
     #[test]
     fn a_key_is_held_once_and_keeps_its_earliest_time() {
-        let (mut queue, now) = (WorkQueue::default(), Instant::now());
+        let mut queue = WorkQueue::default();
+        let now = Instant::now();
         for (key, seconds) in [('a', 5), ('b', 9), ('b', 4), ('a', 9)] {
             queue.add(&key, now + SECOND * seconds);
         }
@@ -148,7 +149,8 @@ mod tests {
 
     #[test]
     fn a_change_during_the_last_attempt_causes_one_more() {
-        let (mut queue, now) = (WorkQueue::default(), Instant::now());
+        let mut queue = WorkQueue::default();
+        let now = Instant::now();
         queue.add(&'a', now);
         assert_eq!(queue.take(now), Some(('a', 0)));
         queue.add(&'a', now);
@@ -173,7 +175,8 @@ mod tests {
 
     #[test]
     fn each_key_has_its_own_failures_until_it_makes_progress_or_is_forgotten() {
-        let (mut queue, now) = (WorkQueue::default(), Instant::now());
+        let mut queue = WorkQueue::default();
+        let now = Instant::now();
         let keys = ['a', 'b', 'c', 'd'];
         assert_eq!(keys.map(|key| queue.fail(&key, now, SECOND)), [0; 4]);
         queue.done(&'a');

@@ -53,8 +53,8 @@ pub(crate) async fn start_with(
         client_for(client, resource)?;
     }
     let failed = |status: Status| Error::SimulatedObject(Box::new(status));
-    let (nodes, version) =
-        (client_for(client, Resource::Node)?, client.features().release().git_version());
+    let nodes = client_for(client, Resource::Node)?;
+    let version = client.features().release().git_version();
     let postponed = Batch::default();
     for index in 0..settings.nodes {
         let node = match settings.options.node_names.get(index as usize) {
@@ -62,7 +62,8 @@ pub(crate) async fn start_with(
             None => simulation::new_node(index, &version, now(client)),
         };
         let name = metadata::text(&node, "name").to_owned();
-        let (kept, is_new) = (nodes.clone(), Arc::new(AtomicBool::new(false)));
+        let kept = nodes.clone();
+        let is_new = Arc::new(AtomicBool::new(false));
         let write = move || async move { add_node(&kept, node, &is_new).await };
         write_or_postpone(&nodes, &name, &postponed, write).await.map_err(failed)?;
     }
@@ -74,7 +75,8 @@ pub(crate) async fn start_with(
     if let Some(class) = new_class(&client.served().objects("storage.k8s.io", "storageclasses", ""))
     {
         let classes = client_for(client, Resource::StorageClass)?;
-        let (kept, name) = (classes.clone(), metadata::text(&class, "name").to_owned());
+        let kept = classes.clone();
+        let name = metadata::text(&class, "name").to_owned();
         let write = move || async move {
             let context = kept.context("kube-apiserver", "", "", Subresource::NONE);
             // A client may have made another class the default since the first attempt.

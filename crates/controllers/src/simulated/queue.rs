@@ -228,7 +228,9 @@ mod tests {
 
     #[test]
     fn a_key_that_is_added_while_it_runs_runs_once_more() {
-        let (mut queue, now, one) = (Queue::default(), Instant::now(), || key("a", 1));
+        let mut queue = Queue::default();
+        let now = Instant::now();
+        let one = || key("a", 1);
         let later = now + std::time::Duration::from_secs(1);
         queue.add(one());
         assert_eq!(queue.begin(now), Some(one()));
@@ -247,7 +249,8 @@ mod tests {
 
     #[test]
     fn a_backlog_takes_turns_with_later_keys_and_overtakes_none() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
+        let mut queue = Queue::default();
+        let now = Instant::now();
         (0..2).for_each(|number| queue.add(key("a", number)));
         (2..6).for_each(|number| queue.add_to_backlog(key("a", number)));
         (6..8).for_each(|number| queue.add(key("a", number)));
@@ -289,7 +292,8 @@ mod tests {
 
     #[test]
     fn a_busy_namespace_leaves_turns_and_tasks_to_others() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
+        let mut queue = Queue::default();
+        let now = Instant::now();
         (0..5000).for_each(|number| queue.add(key("busy", number)));
         queue.add(key("other", 0));
         let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();

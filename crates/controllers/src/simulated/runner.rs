@@ -117,7 +117,8 @@ impl Runner {
     }
 
     pub(super) async fn run(mut self) {
-        let (mut events, mut ended) = (self.informer.catch_up(), Vec::new());
+        let mut events = self.informer.catch_up();
+        let mut ended = Vec::new();
         let pods = client_for(&self.client, Resource::Pod);
         loop {
             if self.writes_in_a_row >= WRITES_IN_A_ROW
@@ -194,7 +195,8 @@ impl Runner {
         let was_reset = self.resets.insert(resource, resets) != Some(resets);
         let mut missing = BTreeSet::from_iter(self.cluster.ids(resource));
         for entry in entries {
-            let (id, metadata) = (id_of(resource, entry), &entry.object.metadata);
+            let id = id_of(resource, entry);
+            let metadata = &entry.object.metadata;
             missing.remove(&id);
             if was_reset
                 || !internal::has_version(
@@ -333,7 +335,8 @@ impl Runner {
             self.queue.finish(key, None);
             return true;
         }
-        let (id, controller) = (&key.0, &CONTROLLERS[key.1]);
+        let id = &key.0;
+        let controller = &CONTROLLERS[key.1];
         let memory = self.memories.get(&key).cloned().unwrap_or_default();
         let mut run = Run::new(controller, &self.cluster, id, memory, now(&self.client));
         if run.competes_for_room() && self.rounds.due(begun).is_some() {
@@ -435,7 +438,8 @@ fn source_of(store: &ObjectStore, entry: &ObjectEntry) -> Option<Source> {
     {
         return None;
     }
-    let (resource, entry) = (Arc::clone(&store.resource), Arc::clone(entry));
+    let resource = Arc::clone(&store.resource);
+    let entry = Arc::clone(entry);
     Some(Box::new(move || without_managed_fields(&entry.object, &resource)))
 }
 

@@ -126,7 +126,8 @@ impl Writer {
             status.reason == Some(Reason::Conflict) || is_namespace_terminating(status);
         let [kind, namespace, name] = ["kind", "namespace", "name"].map(|it| subject.text(it));
         if !is_expected && LIMIT.admit(&format!("{} {kind}", self.manager)).is_some() {
-            let (user, error) = (&self.user.name, format!("{:.1000}", status.message));
+            let user = &self.user.name;
+            let error = format!("{:.1000}", status.message);
             tracing::warn!(
                 user,
                 kind,
@@ -142,14 +143,15 @@ impl Writer {
     async fn write(&self, step: &mut Step) -> Result<Value, Status> {
         self.client.rules.catch_up().await?;
         let (object, Write { verb, resource, .. }) = (step.write.object.take(), &step.write);
-        let (verb, resource) = (*verb, *resource);
+        let verb = *verb;
+        let resource = *resource;
         let client = client_for(&self.client, resource)?;
         let [namespace, name] =
             ["namespace", "name"].map(|field| metadata::text(&object, field).to_owned());
         let subresource =
             if verb == Verb::UpdateStatus { Subresource::STATUS } else { Subresource::NONE };
-        let (mut context, uid) =
-            (client.context(self.manager, &namespace, &name, subresource), metadata::uid(&object));
+        let mut context = client.context(self.manager, &namespace, &name, subresource);
+        let uid = metadata::uid(&object);
         context.options.user = Some(Arc::clone(&self.user));
         context.options.dry_run = step.is_dry_run;
         context.options.recorder = Some(Arc::new(Unrecorded));

@@ -63,10 +63,11 @@ pub(super) async fn start(
     let tried = first_try.clone().drop_guard();
     client.spawn(async move {
         config_maps.client.rules.wait_for_start().await;
-        let (mut tried, mut retry) = (Some(tried), RETRY);
+        let mut tried = Some(tried);
+        let mut retry = RETRY;
         loop {
-            let (current, now) =
-                (cas.borrow_and_update().clone(), clock.timestamp().unix_seconds());
+            let current = cas.borrow_and_update().clone();
+            let now = clock.timestamp().unix_seconds();
             let pause;
             (pause, retry) = match publish(&config_maps, &proxy, &current, now).await {
                 Ok(()) => (PERIOD, RETRY),
@@ -171,7 +172,8 @@ mod tests {
 
     /// A certificate and its key.
     fn ca(last_year: i32) -> (String, String) {
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let mut params = CertificateParams::default();
+        let key = KeyPair::generate().unwrap();
         params.not_after = date_time_ymd(last_year, 1, 1);
         (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
     }

@@ -151,7 +151,8 @@ impl EndpointReconciler {
         let wanted = wanted_objects(&servers, self.cluster_ip());
 
         // An object that cannot be written must not block the others.
-        let (mut was_right, mut result) = (true, Ok(()));
+        let mut was_right = true;
+        let mut result = Ok(());
         for ((group, plural, addresses), cached) in RESOURCES.into_iter().zip(cached) {
             // The API group may be disabled.
             let Ok(objects) = ResourceClient::find(client, group, plural) else { continue };

@@ -53,7 +53,8 @@ pub async fn start_with(
 
 async fn repair_addresses(client: &Client, services: &ServiceNetwork) {
     if let Some(batch) = Postponed::batch(client, "") {
-        let (kept, services) = (client.clone(), services.clone());
+        let kept = client.clone();
+        let services = services.clone();
         let repair = move || async move { services.repair(&kept).await };
         batch.add(client, "ipaddresses".to_owned(), repair);
     } else if let Err(status) = services.repair(client).await {
@@ -74,7 +75,8 @@ async fn pass(client: &Client, required: &[SystemObject]) -> Result<(), Error> {
 
 async fn ensure(client: &Client, required: &SystemObject) -> Result<(), Error> {
     if let Some(batch) = Postponed::batch(client, required.namespace) {
-        let (kept, object) = (client.clone(), required.clone());
+        let kept = client.clone();
+        let object = required.clone();
         let write = move || async move { restore(&kept, &object).await };
         batch.add(client, format!("{} {}", required.plural, required.name), write);
         return Ok(());
@@ -87,7 +89,8 @@ async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status>
     let Ok(resource_client) = ResourceClient::find(client, required.group, required.plural) else {
         return Ok(());
     };
-    let (namespace, name) = (required.namespace, &required.name);
+    let namespace = required.namespace;
+    let name = &required.name;
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let mut live = context.live().await?;
     if let Some(stale) = live.take_if(|live| {

@@ -20,7 +20,8 @@ pub(super) fn columns(errors: &mut ErrorList, columns: &[Value], path: &Path) {
         if column.text("name").is_empty() {
             errors.push(Error::required(&path.child("name"), ""));
         }
-        let (kind, format) = (column.text("type"), column.text("format"));
+        let kind = column.text("type");
+        let format = column.text("format");
         let detail = format!("must be one of {}", TYPES.join(","));
         if kind.is_empty() {
             errors.push(Error::required(&path.child("type"), detail));
@@ -55,7 +56,8 @@ pub(super) fn subresources(errors: &mut ErrorList, subresources: &Value, path: &
         return;
     }
     for (key, parent) in [("specReplicasPath", ".spec."), ("statusReplicasPath", ".status.")] {
-        let (text, path) = (scale.text(key), path.child(&format!("scale.{key}")));
+        let text = scale.text(key);
+        let path = path.child(&format!("scale.{key}"));
         if text.is_empty() {
             errors.push(Error::required(&path, ""));
         } else if validate_simple_path(errors, text, &path) && !text.starts_with(parent) {
@@ -64,7 +66,8 @@ pub(super) fn subresources(errors: &mut ErrorList, subresources: &Value, path: &
             errors.push(Error::invalid(&path, text, detail));
         }
     }
-    let (text, path) = (scale.text("labelSelectorPath"), path.child("scale.labelSelectorPath"));
+    let text = scale.text("labelSelectorPath");
+    let path = path.child("scale.labelSelectorPath");
     let is_below = |parent| text.starts_with(parent);
     if !text.is_empty()
         && validate_simple_path(errors, text, &path)
@@ -79,7 +82,8 @@ pub(super) fn subresources(errors: &mut ErrorList, subresources: &Value, path: &
 pub(super) fn selectable(errors: &mut ErrorList, fields: &[Value], schema: &Value, path: &Path) {
     let mut seen = BTreeSet::new();
     for (index, field) in fields.iter().enumerate() {
-        let (text, path) = (field.text("jsonPath"), path.index(index).child("jsonPath"));
+        let text = field.text("jsonPath");
+        let path = path.index(index).child("jsonPath");
         if text.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;

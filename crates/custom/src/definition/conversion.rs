@@ -23,7 +23,8 @@ pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path, 
         errors.push(Error::not_supported(&strategy_path, strategy, &STRATEGIES));
     }
     let webhook = conversion.member("webhook");
-    let (client, client_path) = (webhook.member("clientConfig"), path.child("webhookClientConfig"));
+    let client = webhook.member("clientConfig");
+    let client_path = path.child("webhookClientConfig");
     let versions = webhook.texts("conversionReviewVersions");
     let versions_path = path.child("conversionReviewVersions");
     if strategy != "Webhook" {

@@ -36,7 +36,8 @@ fn map_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
         return;
     }
     must_be(errors, schema, path, "object", format!("must be object if {MAP_TYPE} is specified"));
-    let (map_type, known) = (schema.text(MAP_TYPE), ["atomic", "granular"]);
+    let map_type = schema.text(MAP_TYPE);
+    let known = ["atomic", "granular"];
     if !known.contains(&map_type) {
         errors.push(Error::not_supported(&path.child(MAP_TYPE), map_type, &known));
     }
@@ -46,7 +47,8 @@ fn list_type(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if !schema.has(LIST_TYPE) {
         return;
     }
-    let (list_type, known) = (schema.text(LIST_TYPE), ["atomic", "set", "map"]);
+    let list_type = schema.text(LIST_TYPE);
+    let known = ["atomic", "set", "map"];
     let items = schema.member("items");
     if schema.text("type") != "array" {
         let detail = format!("must be array if {LIST_TYPE} is specified");
@@ -122,7 +124,8 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
 /// Checks that the items of a set or map list are not nullable, and that each map key is required
 /// or defaulted and not nullable. Matches Kubernetes' `validateMapListKeysMapSet`.
 fn items(errors: &mut ErrorList, schema: &Value, path: &Path) {
-    let (items, list_type) = (schema.member("items"), schema.text(LIST_TYPE));
+    let items = schema.member("items");
+    let list_type = schema.text(LIST_TYPE);
     let path = path.child("items");
     if !items.is_object() || !matches!(list_type, "set" | "map") {
         return;

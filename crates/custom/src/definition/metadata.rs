@@ -7,10 +7,12 @@ use validation::format::{self, Unit};
 
 /// Checks that `name` and `generateName`, where set, are `<plural>.<group>`.
 pub(super) fn validate_name(definition: &Value, errors: &mut ErrorList) {
-    let (metadata, spec) = (definition.member("metadata"), definition.member("spec"));
+    let metadata = definition.member("metadata");
+    let spec = definition.member("spec");
     let expected = format!("{}.{}", spec.member("names").text("plural"), spec.text("group"));
     for key in ["generateName", "name"] {
-        let (name, path) = (metadata.text(key), Path::new("metadata").child(key));
+        let name = metadata.text(key);
+        let path = Path::new("metadata").child(key);
         if name.is_empty() {
             continue;
         }

@@ -95,7 +95,8 @@ fn extensions(errors: &mut ErrorList, schema: &Value, path: &Path) {
 }
 
 fn types(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
-    let (kind, type_path) = (schema.text("type"), path.child("type"));
+    let kind = schema.text("type");
+    let type_path = path.child("type");
     let open = ["x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields"];
     let embedded = schema.flag("x-kubernetes-embedded-resource");
     if embedded && kind != "object" {
@@ -286,7 +287,8 @@ fn nested_completeness(
     };
     completeness(errors, constraint, Some(schema), path, constraint_path);
     let items = Some(schema.member("items")).filter(|items| items.is_object());
-    let (items_path, constraint_items) = (path.child("items"), constraint_path.child("items"));
+    let items_path = path.child("items");
+    let constraint_items = constraint_path.child("items");
     nested_completeness(errors, constraint.member("items"), items, &items_path, &constraint_items);
     for (name, constraint) in constraint.sorted("properties") {
         let property = Some(schema.member("properties").member(name));

@@ -150,7 +150,8 @@ fn only_an_unchanged_schema_may_exceed_the_cost_limit_of_a_rule_but_not_the_tota
         json!({"name": name, "served": true, "storage": name == "v1",
             "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}})
     };
-    let (stored, other) = (version("v1", "self.a.matches('a')"), "self.a.matches('b')");
+    let stored = version("v1", "self.a.matches('a')");
+    let other = "self.a.matches('b')";
     let old = definition(&json!({"versions": [stored]}));
     // The rule's cost, its share of the total, and the total.
     assert_eq!(errors_of(&old).len(), 3);
@@ -182,7 +183,8 @@ fn update_errors(new: &Value, old: &Value, release: &str) -> String {
 
 #[test]
 fn only_an_expression_that_already_mixed_objects_may_still_do_so() {
-    let (object, number) = (json!({"type": "object"}), json!({"type": "integer"}));
+    let object = json!({"type": "object"});
+    let number = json!({"type": "integer"});
     let described = json!({"type": "object", "description": "changed"});
     for (rule, changed) in [
         (json!({"rule": "self.a != self.b"}), json!({"rule": "self.b != self.a"})),

@@ -215,9 +215,11 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context:
     }
     let shared = Shared::of(versions);
     let status = shared.get("subresources");
-    let (mut unique, mut seen) = (true, BTreeSet::new());
+    let mut unique = true;
+    let mut seen = BTreeSet::new();
     for (index, version) in versions.iter().enumerate() {
-        let (name, path) = (version.text("name"), path.index(index));
+        let name = version.text("name");
+        let path = path.index(index);
         unique &= seen.insert(name);
         names::label(errors, name, &path.child("name"));
         validate_warning(errors, version, &path);
@@ -331,7 +333,8 @@ fn validate_schema(
     path: &Path,
     context: &Context<'_>,
 ) {
-    let (schema, is_stored) = (openapi_schema(version), context.stores_schema_of(version));
+    let schema = openapi_schema(version);
+    let is_stored = context.stores_schema_of(version);
     if !schema.is_object() {
         return;
     }
@@ -400,7 +403,8 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
     let status = definition.member("status");
     let path = Path::new("status");
     validate_status_update(definition, errors);
-    let (stored, path) = (status.texts("storedVersions"), path.child("storedVersions"));
+    let stored = status.texts("storedVersions");
+    let path = path.child("storedVersions");
     if stored.is_empty() {
         let detail = "must have at least one stored version";
         errors.push(Error::invalid(&path, Shown::null(), detail));

@@ -32,7 +32,8 @@ fn failed_rules_give_the_recorded_messages() {
         errors_of(&schema, &json!({"size": 7}), None),
         ["spec: Invalid value: seven is not allowed"]
     );
-    let (red, blue) = (json!({"size": 4, "color": "red"}), json!({"size": 4, "color": "blue"}));
+    let red = json!({"size": 4, "color": "red"});
+    let blue = json!({"size": 4, "color": "blue"});
     assert_eq!(errors_of(&schema, &red, None), Vec::<String>::new());
     assert_eq!(
         errors_of(&schema, &red, Some(&json!({"size": 3, "color": "red"}))),
@@ -75,7 +76,8 @@ fn rules_have_reasons_fields_and_messages() {
 
 #[test]
 fn a_message_reads_the_plain_old_value_and_only_if_a_rule_does() {
-    let (old, new) = (json!({"size": 5}), json!({"size": 3}));
+    let old = json!({"size": 5});
+    let new = json!({"size": 3});
     let rule = |rule: &str, expression: &str| {
         json!({"rule": rule, "message": "fixed", "messageExpression": expression,
             "optionalOldSelf": rule.contains("hasValue")})

@@ -387,7 +387,8 @@ fn large_objects_are_pruned_and_correlated() {
     let spec = |value: &str| -> Vec<Value> {
         (0..20_000).map(|number| json!({"n": number, "v": value})).collect()
     };
-    let (old, new) = (json!({"spec": spec("a")}), json!({"spec": spec("b")}));
+    let old = json!({"spec": spec("a")});
+    let new = json!({"spec": spec("b")});
     assert!(schema.validate(&new, Some(&old)).is_empty());
 
     let unknown = (0..50_000).map(|number| (format!("k{number}"), json!(""))).collect();

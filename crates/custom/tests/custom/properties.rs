@@ -297,8 +297,8 @@ fn schemas_of_the_greatest_depth_do_not_exhaust_the_stack() {
             let mut object = (0..120).fold(json!({}), |inner, _| json!({"a": inner}));
             schema.prune(&mut object);
             schema.apply_defaults(&mut object);
-            let (created, updated) =
-                (schema.validate(&object, None), schema.validate(&object, Some(&object)));
+            let created = schema.validate(&object, None);
+            let updated = schema.validate(&object, Some(&object));
             assert!(created.iter().count() + updated.iter().count() < 1_000);
         }
     }

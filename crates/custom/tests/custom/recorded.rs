@@ -234,7 +234,8 @@ fn each_place_in_a_schema_has_its_own_type() {
         validate_create_in(&mut errors, &defaulted(&definition(&schema)), release);
 
         let ours = Vec::from_iter(messages(&errors).iter().map(|it| without_type_numbers(it)));
-        let (validation, theirs) = (&case["validation"], strings(&case["definition"]));
+        let validation = &case["validation"];
+        let theirs = strings(&case["definition"]);
         if known.iter().any(|rule| validation["rule"] == *rule) {
             assert_ne!(ours, theirs, "{validation} no longer differs");
         } else {

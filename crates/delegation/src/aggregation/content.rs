@@ -173,7 +173,8 @@ impl RemoteNamespace<'_> {
     /// [`ContentError`], which is `Failed` for every status but 200.
     pub async fn list_owned(&self, plural: &str) -> Result<Vec<Value>, ContentError> {
         let first = format!("{}?limit={PAGE_SIZE}", self.collection(plural)?);
-        let (mut path, mut owned) = (first.clone(), Vec::new());
+        let mut path = first.clone();
+        let mut owned = Vec::new();
         loop {
             let response =
                 Box::pin(self.send(Method::GET, &path, METADATA_ONLY, Bytes::new())).await?;

@@ -36,7 +36,8 @@ impl Listing {
     /// Adds the aggregated group versions to an APIGroupList.
     pub fn add_to_groups(&self, list: &mut Value) {
         let version = |remote: &Remote| {
-            let (group, version) = (remote.spec.text("group"), remote.spec.text("version"));
+            let group = remote.spec.text("group");
+            let version = remote.spec.text("version");
             json!({"groupVersion": format!("{group}/{version}"), "version": version})
         };
         self.add(
@@ -166,8 +167,8 @@ mod tests {
             json!({"metadata": {"name": format!("{version}.{group}")},
             "spec": {"group": group, "version": version, "groupPriorityMinimum": priority, "versionPriority": priority, "service": service}})
         };
-        let (aggregator, service) =
-            (Aggregator::new(None, true), json!({"namespace": "a", "name": "b"}));
+        let aggregator = Aggregator::new(None, true);
+        let service = json!({"namespace": "a", "name": "b"});
         aggregator.set(&[
             api_service("apps", "v1", 17_800, Value::Null),
             api_service("crd.io", "v1", 1000, Value::Null),

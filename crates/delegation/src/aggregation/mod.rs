@@ -34,10 +34,11 @@ impl Aggregator {
 
     /// Replaces all APIServices. One with an unchanged spec keeps its connections and discovery.
     pub fn set(&self, api_services: &[Value]) {
-        let (before, mut listing) = (self.listing(), Listing::default());
+        let before = self.listing();
+        let mut listing = Listing::default();
         for api_service in api_services {
-            let (name, spec) =
-                (api_service.member("metadata").text("name"), api_service.member("spec"));
+            let name = api_service.member("metadata").text("name");
+            let spec = api_service.member("spec");
             let priority = listing.priorities.entry(spec.text("group").to_owned()).or_default();
             *priority = spec.int("groupPriorityMinimum").unwrap_or(0).max(*priority);
             if spec.has("service") {

@@ -299,7 +299,8 @@ mod tests {
     #[test]
     fn a_budget_that_real_work_used_up_is_an_own_limit() {
         let compiled = conditions(&["[1].all(n, !''.matches(string(n)))", "[1].all(n, n > 0)"]);
-        let (laborious, plain) = (&compiled.0[0], &compiled.0[1]);
+        let laborious = &compiled.0[0];
+        let plain = &compiled.0[1];
         for (spender, is_own) in [(laborious, true), (plain, false)] {
             let mut budget = Budget::new(1000);
             // After one success, only `plain` runs, which hits no limit by itself.

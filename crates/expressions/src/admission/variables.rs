@@ -48,7 +48,8 @@ impl Variables {
     }
 
     fn add(&mut self, variable: &Json) {
-        let (name, text) = (variable.text("name"), variable.text("expression"));
+        let name = variable.text("name");
+        let text = variable.text("expression");
         let mut expression =
             Expression::compile(text, &self.scope(), Wanted::Anything, Dialect::Plain);
         let mut value_type = Type::anything();
@@ -146,7 +147,8 @@ impl<'v> Values<'v> {
         visible: usize,
     ) -> impl Iterator<Item = &'v str> + use<'v> {
         // `variables` is declared directly after the subject's variables.
-        let (index, variables) = (self.subject.len(), self.variables);
+        let index = self.subject.len();
+        let variables = self.variables;
         expression.program.iter().flat_map(move |program| {
             let count = if program.uses_whole(index) { visible } else { 0 };
             let indirect = variables.list[..count].iter().map(|(name, _)| name.as_str());

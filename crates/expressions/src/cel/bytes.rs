@@ -38,7 +38,8 @@ pub fn with_url_alphabet(ty: &Type) -> Option<Type> {
     Some(match ty {
         Type::Bytes(_) => Type::Opaque(IN_URL_ALPHABET),
         Type::List(list) => {
-            let (item, keys) = (with_url_alphabet(&list.item)?, list.keys.clone());
+            let item = with_url_alphabet(&list.item)?;
+            let keys = list.keys.clone();
             Type::List(Arc::new(ListType { item, keys, max: list.max, declared: list.declared }))
         }
         Type::Map(map) => Type::map(map.key.clone(), with_url_alphabet(&map.value)?, map.max),

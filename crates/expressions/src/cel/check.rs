@@ -319,13 +319,15 @@ impl<'p> Checker<'p> {
     fn map(&mut self, map: &MapExpr) -> Option<Checked> {
         let mut entries = Vec::new();
         let (mut keys, mut values): (Option<Type>, Option<Type>) = (None, None);
-        let (mut written_keys, mut written_values) = (Agreed::Unknown, Agreed::Unknown);
+        let mut written_keys = Agreed::Unknown;
+        let mut written_values = Agreed::Unknown;
         let mut cost = cost::MAP;
         for entry in &map.entries {
             let EntryExpr::MapEntry(entry) = &entry.expr else {
                 return self.fail(entry.id, "unsupported expression");
             };
-            let (key, value) = (self.or_error(&entry.key), self.or_error(&entry.value));
+            let key = self.or_error(&entry.key);
+            let value = self.or_error(&entry.value);
             let ty =
                 if entry.optional { self.unwrapped(entry.value.id, value.ty) } else { value.ty };
             self.agree(entry.key.id, &mut written_keys, &key.ty);
@@ -443,8 +445,8 @@ impl<'p> Checker<'p> {
             .map(|(overload, _)| self.estimate(name, call, overload.model, &args))
             .max();
         self.note_url_length(id, call, &args);
-        let (native, ty) =
-            (first.native, self.resized(name, call, sized(ty, model, name, &args), &args));
+        let native = first.native;
+        let ty = self.resized(name, call, sized(ty, model, name, &args), &args);
         let cost = args.iter().fold(own.unwrap_or(1), |sum, arg| sum.saturating_add(arg.cost));
         match (name, args.len()) {
             (operators::LOGICAL_AND, 2) => Some(both(args, Expr::And)),

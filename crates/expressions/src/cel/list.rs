@@ -10,7 +10,8 @@ pub(super) fn concatenated<'v>(
     left: &Value<'v>,
     right: &Value<'v>,
 ) -> Result<Value<'v>, EvalError> {
-    let (mut items, others) = (left.elements()?, right.elements()?);
+    let mut items = left.elements()?;
+    let others = right.elements()?;
     bounded(items.len().saturating_add(others.len()))?;
     let keys = match left {
         Value::JsonList(_, ListType { keys, .. }) => keys.as_deref(),

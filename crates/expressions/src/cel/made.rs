@@ -72,7 +72,9 @@ impl Checker<'_> {
         if self.dialect != Dialect::Mutations || !is_made(name) {
             return self.undeclared(id, &made.type_name);
         }
-        let (mut fields, mut cost, mut failed) = (Vec::new(), cost::OBJECT, false);
+        let mut fields = Vec::new();
+        let mut cost = cost::OBJECT;
+        let mut failed = false;
         for entry in &made.entries {
             let EntryExpr::StructField(field) = &entry.expr else {
                 return self.fail(entry.id, "unsupported expression");

@@ -42,7 +42,8 @@ fn check(text: &str, release: Release, disabled: &[&'static str]) -> Result<(), 
 
 fn first_problem(text: &str, missing: &[&str], lacks_escapes: bool) -> Option<String> {
     let (root, offsets) = source::parse(text).ok()?;
-    let (mut pending, mut problems) = (vec![&root], Vec::new());
+    let mut pending = vec![&root];
+    let mut problems = Vec::new();
     while let Some(node) = pending.pop() {
         if let Expr::Call(call) = &node.expr
             && missing.contains(&&*call.func_name)

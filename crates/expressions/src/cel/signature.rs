@@ -71,7 +71,9 @@ fn read(line: &str, native: Native, model: Model) -> Option<(String, Overload)> 
 
 /// Arguments are separated by commas outside of brackets.
 fn split(args: &str) -> Vec<&str> {
-    let (mut parts, mut depth, mut start) = (Vec::new(), 0_usize, 0_usize);
+    let mut parts = Vec::new();
+    let mut depth = 0_usize;
+    let mut start = 0_usize;
     for (at, character) in args.char_indices() {
         match character {
             '<' => depth += 1,

@@ -85,7 +85,8 @@ pub(super) fn of_sorted(item: &Type, size: u64) -> Type {
 /// The maximum length of the result of `replace`.
 fn replaced(args: &[Checked]) -> u64 {
     let [text, old, new, ..] = args else { return UNKNOWN };
-    let (text, new) = (text.ty.size_max(), new.ty.size_max());
+    let text = text.ty.size_max();
+    let new = new.ty.size_max();
     let old_min = if let Expr::Constant(old) = &old.expr { old.size() } else { 0 };
     match old_min {
         // The empty string matches before each character, and at the end.

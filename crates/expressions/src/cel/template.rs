@@ -35,7 +35,8 @@ pub(super) fn problem(template: &str, values: &[Type]) -> Option<Problem> {
         }
         used += 1;
     }
-    let (expected, given) = (used, values.len());
+    let expected = used;
+    let given = values.len();
     (given > expected).then(|| {
         let problem = format!(
             "too many arguments supplied to string.format (expected {expected}, got {given})"

@@ -392,7 +392,8 @@ pub(super) fn unescaped(name: &str) -> Option<Cow<'_, str>> {
     if !name.contains("__") {
         return Some(name.into());
     }
-    let (mut plain, mut rest) = (String::new(), name);
+    let mut plain = String::new();
+    let mut rest = name;
     while let Some((before, after)) = rest.split_once("__") {
         plain.push_str(before);
         let (word, tail) = after.split_at(after.find('_').unwrap_or(after.len()));

@@ -33,7 +33,8 @@ impl Alphabet {
                 }
             }
         }
-        let (mut signature, mut by_signature) = (0, BTreeMap::new());
+        let mut signature = 0;
+        let mut by_signature = BTreeMap::new();
         let runs = flips.into_iter().map(|(start, flipped)| {
             signature ^= flipped;
             (start, *by_signature.entry(signature).or_insert(start))

@@ -112,12 +112,14 @@ impl<'t> Parser<'t> {
     }
 
     fn term(&mut self) -> Parsed<()> {
-        let (start, flags) = (self.rest, self.group.flags);
+        let start = self.rest;
+        let flags = self.group.flags;
         match self.next().unwrap_or_default() {
             '(' => self.open(start)?,
             ')' => {
                 let unexpected = || PatternError::new("unexpected )", self.whole);
-                let (outer, inner) = (self.outer.pop().ok_or_else(unexpected)?, self.group.highest);
+                let outer = self.outer.pop().ok_or_else(unexpected)?;
+                let inner = self.group.highest;
                 let highest = outer.highest.max(inner);
                 self.group = Group { flags: outer.flags, last: Some(inner.max(1)), highest };
                 self.out.text.push(')');
@@ -203,7 +205,8 @@ impl<'t> Parser<'t> {
 
     /// Reads flags such as `i-s`, and returns the `:` or `)` that ends them.
     fn flags(&mut self, flags: &mut Flags, start: &'t str) -> Parsed<char> {
-        let (mut sets, mut previous) = (true, None);
+        let mut sets = true;
+        let mut previous = None;
         loop {
             let next = self.next();
             match next {
@@ -272,7 +275,8 @@ impl<'t> Parser<'t> {
     /// Reads two digits, or any number of them in braces.
     fn hexadecimal(&mut self) -> Option<u32> {
         if !self.eat("{") {
-            let (high, low) = (self.next()?, self.next()?);
+            let high = self.next()?;
+            let low = self.next()?;
             return Some(high.to_digit(16)? * 16 + low.to_digit(16)?);
         }
         let mut code = self.next()?.to_digit(16)?;

@@ -61,7 +61,9 @@ pub(super) fn connector(
     // The tunnel is requested in HTTP/1.1, whatever is spoken inside it.
     let mut http1_tls = tls.clone();
     http1_tls.alpn_protocols.retain(|protocol| protocol != b"h2");
-    let (tls, http1_tls, proxies) = (Arc::new(tls), Arc::new(http1_tls), Arc::new(proxies));
+    let tls = Arc::new(tls);
+    let http1_tls = Arc::new(http1_tls);
+    let proxies = Arc::new(proxies);
     Connector { tls, proxies, fallback: Arc::default(), http1_tls, names }
 }
 

@@ -75,14 +75,16 @@ mod tests {
 
     /// Responds to each HEADERS frame, or to one request in HTTP/1, with the next reply.
     async fn serve(tls: TlsAcceptor, socket: TcpStream, replies: Vec<&'static [u8]>) -> Option<()> {
-        let (mut stream, mut replies) = (tls.accept(socket).await.ok()?, replies.into_iter());
+        let mut stream = tls.accept(socket).await.ok()?;
+        let mut replies = replies.into_iter();
         if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
             stream.read_u8().await.ok()?;
             stream.write_all(replies.next()?).await.ok()?;
             stream.shutdown().await.ok()?;
             return stream.read_to_end(&mut Vec::new()).await.ok().map(drop);
         }
-        let (mut preface, mut head) = ([0; 24], [0_u8; 9]);
+        let mut preface = [0; 24];
+        let mut head = [0_u8; 9];
         stream.read_exact(&mut preface).await.ok()?;
         stream.write_all(SETTINGS).await.ok()?;
         loop {

@@ -47,7 +47,9 @@ struct Replica {
 impl Replica {
     fn new() -> Self {
         let now = Instant::now();
-        let (in_flight, timeouts, verdicts) = (0, 0, 0);
+        let in_flight = 0;
+        let timeouts = 0;
+        let verdicts = 0;
         Self { pool: None, last_used: now, in_flight, avoided_until: now, timeouts, verdicts }
     }
 
@@ -141,7 +143,8 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        let (mut replica, waited) = (self.replica.lock(), self.since.elapsed());
+        let mut replica = self.replica.lock();
+        let waited = self.since.elapsed();
         replica.in_flight -= 1;
         replica.last_used = Instant::now();
         if !self.is_waiting || waited < DOUBTFUL_AFTER || replica.verdicts != self.verdicts {

@@ -121,11 +121,12 @@ async fn a_service_is_called_at_its_address_under_its_own_name_also_after_a_redi
 #[tokio::test]
 async fn a_proxy_gets_a_connect_with_its_credentials() {
     let mock = Mock::start(|_| response("200 OK", "through")).await;
-    let (proxy, port) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), mock.port);
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = mock.port;
     let https = format!("http://a:b@{}", proxy.local_addr().unwrap());
     let tunnel = tokio::spawn(async move {
-        let (mut client, mut head) =
-            (BufReader::new(proxy.accept().await.unwrap().0), String::new());
+        let mut client = BufReader::new(proxy.accept().await.unwrap().0);
+        let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
             client.read_line(&mut head).await.unwrap();
         }
@@ -153,7 +154,8 @@ async fn proxy_for(known: &'static str, port: u16) -> String {
     tokio::spawn(async move {
         while let Ok((client, _)) = proxy.accept().await {
             tokio::spawn(async move {
-                let (mut client, mut head) = (BufReader::new(client), String::new());
+                let mut client = BufReader::new(client);
+                let mut head = String::new();
                 while !head.ends_with("\r\n\r\n") {
                     client.read_line(&mut head).await.ok().filter(|read| *read > 0)?;
                 }

@@ -292,7 +292,8 @@ mod tests {
     fn a_call_goes_on_while_the_thread_of_its_request_is_busy() {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         builder.worker_threads(1).enable_all();
-        let (ours, theirs) = (builder.build().unwrap(), builder.build().unwrap());
+        let ours = builder.build().unwrap();
+        let theirs = builder.build().unwrap();
         let answering = theirs.block_on(Answering::start(|asked| asked));
         let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
 

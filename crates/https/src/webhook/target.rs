@@ -61,7 +61,8 @@ impl Target {
         }
         let service = &client_config["service"];
         let text = |member: &str| service[member].as_str().unwrap_or_default().to_owned();
-        let (namespace, name) = (text("namespace"), text("name"));
+        let namespace = text("namespace");
+        let name = text("name");
         if namespace.is_empty() || name.is_empty() {
             return Err(wrong("neither a url nor a service is named"));
         }

@@ -56,7 +56,8 @@ pub struct CaBundle {
 impl CaBundle {
     /// A bundle of those that are well formed. System trust stores often hold some that are not.
     pub fn of_parsable(certificates: impl IntoIterator<Item = CertificateDer<'static>>) -> Self {
-        let (mut bundle, mut seen) = (Self::default(), BTreeSet::new());
+        let mut bundle = Self::default();
+        let mut seen = BTreeSet::new();
         for der in certificates.into_iter().filter(|der| seen.insert(der.to_vec())) {
             if let Ok(subject) = Certificate::parse(&der).map(|parsed| parsed.subject().to_vec()) {
                 bundle.by_subject.entry(subject).or_default().push(der);

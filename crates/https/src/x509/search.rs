@@ -50,7 +50,8 @@ struct Graph<'a> {
 impl<'a> Graph<'a> {
     fn new(roots: &'a CaBundle, mut unrelated: Vec<Certificate<'a>>) -> Result<Self, ChainError> {
         let mut certificates = vec![unrelated.remove(LEAF)];
-        let (mut names, mut next) = (BTreeSet::new(), LEAF);
+        let mut names = BTreeSet::new();
+        let mut next = LEAF;
         while let Some(name) = certificates.get(next).map(Certificate::issuer) {
             if names.insert(name) {
                 certificates.extend(unrelated.extract_if(.., |sent| sent.subject() == name));
@@ -67,7 +68,8 @@ impl<'a> Graph<'a> {
 
     /// Fills `issuers`, and returns the error to report if the leaf has none.
     fn check_signatures(&mut self) -> ChainError {
-        let (mut error, mut checks) = (ChainError::UnknownAuthority, 0);
+        let mut error = ChainError::UnknownAuthority;
+        let mut checks = 0;
         let mut trusted: VecDeque<usize> = (self.first_root..self.certificates.len()).collect();
         while let Some(index) = trusted.pop_front() {
             let issuer = &self.certificates[index];
@@ -123,7 +125,8 @@ impl<'a> Search<'a, '_> {
     }
 
     fn extend(&mut self, below: &[&Certificate<'a>], index: usize) -> Result<i64, ChainError> {
-        let (issuer, is_root) = (&self.graph.certificates[index], index >= self.graph.first_root);
+        let issuer = &self.graph.certificates[index];
+        let is_root = index >= self.graph.first_root;
         if below.iter().any(|known| known.is_same(issuer)) {
             return Err(ChainError::UnknownAuthority);
         }

@@ -148,8 +148,8 @@ fn a_chain_is_valid_until_its_first_certificate_expires() {
 fn a_renewed_ca_works_beside_its_expired_copy() {
     let key = KeyPair::generate().unwrap();
     let same_key = KeyPair::from_pem(&key.serialize_pem()).unwrap();
-    let (old, new) =
-        (ca_with_key("root", key, None, expire), ca_with_key("root", same_key, None, |_| ()));
+    let old = ca_with_key("root", key, None, expire);
+    let new = ca_with_key("root", same_key, None, |_| ());
     let leaf = leaf(Some(&old), |_| ());
     assert_eq!(verify(&[&old], &[&leaf], Usage::ClientAuth), Err(expired()));
     assert!(verify(&[&old, &new], &[&leaf], Usage::ClientAuth).is_ok());
@@ -309,7 +309,8 @@ fn names_are_compared_only_below_a_root_and_within_a_budget() {
 #[test]
 fn the_number_and_size_of_certificates_are_limited() {
     let root = ca("root", None, |_| ());
-    let (leaf, other) = (leaf(Some(&root), |_| ()), ca("other", None, |_| ()));
+    let leaf = leaf(Some(&root), |_| ());
+    let other = ca("other", None, |_| ());
     let large = ca("large", None, |it| {
         it.custom_extensions = vec![CustomExtension::from_oid_content(&[1, 2, 3], vec![0; 40_000])];
     });

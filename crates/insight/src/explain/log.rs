@@ -69,7 +69,8 @@ pub fn log(trace: &Trace, base: &Configuration, new: Option<&Configuration>) -> 
         counts[request.class as usize][0] += 1;
         counts[request.class as usize][1] += u64::from(request.outcome == Outcome::Rejected);
     }
-    let (mut landings, mut moves) = (BTreeMap::new(), BTreeMap::new());
+    let mut landings = BTreeMap::new();
+    let mut moves = BTreeMap::new();
     for (class, counts) in trace.classes.iter().zip(counts).filter(|(_, counts)| counts[0] > 0) {
         let digest = class.digest();
         let [from, to] = [base, new.unwrap_or(base)].map(|configuration| {
@@ -115,10 +116,8 @@ impl fmt::Display for LogExplanation {
         let moved: u64 = moves.iter().map(|it| it.from.requests).sum();
         writeln!(out, "\n{} would move", count_with_noun(moved, "request"))?;
         let rows = moves.iter().map(|Move { from, new_schema, new_level }| {
-            let (old, new) = (
-                format!("{} ({})", from.schema, from.level),
-                format!("{new_schema} ({new_level})"),
-            );
+            let old = format!("{} ({})", from.schema, from.level);
+            let new = format!("{new_schema} ({new_level})");
             row![from.user, old, new, from.requests, from.rejected]
         });
         write_truncated_table(out, row!["USER", "FROM", "TO", "REQUESTS", "429s"], rows)

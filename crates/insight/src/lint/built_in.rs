@@ -21,7 +21,8 @@ static KNOWN: LazyLock<BTreeMap<String, Vec<BuiltInResource>>> = LazyLock::new(|
     let mut known = BTreeMap::<_, Vec<_>>::new();
     for version in recorded::group_versions() {
         for resource in version.resources_in(Release::LATEST) {
-            let (group, namespaced) = (&*version.group_version().group, resource.namespaced);
+            let group = &*version.group_version().group;
+            let namespaced = resource.namespaced;
             for name in
                 [resource.plural.clone(), resource.singular].into_iter().chain(resource.short_names)
             {

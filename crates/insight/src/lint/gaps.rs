@@ -167,9 +167,11 @@ impl ResourceRuleCheck<'_> {
 
 fn check_missing_distinguisher(prober: &Prober<'_>, schema: ActiveSchema<'_>) -> Option<Finding> {
     let queuing = prober.configuration.seating.levels().get(schema.level())?.spec.queuing()?;
-    let (queues, hand) = (queuing.dealer.deck_size(), queuing.dealer.hand_size());
+    let queues = queuing.dealer.deck_size();
+    let hand = queuing.dealer.hand_size();
     (schema.object.spec.distinguisher_method.is_none() && queues > hand).then(|| {
-        let (name, level) = (schema.name(), schema.level());
+        let name = schema.name();
+        let level = schema.level();
         let message = format!(
             "schema {name} is one flow: all its clients share {hand} of the {queues} queues of level {level}"
         );

@@ -123,7 +123,8 @@ fn check_built_in_levels_lose_seats(
 ) -> Option<Finding> {
     let losses = configuration.seating.levels().iter().filter_map(|(name, level)| {
         configuration.objects.levels.get(name).filter(|entry| entry.is_built_in)?;
-        let (was, is) = (before.seating.levels().get(name)?.limits.nominal, level.limits.nominal);
+        let was = before.seating.levels().get(name)?.limits.nominal;
+        let is = level.limits.nominal;
         (is * 10 < was * 9).then(|| (was - is, name, was, is))
     });
     let (_, name, was, is) = losses.max()?;

@@ -56,7 +56,9 @@ fn check_removed_api_version(about: LintedObject<'_>) -> Option<Finding> {
 fn check_unknown_subject_kind(about: LintedObject<'_>, schema: &FlowSchema) -> Option<Finding> {
     schema.spec.rules.iter().enumerate().find_map(|(number, rule)| {
         let index = rule.subjects.iter().position(subjects::has_unknown_kind)?;
-        let (name, kind, level) = (about.name, &rule.subjects[index].kind, level_name(schema));
+        let name = about.name;
+        let kind = &rule.subjects[index].kind;
+        let level = level_name(schema);
         let message = format!(
             "schema {name} has a subject of kind {kind:?}, which is not understood: it may send \
              other requests to level {level} than these reports show"
@@ -107,7 +109,8 @@ fn check_missing_level(
     about: LintedObject<'_>,
     schema: &FlowSchema,
 ) -> Option<Finding> {
-    let (name, level) = (about.name, level_name(schema));
+    let name = about.name;
+    let level = level_name(schema);
     if prober.configuration.seating.levels().contains_key(level) {
         return None;
     }

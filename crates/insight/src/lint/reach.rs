@@ -28,14 +28,16 @@ pub(super) fn check_reachable(
     schema: ActiveSchema<'_>,
     findings: &mut Vec<Finding>,
 ) -> bool {
-    let (mut is_reached, mut shadowed) = (false, Vec::new());
+    let mut is_reached = false;
+    let mut shadowed = Vec::new();
     'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {
         if rule.subjects.iter().any(subjects::has_unknown_kind) {
             is_reached = true;
             continue;
         }
         let users = identity::sample_users_for_rule(rule, &prober.unnamed);
-        let (mut by, mut witness) = (BTreeSet::new(), None);
+        let mut by = BTreeSet::new();
+        let mut witness = None;
         for (_, clause) in clause::clauses_of_rule(rule) {
             for probe in prober.probe_clause(&users, &clause) {
                 if schema.is_first_match_for(&probe) {

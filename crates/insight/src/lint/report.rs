@@ -145,7 +145,8 @@ impl fmt::Display for Finding {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let place = self.file.as_ref().zip(self.line).map(|(file, line)| format!("{file}:{line} "));
         let severity = format!("{:?}", self.severity).to_lowercase();
-        let (place, id) = (place.unwrap_or_default(), self.rule.id());
+        let place = place.unwrap_or_default();
+        let id = self.rule.id();
         write_line(out, &format!("{place}{severity} {id}: {}", self.message))?;
         if let Some(witness) = &self.witness {
             write_line(out, &format!("  witness: {}", witness.explain_command_arguments()))?;
@@ -179,8 +180,8 @@ impl fmt::Display for Report {
                 noun,
             )
         };
-        let (errors, warnings) =
-            (count(Severity::Error, "error"), count(Severity::Warning, "warning"));
+        let errors = count(Severity::Error, "error");
+        let warnings = count(Severity::Warning, "warning");
         writeln!(out, "\n{errors}, {warnings}, {}", count(Severity::Note, "note"))
     }
 }

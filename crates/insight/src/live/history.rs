@@ -21,7 +21,8 @@ impl LevelHistory {
             point.rejected += self.points.pop().map_or(0, |replaced| replaced.rejected);
         }
         let seconds = elapsed.max(1);
-        let (each, rest) = (point.rejected / seconds, point.rejected % seconds);
+        let each = point.rejected / seconds;
+        let rest = point.rejected % seconds;
         let between =
             Point { rejected: each, ..if was_unreachable { Point::default() } else { point } };
         let added = seconds.min(WINDOW as u64) as usize;

@@ -172,7 +172,8 @@ impl Monitor {
         for (name, rejected) in rejections {
             let limit = self.limits(&name).map_or(0.0, |limits| limits.current);
             let Some(level) = self.levels.get_mut(&name) else { continue };
-            let (seats, waiting) = (level.seats as f64, level.row.waiting as f64);
+            let seats = level.seats as f64;
+            let waiting = level.row.waiting as f64;
             level.history.add(
                 elapsed,
                 was_unreachable,

@@ -62,7 +62,8 @@ impl ScrapedServers {
         if self.known.len() == SERVERS_MAX {
             self.known.pop_front();
         }
-        let (started, levels) = (metrics.started, metrics.levels.clone());
+        let started = metrics.started;
+        let levels = metrics.levels.clone();
         self.known.push_back(ScrapedServer { started, scraped: now, rejected, levels });
         changes
     }
@@ -70,8 +71,8 @@ impl ScrapedServers {
 
 impl ScrapeDelta {
     fn between(before: &LevelMetrics, after: &LevelMetrics, seconds: u64) -> Self {
-        let (waited, waits) =
-            (after.waited_seconds - before.waited_seconds, after.waits - before.waits);
+        let waited = after.waited_seconds - before.waited_seconds;
+        let waits = after.waits - before.waits;
         Self {
             seconds,
             // Capped at `u32::MAX`, so that no sum overflows.

@@ -10,8 +10,9 @@ fn dumps_with_rejections(rejected: u64) -> Sample {
          jail, 0, 1, 0\ntight, 2, 1, {rejected}\n"
     );
     let queues = "PriorityLevelName, PendingRequests, SeatsInUse\ntight, 2, 0\ntight, 0, 3\n";
-    let (early, late, never) =
-        ("2026-01-01T00:00:01Z", "2026-01-01T00:00:03.5Z", "0001-01-01T00:00:00Z");
+    let early = "2026-01-01T00:00:01Z";
+    let late = "2026-01-01T00:00:03.5Z";
+    let never = "0001-01-01T00:00:00Z";
     let requests = format!(
         "PriorityLevelName, FlowSchemaName, FlowDistingsher, ArriveTime, InitialSeats, FinalSeats, StartTime\n\
          tight, all, {USER}, {early}, 1, 0, {never}\ntight, all, {USER}, {late}, 1, 0, {never}\n\

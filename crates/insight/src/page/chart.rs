@@ -142,7 +142,8 @@ impl Chart<'_> {
     /// SVG path data for a step line. The caller puts `M` and the first x before it.
     fn step_line_path(&self, value: impl Fn(&Point) -> f64) -> String {
         let steps = self.timeline.points.iter().enumerate().map(|(step, point)| {
-            let (y, x) = (self.y_coordinate(value(point)), self.x_coordinate(step as f64 + 1.0));
+            let y = self.y_coordinate(value(point));
+            let x = self.x_coordinate(step as f64 + 1.0);
             format!("{}{y:.1}H{x:.1}", if step == 0 { "" } else { "V" })
         });
         steps.collect()
@@ -191,7 +192,9 @@ impl TimeAxis {
     /// Formats a time just precisely enough for labels that are `tick` seconds apart.
     fn label(self, elapsed: u64, tick: u64) -> String {
         let time = elapsed + self.start.unwrap_or(0);
-        let (hours, minutes, seconds) = (time / 3600, time / 60 % 60, time % 60);
+        let hours = time / 3600;
+        let minutes = time / 60 % 60;
+        let seconds = time % 60;
         match self.start {
             _ if tick >= 86_400 => format!("day {}", hours / 24 + 1),
             Some(_) if tick >= 60 => format!("{:02}:{minutes:02}", hours % 24),

@@ -39,7 +39,8 @@ pub fn forecast(forecast: &Forecast) -> String {
     for judged in &report.expectations {
         let (is_met, reason) = forecast.judgement(judged);
         let (class, verdict) = if is_met { ("met", "Met") } else { ("alert", "Not met") };
-        let (expectation, reason) = (escape(&judged.expectation), escape(reason));
+        let expectation = escape(&judged.expectation);
+        let reason = escape(reason);
         body += &format!(
             "<p class=\"{class}\"><b>{verdict}:</b> <code>{expectation}</code> ({reason})</p>\n"
         );
@@ -184,7 +185,8 @@ fn render_totals(forecast: &Forecast) -> String {
     // A level that throttles a user on purpose (a "jail") can raise the total of 429s, so only the
     // other users are counted.
     if let Some(others) = forecast.outside_jail() {
-        let (before, after) = (others.base, others.new);
+        let before = others.base;
+        let after = others.new;
         return format!(
             "<dl>\n{}<div><dt>429s outside the jail <small>simulated, base → new</small></dt>\
              <dd>{before} → <span class=\"{}\">{after}</span></dd></div>\n</dl>\n",
@@ -245,7 +247,8 @@ fn render_flows(forecast: &Forecast) -> String {
         columns.iter().map(|(_, name)| format!("<th>{}</th>", name.to_lowercase())).collect();
     let row = |flow: &FlowRow| {
         let cells = forecast.flow_cells(flow).into_iter().zip(&columns).map(|(cell, column)| {
-            let (base, new) = (flow.base, flow.new.unwrap_or(flow.base));
+            let base = flow.base;
+            let new = flow.new.unwrap_or(flow.base);
             let class = match column {
                 _ if jails.contains(flow.level.as_str()) => "same",
                 ("429s", "new") => comparison_css_class(base.rejected as f64, new.rejected as f64),

@@ -22,7 +22,8 @@ impl RetryAfterState {
     /// `overloaded_seconds`. `phase` is the sub-second part of the server's clock when the
     /// simulation starts, in microseconds.
     pub(super) fn new(phase: u64, overloaded_seconds: u64) -> Self {
-        let (mut retry_after, start) = (RetryAfter::default(), 2 * GROWTH_SECONDS);
+        let mut retry_after = RetryAfter::default();
+        let start = 2 * GROWTH_SECONDS;
         for second in start - overloaded_seconds..start {
             (0..OVERLOAD_REJECTIONS_PER_SECOND)
                 .for_each(|_| retry_after.record_drop(second.cast_signed()));

@@ -83,8 +83,8 @@ fn cancelled_requests_hint(trace: &Trace, base: &RoutingPlan<'_>, missing: u64) 
 /// Warns if the metrics were taken under a configuration other than the base.
 pub(super) fn metrics_mismatch_warning(base: &RoutingPlan<'_>) -> Option<Doubt> {
     base.configuration.seating.levels().iter().find_map(|(name, level)| {
-        let (measured, ours) =
-            (base.metrics.levels.get(name)?.nominal as u64, level.limits.nominal);
+        let measured = base.metrics.levels.get(name)?.nominal as u64;
+        let ours = level.limits.nominal;
         (measured > 0 && measured.abs_diff(ours) > 1 + ours / 50).then(|| {
             let cause = format!(
                 "level {name} has {measured} seats in the metrics, but {ours} in the base \

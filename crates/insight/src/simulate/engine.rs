@@ -118,7 +118,8 @@ impl ServerSimulator<'_, '_> {
         let Some((worker, job)) = self.traffic.pop_next_arrival() else { return };
         self.run.requests += 1;
         let route = self.plan.route(job.class);
-        let (index, now) = (route.placed.level_index, moment_from_micros(self.now));
+        let index = route.placed.level_index;
+        let now = moment_from_micros(self.now);
         let level = self.levels[index].get_or_insert_with(|| {
             // Levels are created lazily. Backdate this level to the last adjustment of the seat
             // limits, so that its idle time since then counts as zero demand.
@@ -126,9 +127,10 @@ impl ServerSimulator<'_, '_> {
             let configuration = self.seating.levels()[route.placed.level_name()].configuration();
             Level::new(moment_from_micros(adjusted), configuration)
         });
-        let (work, hash) = (self.plan.work_estimate(&job), route.placed.route.flow_hash);
-        let (data, mut effects) =
-            (InFlightRequest { job, worker, arrived: self.now }, Effects::new());
+        let work = self.plan.work_estimate(&job);
+        let hash = route.placed.route.flow_hash;
+        let data = InFlightRequest { job, worker, arrived: self.now };
+        let mut effects = Effects::new();
         match level.arrive(now, Arrival { work, hash, data }, &mut effects) {
             Arrived::Executing(_) => {}
             Arrived::Queued(id) => {
@@ -145,7 +147,8 @@ impl ServerSimulator<'_, '_> {
         let (Event::Finish(index, _) | Event::FreeLingeringSeats(index) | Event::TimeOut(index, _)) =
             event;
         let Some(level) = &mut self.levels[index] else { return };
-        let (now, mut effects) = (moment_from_micros(self.now), Effects::new());
+        let now = moment_from_micros(self.now);
+        let mut effects = Effects::new();
         match event {
             Event::Finish(_, id) => {
                 if let Some(active) = level.data_mut(id) {

@@ -50,7 +50,8 @@ impl FromStr for Expectation {
     type Err = SyntaxError;
 
     fn from_str(text: &str) -> Result<Self, SyntaxError> {
-        let (mut selector, mut bounds) = (Selector::default(), Vec::new());
+        let mut selector = Selector::default();
+        let mut bounds = Vec::new();
         for term in text.split(',') {
             let is_bound =
                 ["rejected", "median", "p99"].iter().any(|it| term.trim().starts_with(it));
@@ -99,7 +100,8 @@ impl OutcomeBound {
             ("p99", _) => (OutcomeMetric::P99, duration()?),
             _ => return None,
         };
-        let (is_upper, admits_equal) = (term.contains('<'), rest.starts_with('='));
+        let is_upper = term.contains('<');
+        let admits_equal = rest.starts_with('=');
         (value >= 0.0).then_some(Self { measure, is_upper, admits_equal, value })
     }
 

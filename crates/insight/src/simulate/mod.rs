@@ -127,8 +127,8 @@ fn run_workload<T>(
         selector::scale_factors_by_class(simulation.scales, new.as_ref().unwrap_or(&base))?;
     let runs = run_base_and_new(&base, new.as_ref(), |plan, estimate| {
         let clients = workload.clients(&metrics, factors.as_deref(), simulation.seed)?;
-        let (slowdown, mut run) =
-            (SlowdownModel::default(), RunResults::new(plan, workload.duration, REQUESTS_MAX));
+        let slowdown = SlowdownModel::default();
+        let mut run = RunResults::new(plan, workload.duration, REQUESTS_MAX);
         engine::simulate_server(
             plan,
             (clients, RetryAfterState::default()),

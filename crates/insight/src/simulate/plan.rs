@@ -47,7 +47,8 @@ impl<'a> RoutingPlan<'a> {
         classes: &'a [RequestClass],
     ) -> Self {
         let routes = classes.iter().map(|class| {
-            let (digest, shape) = (class.digest(), &class.shape);
+            let digest = class.digest();
+            let shape = &class.shape;
             let placed = configuration.classify(&digest);
             ClassRoute {
                 placed,

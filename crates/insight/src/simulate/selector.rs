@@ -62,7 +62,8 @@ impl Selector {
         text: &str,
     ) -> Result<Vec<usize>, Error> {
         let selects = |number: &usize| {
-            let (class, placed) = (&plan.classes[*number], plan.routes[*number].placed);
+            let class = &plan.classes[*number];
+            let placed = plan.routes[*number].placed;
             self.0.iter().all(|(key, value)| match key {
                 SelectorKey::Level => placed.level_name() == value,
                 SelectorKey::Schema => placed.schema_name() == value,

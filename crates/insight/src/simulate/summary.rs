@@ -25,7 +25,8 @@ impl<'p> ComparedRuns<'p> {
 
     pub(super) fn flow_key(&self, class: usize) -> FlowKey<'p> {
         let (plan, _) = self.new_or_base();
-        let (placed, base) = (plan.routes[class].placed, self.base.0.routes[class].placed);
+        let placed = plan.routes[class].placed;
+        let base = self.base.0.routes[class].placed;
         let distinguisher = placed.distinguisher(&plan.classes[class].digest());
         [placed.schema_name(), distinguisher, placed.level_name(), base.level_name()]
     }

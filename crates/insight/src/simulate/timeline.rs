@@ -80,12 +80,14 @@ impl TimelineRecorder {
             STEPS.into_iter().map(|millis| millis * 1000).find(|step| span <= step * STEPS_MAX);
         let step = step.unwrap_or(span.div_ceil(STEPS_MAX));
         // The last step includes the remainder, because a very short step would have a noisy mean.
-        let (end, steps) = (span.max(1), (span / step).max(1) as usize);
+        let end = span.max(1);
+        let steps = (span / step).max(1) as usize;
         let used: BTreeSet<_> = plan.routes.iter().map(|route| route.placed.level_index).collect();
         let levels = plan.configuration.seating.levels().iter().enumerate();
         let tracks = levels.map(|(index, (name, level))| {
             used.contains(&index).then(|| {
-                let (exempt, points) = (level.spec.is_exempt(), vec![Point::default(); steps]);
+                let exempt = level.spec.is_exempt();
+                let points = vec![Point::default(); steps];
                 let timeline = LevelTimeline { level: name.clone(), exempt, points };
                 LevelRecording { timeline, state: Point::default(), since: 0 }
             })
@@ -117,7 +119,8 @@ impl TimelineRecorder {
     }
 
     pub(super) fn set_totals(&mut self, level: usize, now: u64, totals: &Totals) {
-        let (seats, waiting) = (totals.seats_in_use as f64, totals.waiting as f64);
+        let seats = totals.seats_in_use as f64;
+        let waiting = totals.waiting as f64;
         self.update_level_state(level, now, |state| {
             (state.seats, state.waiting) = (seats, waiting);
         });
@@ -136,7 +139,8 @@ impl TimelineRecorder {
         let Some(LevelRecording { timeline, state, since }) = &mut self.tracks[level] else {
             return;
         };
-        let (now, last) = (now.min(self.end), timeline.points.len() as u64 - 1);
+        let now = now.min(self.end);
+        let last = timeline.points.len() as u64 - 1;
         while *since < now {
             let index = last.min(*since / self.step);
             let start = index * self.step;

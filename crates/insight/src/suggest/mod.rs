@@ -103,7 +103,8 @@ pub fn suggest(
 
 impl fmt::Display for Suggestion {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (user, seats) = (&self.user, count_with_noun(self.seats, "seat"));
+        let user = &self.user;
+        let seats = count_with_noun(self.seats, "seat");
         let title = match self.goal {
             Goal::Jail => format!("Limits {user} to {seats} on each server."),
             Goal::Protect => format!("Keeps {seats} on each server for {user}."),

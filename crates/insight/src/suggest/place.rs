@@ -146,7 +146,8 @@ fn choose_object_name(goal: Goal, user: &str, before: &Configuration) -> String 
     let of_others = of_others.filter(|schema| subjects(schema).any(|subject| subject != only_user));
     let taken: BTreeSet<&str> =
         of_others.flat_map(|it| [it.metadata.name.as_str(), level_name(it)]).collect();
-    let (mut name, mut number) = (stem.clone(), 1);
+    let mut name = stem.clone();
+    let mut number = 1;
     while taken.contains(&*name) || taken.contains(&*lease_schema_name(&name)) {
         number += 1;
         name = format!("{stem}-{number}");

@@ -116,13 +116,15 @@ pub(crate) fn aggregate_requests(
 ) -> Top {
     let mut numbers = BTreeMap::new();
     let row_of = trace.classes.iter().map(|class| {
-        let (names, next) = (query.by.iter().map(|by| by.value_for(class)), numbers.len());
+        let names = query.by.iter().map(|by| by.value_for(class));
+        let next = numbers.len();
         *numbers.entry(names.collect::<Vec<_>>()).or_insert(next)
     });
     let row_of: Vec<usize> = row_of.collect();
     let mut sums: Vec<_> = numbers.iter().map(|_| RowTotals::default()).collect();
-    let (window, mut total, mut span) =
-        (query.time_window(trace), RowTotals::default(), (u64::MAX, 0));
+    let window = query.time_window(trace);
+    let mut total = RowTotals::default();
+    let mut span = (u64::MAX, 0);
     let requests = || trace.servers.iter().flat_map(|server| &server.requests);
     for (request, &service) in requests().zip(executed.iter().flatten()) {
         if !window.contains(&request.arrival.cast_signed()) {

@@ -125,7 +125,8 @@ impl Builder {
         if name.starts_with('.') || folder.is_some_and(|(folder, _)| is_of_another(folder)) {
             return Ok(());
         }
-        let (requests, reading) = (self.requests, self.reading.clone());
+        let requests = self.requests;
+        let reading = self.reading.clone();
         let read = self.read_file(&format!("{archive}/{}", path.trim_start_matches("./")), input);
         let has_events = self.requests > requests || self.reading.bypassed > reading.bypassed;
         if has_events || (name.contains("audit") && name.contains(".log")) {
@@ -185,7 +186,8 @@ impl Builder {
                 .ok_or(TraceError::UnrelatedServerLog)?,
             None => Vec::new(),
         };
-        let (start, reading) = (start.cast_signed(), self.reading);
+        let start = start.cast_signed();
+        let reading = self.reading;
         Ok(Trace { classes, servers, start, span, logged_schemas, reading })
     }
 

@@ -25,7 +25,8 @@ struct RequestLogLine {
 
 impl ServerLog {
     pub(super) fn read(&mut self, input: impl Read) -> io::Result<()> {
-        let (mut input, mut bytes) = (plain_text(input)?, Vec::new());
+        let mut input = plain_text(input)?;
+        let mut bytes = Vec::new();
         while self.lines.len() <= REQUESTS_MAX {
             bytes.clear();
             match input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes) {
@@ -42,7 +43,8 @@ impl ServerLog {
     }
 
     fn parse(&mut self, line: &str) -> Option<RequestLogLine> {
-        let (id, schema) = (last_field_value(line, "audit-ID")?, last_field_value(line, "apf_fs")?);
+        let id = last_field_value(line, "audit-ID")?;
+        let schema = last_field_value(line, "apf_fs")?;
         let nanos = last_field_value(line, "apf_execution_time").map(api::time::parse_go_duration);
         let number = self.schemas.get_index_of(schema);
         let number = number.unwrap_or_else(|| self.schemas.insert_full(schema.to_owned()).0);

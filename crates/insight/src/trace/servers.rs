@@ -38,7 +38,8 @@ impl LogSource {
 pub(super) fn server_name_from_path(path: &str) -> String {
     let (directory, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     let is_number = |word: &str| word.chars().all(|it| it.is_ascii_digit() || "TZ".contains(it));
-    let (mut kept, mut ignores_numbers) = (Vec::new(), !contains_ipv4_address(name));
+    let mut kept = Vec::new();
+    let mut ignores_numbers = !contains_ipv4_address(name);
     for word in name.split(|it: char| !it.is_alphanumeric()).filter(|word| !word.is_empty()) {
         let stem = word.trim_end_matches(|it: char| it.is_ascii_digit());
         if COMMON_WORDS.contains(&stem) {
@@ -97,7 +98,8 @@ pub(super) fn group_by_server(
 /// server's log.
 fn merge_consecutive_files(mut parts: Vec<(String, LogSource)>) -> Vec<(String, LogSource)> {
     parts.sort_by_key(|(_, part)| part.written);
-    let (mut joined, mut ends) = (Vec::<(String, LogSource)>::new(), BinaryHeap::new());
+    let mut joined = Vec::<(String, LogSource)>::new();
+    let mut ends = BinaryHeap::new();
     for (name, mut part) in parts {
         let (first, last) = part.written;
         // Allow a small overlap, because lines are not written in exact timestamp order.
@@ -132,8 +134,8 @@ fn merge_overlapping_files(mut all: Vec<(String, LogSource)>) -> impl Iterator<I
     // Union-find: each file points to an earlier file of the same log.
     let mut parents: Vec<usize> = (0..all.len()).collect();
     for pair in requests.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-        let (one, other) =
-            (union_find_root(&mut parents, pair[0].1), union_find_root(&mut parents, pair[1].1));
+        let one = union_find_root(&mut parents, pair[0].1);
+        let other = union_find_root(&mut parents, pair[1].1);
         parents[one.max(other)] = one.min(other);
     }
     for index in 0..all.len() {

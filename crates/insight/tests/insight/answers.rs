@@ -56,14 +56,17 @@ fn slow_webhook(seats: u32) -> Vec<Value> {
 }
 
 fn after_slow_webhook(seats: u32) -> Forecast {
-    let (base, new, metrics) = (with_seats(4), with_seats(seats), Metrics::default());
+    let base = with_seats(4);
+    let new = with_seats(seats);
+    let metrics = Metrics::default();
     let expectations = &["rejected<5".parse().unwrap()];
     let simulation = Simulation { expectations, ..simulation(&base, Some(&new), &metrics) };
     Forecast::of_log(&simulation, &trace(lines(slow_webhook(4)), &metrics)).unwrap()
 }
 
 fn suggested(goal: Goal, user: &str, seats: u32, events: &[Value]) -> Suggestion {
-    let (base, metrics) = (with_seats(seats), Metrics::default());
+    let base = with_seats(seats);
+    let metrics = Metrics::default();
     let trace = trace(lines(events), &metrics);
     suggest(goal, user, &simulation(&base, None, &metrics), Some(&trace)).unwrap()
 }
@@ -146,7 +149,8 @@ fn a_jail_is_trusted_by_the_others_range_and_names_one_size() {
     let flood = (0..2000).map(|number| event("hog", f64::from(number) / 20.0, 0.99));
     let others = (0..50).map(|number| event("ann", f64::from(number * number % 97), 0.01));
     let suggestion = suggested(Goal::Jail, "hog", 40, &Vec::from_iter(flood.chain(others)));
-    let (forecast, text) = (suggestion.forecast.as_ref().unwrap(), suggestion.to_string());
+    let forecast = suggestion.forecast.as_ref().unwrap();
+    let text = suggestion.to_string();
     let range = forecast.range.unwrap();
     assert!(range.most > 2 * range.least + 100 && forecast.report.distrust.is_empty(), "{text}");
     assert!(text.contains("The 429s inside the jail cannot be predicted."), "{text}");

@@ -71,7 +71,8 @@ async fn rejections_and_waits_equal_the_servers() {
     let controller = Arc::new(FlowController::new(options, &api::time::SystemClock));
     let schemas = all.schemas.into_values().map(|entry| entry.object).collect();
     controller.digest(schemas, all.levels.into_values().map(|entry| entry.object).collect());
-    let (start, adjusted) = (Instant::now(), Arc::clone(&controller));
+    let start = Instant::now();
+    let adjusted = Arc::clone(&controller);
     tokio::spawn(async move {
         sleep(ADJUSTMENT_PERIOD / 2).await;
         loop {
@@ -86,7 +87,8 @@ async fn rejections_and_waits_equal_the_servers() {
         outcomes.push(task.await.unwrap());
     }
 
-    let (configuration, metrics) = (on_bootstrap(&items, SMALL), Metrics::default());
+    let configuration = on_bootstrap(&items, SMALL);
+    let metrics = Metrics::default();
     let trace = trace(plan.iter().copied().map(event).collect::<String>(), &metrics);
     let report = simulate::log(&simulation(&configuration, None, &metrics), &trace).unwrap();
     assert!(report.total.base.queue_full > 0 && report.flows.len() == 2, "{report}");

@@ -27,7 +27,8 @@ fn a_suggested_jail_ends_the_others_429s_as_predicted() {
     for (name, error_percent) in [("lists", 2), ("pages", 8)] {
         let ((log, state), (jailed_log, jailed_state)) = (load(name, "a"), load(name, "b"));
         let (base, metrics) = cluster(&state);
-        let (simulation, trace) = (simulation(&base, None, &metrics), trace(&log, &metrics));
+        let simulation = simulation(&base, None, &metrics);
+        let trace = trace(&log, &metrics);
         let suggestion = suggest(Goal::Jail, NOISY, &simulation, Some(&trace)).unwrap();
         let applied = jailed_state["objects"]["items"].as_array().unwrap();
         for object in &suggestion.objects {

@@ -93,7 +93,8 @@ fn unreadable_records_are_counted_and_the_first_is_shown() {
 
 #[test]
 fn a_file_that_is_cut_off_is_read_up_to_there() {
-    let (packed, array) = (gzip(log().as_bytes()), json!(json_lines(&log())).to_string());
+    let packed = gzip(log().as_bytes());
+    let array = json!(json_lines(&log())).to_string();
     for cut in [&packed[..packed.len() - 200], &array.as_bytes()[..array.len() - 200]] {
         let report = report(cut);
         assert_eq!(report.log.unwrap().unreadable, 1);
@@ -144,7 +145,8 @@ fn a_gke_log_needs_groups_and_execution_times_from_elsewhere() {
     });
     let mut builder = Builder::new(["alice", "bob"].map(|user| (user.into(), "dev".into())).into());
     builder.read("gke.json", lines(entries).as_bytes()).unwrap();
-    let (trace, base) = (builder.finish(None, &Metrics::default()).unwrap(), one_level(3));
+    let trace = builder.finish(None, &Metrics::default()).unwrap();
+    let base = one_level(3);
     let without = simulate::log(&simulation(&base, None, &Metrics::default()), &trace);
     assert_eq!(without, Err(Error::NoDurations("tight".to_owned())));
     // The sum and count of the execution times in the server's log.

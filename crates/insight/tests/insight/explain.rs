@@ -10,7 +10,9 @@ use crate::support::{
 
 #[test]
 fn random_requests_get_the_recorded_schema_level_and_seats() {
-    let (mut requests, mut wide, mut newer_seats) = (0, 0, 0);
+    let mut requests = 0;
+    let mut wide = 0;
+    let mut newer_seats = 0;
     for state in json_lines(&recording("classification.jsonl")) {
         let (configuration, metrics) = cluster(&state);
         for recorded in state["requests"].as_array().unwrap() {

@@ -220,7 +220,9 @@ fn parts_of_a_log_are_one_server() {
         replay(&read(&[(names[0], log([1.0, 3.0])), (names[1], log(second))], said).unwrap())
             .servers
     };
-    let (interleaved, later, overlapping) = ([2.0, 4.0], [5.0, 6.0], [3.0, 2.0]);
+    let interleaved = [2.0, 4.0];
+    let later = [5.0, 6.0];
+    let overlapping = [3.0, 2.0];
     for (names, second, expected) in [
         (["s/000000.gz", "s/000001.gz"], interleaved, 1),
         (["s/000000.gz", "t/000000.gz"], interleaved, 2),

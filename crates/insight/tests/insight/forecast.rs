@@ -10,7 +10,8 @@ use crate::support::{
 
 /// Predicts one seat and a queue of 25, from a log in which no request had to wait.
 fn at_one_seat(events: impl IntoIterator<Item = Value>, expectation: &str) -> Forecast {
-    let (metrics, server) = (Metrics::default(), Server { seats: 240, ..Server::default() });
+    let metrics = Metrics::default();
+    let server = Server { seats: 240, ..Server::default() };
     let mut jail = level("jail", 1, 0);
     jail["spec"]["limited"]["limitResponse"]["queuing"] =
         json!({ "queues": 1, "handSize": 1, "queueLengthLimit": 25 });
@@ -63,7 +64,8 @@ fn requests_that_only_wait_keep_their_service_times() {
 #[test]
 fn a_log_that_cannot_tell_the_two_apart_says_so() {
     let forecast = at_one_seat(bursts(None), "rejected>100");
-    let (range, text) = (forecast.range.unwrap(), forecast.to_string());
+    let range = forecast.range.unwrap();
+    let text = forecast.to_string();
     assert!(range.least == 0 && range.most > 650, "{text}");
     assert!(text.starts_with("CANNOT BE TRUSTED") && forecast.extrapolation.is_some());
     assert!(text.contains("fewer 429s with the shortest service times"), "{text}");
@@ -102,7 +104,9 @@ fn a_jail_is_no_harm_but_a_smaller_level_is() {
         "as": "ann", "groups": ["dev"], "request": "GET /api/v1/pods", "service": "100ms", "rate": 30,
     });
     let workload = Workload::from_json(&json!({ "duration": "10s", "clients": [client] })).unwrap();
-    let (base, new, metrics) = (one_level(4), one_level(2), Metrics::default());
+    let base = one_level(4);
+    let new = one_level(2);
+    let metrics = Metrics::default();
     let shrunk =
         Forecast::of_workload(&simulation(&base, Some(&new), &metrics), &workload).unwrap();
 

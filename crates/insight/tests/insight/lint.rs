@@ -61,7 +61,8 @@ fn no_random_request_reaches_a_shadowed_schema() {
 
 /// Impersonation can also make users that no authenticator does, such as a node outside its group.
 fn has_a_credential(sent: &Value) -> bool {
-    let (user, groups) = (sent["user"].as_str().unwrap(), sent["groups"].as_array().unwrap());
+    let user = sent["user"].as_str().unwrap();
+    let groups = sent["groups"].as_array().unwrap();
     let is_built_in = |group: &Value| group.as_str().unwrap().starts_with("system:");
     match user {
         "system:node:n1" => groups == &[json!("system:nodes")],

@@ -21,8 +21,8 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
     let events = (0..2000).map(|number| {
         let Reverse(now) = due.pop().unwrap();
         ends.retain(|end| *end > now);
-        let (start, millis) =
-            (f64::from(now) / 1e3, if ends.len() < 3 { random.u32(150..250) } else { 0 });
+        let start = f64::from(now) / 1e3;
+        let millis = if ends.len() < 3 { random.u32(150..250) } else { 0 };
         ends.push(now + millis);
         due.push(Reverse(now + next(millis, &mut random)));
         let mut event = match millis {
@@ -39,7 +39,8 @@ fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) 
             level["spec"]["limited"]["limitResponse"] = response;
             on_bootstrap(&[level, schema("tight", "tight", "*")], SMALL)
         });
-    let (metrics, scales) = (Metrics::default(), &[scale.parse().unwrap()]);
+    let metrics = Metrics::default();
+    let scales = &[scale.parse().unwrap()];
     let simulation = Simulation { scales, ..simulation(&base, Some(&new), &metrics) };
     Forecast::of_log(&simulation, &trace(lines(events), &metrics)).unwrap()
 }
@@ -70,7 +71,8 @@ fn a_scale_adds_workers() {
 fn random_or_rate_limited_requests_may_come_from_a_few_workers() {
     let at_random = |_, random: &mut Rng| (-20.0 * (1.0 - random.f64()).ln()) as u32;
     for forecast in [with_a_queue(1, "1", at_random), with_a_queue(1, "1", |_, _| 20)] {
-        let (range, text) = (forecast.range.unwrap(), forecast.to_string());
+        let range = forecast.range.unwrap();
+        let text = forecast.to_string();
         assert!(range.least == 0 && range.most > 1000, "{text}");
         assert!(
             text.starts_with("CANNOT BE TRUSTED") && text.contains("fewer 429s if ann has only "),

@@ -26,7 +26,8 @@ fn assert_close(name: &str, report: &Report, recorded: u64) {
 #[test]
 fn the_log_at_three_seats_predicts_two_and_four() {
     let metrics = Metrics::default();
-    let (trace, base) = (trace(recording("one-level-p3.audit.jsonl"), &metrics), one_level(3));
+    let trace = trace(recording("one-level-p3.audit.jsonl"), &metrics);
+    let base = one_level(3);
     for seats in [2, 3, 4] {
         let new = one_level(seats);
         let report = simulate::log(&simulation(&base, Some(&new), &metrics), &trace).unwrap();
@@ -65,8 +66,8 @@ fn predict(scenario: &str) -> Vec<String> {
         assert_close(&format!("{scenario}, {from} to {to}"), &report, rejections(&other_log));
         for (user, recorded) in other_state["medianWaitSeconds"].as_object().unwrap() {
             let flow = report.flows.iter().find(|flow| flow.distinguisher == *user).unwrap();
-            let (predicted, recorded) =
-                (flow.new.unwrap().median_wait_seconds, recorded.as_f64().unwrap());
+            let predicted = flow.new.unwrap().median_wait_seconds;
+            let recorded = recorded.as_f64().unwrap();
             println!("  {user}: median wait {predicted:.3} s predicted, {recorded:.3} s recorded");
             if (predicted - recorded).abs() > (0.15 * recorded).max(0.02) {
                 misses.push(format!("{to}: {user}"));

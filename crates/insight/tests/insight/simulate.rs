@@ -8,7 +8,9 @@ use crate::support::{SMALL, on_bootstrap, one_level, recording, replay, simulati
 
 fn run(client: &Value) -> Result<Report, Error> {
     let document = json!({ "duration": "60s", "clients": [client] });
-    let (base, new, metrics) = (one_level(2), one_level(4), Metrics::default());
+    let base = one_level(2);
+    let new = one_level(4);
+    let metrics = Metrics::default();
     simulate::workload(
         &simulation(&base, Some(&new), &metrics),
         &Workload::from_json(&document).unwrap(),
@@ -57,9 +59,11 @@ fn wrong_workloads_name_their_field() {
 #[test]
 fn scales_multiply_traffic_and_expectations_judge_the_result() {
     let metrics = Metrics::default();
-    let (trace, base) = (trace(recording("one-level-p3.audit.jsonl"), &metrics), one_level(3));
+    let trace = trace(recording("one-level-p3.audit.jsonl"), &metrics);
+    let base = one_level(3);
     let with = |scale: &str, expectation: &str| {
-        let (scales, expectations) = (&[scale.parse().unwrap()], &[expectation.parse().unwrap()]);
+        let scales = &[scale.parse().unwrap()];
+        let expectations = &[expectation.parse().unwrap()];
         simulate::log(
             &Simulation { scales, expectations, ..simulation(&base, None, &metrics) },
             &trace,
@@ -82,8 +86,8 @@ fn scales_multiply_traffic_and_expectations_judge_the_result() {
 #[test]
 fn a_replay_that_misses_the_log_says_so_first_and_meets_no_expectation() {
     let metrics = Metrics::default();
-    let (trace, wrong) =
-        (trace(recording("one-level-p3.audit.jsonl"), &metrics), on_bootstrap(&[], SMALL));
+    let trace = trace(recording("one-level-p3.audit.jsonl"), &metrics);
+    let wrong = on_bootstrap(&[], SMALL);
     let expectations = &["rejected<1000".parse().unwrap()];
     let report =
         simulate::log(&Simulation { expectations, ..simulation(&wrong, None, &metrics) }, &trace)

@@ -58,7 +58,8 @@ fn names_and_precedences_are_free_and_a_second_suggestion_repeats_the_first() {
 
 #[test]
 fn a_log_sizes_the_level_and_must_have_the_user() {
-    let (base, metrics) = (on_bootstrap(&[], Server::default()), Metrics::default());
+    let base = on_bootstrap(&[], Server::default());
+    let metrics = Metrics::default();
     let seats = |user, log: &str| {
         let trace = trace(log, &metrics);
         let suggestion =

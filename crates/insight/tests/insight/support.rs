@@ -102,7 +102,8 @@ pub(crate) fn simulation<'a>(
 
 /// The log at 3 seats, replayed at 3 and 4.
 pub(crate) fn replay(trace: &Trace) -> Report {
-    let (base, new) = (one_level(3), one_level(4));
+    let base = one_level(3);
+    let new = one_level(4);
     simulate::log(&simulation(&base, Some(&new), &Metrics::default()), trace).unwrap()
 }
 

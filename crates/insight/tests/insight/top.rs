@@ -15,7 +15,8 @@ fn sum(change: impl FnOnce(&mut Query)) -> Result<Top, QueryError> {
         event("light", 1.0, 1.5),
         rejected("light", 60.0),
     ];
-    let (metrics, mut query) = (Metrics::default(), Query::new(By::User));
+    let metrics = Metrics::default();
+    let mut query = Query::new(By::User);
     change(&mut query);
     top::log(&trace(lines(events), &metrics), &one_level(2), &metrics, &query)
 }

@@ -55,7 +55,8 @@ pub(crate) fn add_usage(
     delta: &Amounts,
     may_exceed: bool,
 ) -> Result<Option<Value>, Refusal> {
-    let (status, name) = (quota.member("status"), quota.member("metadata").text("name"));
+    let status = quota.member("status");
+    let name = quota.member("metadata").text("name");
     let hard = quantities(status.member("hard"));
     let mut used = quantities(status.member("used"));
     let relevant: Vec<&String> = hard.keys().filter(|name| counted.is_named(name)).collect();

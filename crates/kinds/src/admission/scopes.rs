@@ -126,7 +126,8 @@ mod tests {
     #[test]
     fn scope_selectors_match_priority_classes() {
         let term = |operator: &str, values: Value| json!({"scopeName": "PriorityClass", "operator": operator, "values": values});
-        let (high, none) = (json!({"priorityClassName": "high"}), json!({}));
+        let high = json!({"priorityClassName": "high"});
+        let none = json!({});
         for (term, of_high, of_none) in [
             (term("In", json!(["high"])), true, false),
             (term("In", json!(["low"])), false, false),

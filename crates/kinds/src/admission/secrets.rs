@@ -69,7 +69,8 @@ pub fn check_mountable_secrets(
     account: &Value,
     only_ephemeral: bool,
 ) -> Result<(), Refusal> {
-    let (spec, metadata) = (pod.member("spec"), account.member("metadata"));
+    let spec = pod.member("spec");
+    let metadata = account.member("metadata");
     if metadata["annotations"][ENFORCE].as_str().map(parse_bool) != Some(Ok(true)) {
         return Ok(());
     }
@@ -84,7 +85,8 @@ pub fn check_mountable_secrets(
         if only_ephemeral { (&Value::Null, &CONTAINERS[2..]) } else { (spec, &CONTAINERS[..2]) };
     let mut mounted =
         of_pod.items("volumes").iter().filter_map(|volume| volume["secret"]["secretName"].as_str());
-    let (mountable, pullable) = (listed("secrets"), listed("imagePullSecrets"));
+    let mountable = listed("secrets");
+    let pullable = listed("imagePullSecrets");
     let is_unlisted = |secret: &str| !mountable.contains(secret);
     let in_volume = mounted.find(|it| is_unlisted(it)).map(|it| ("volume with".to_owned(), it));
     if let Some((how, secret)) = in_volume.or_else(|| in_environment(spec, lists, is_unlisted)) {

@@ -26,7 +26,8 @@ pub fn tolerate_node_failures(pod: &mut Value, seconds: TolerationSeconds) {
         ("node.kubernetes.io/unreachable", seconds.unreachable),
     ] {
         let tolerated = spec.items("tolerations").iter().any(|toleration| {
-            let (own_key, effect) = (toleration.text("key"), toleration.text("effect"));
+            let own_key = toleration.text("key");
+            let effect = toleration.text("effect");
             (own_key == key || own_key.is_empty()) && matches!(effect, "NoExecute" | "")
         });
         if !tolerated {

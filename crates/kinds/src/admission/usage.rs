@@ -127,7 +127,8 @@ fn is_compute_resource(name: &str) -> bool {
 /// A pod's spec, raised to what its containers still hold during a resize. The new values of an
 /// infeasible resize do not count.
 fn with_held_resources(pod: &Value) -> Cow<'_, Value> {
-    let (mut spec, status) = (Cow::Borrowed(pod.member("spec")), pod.member("status"));
+    let mut spec = Cow::Borrowed(pod.member("spec"));
+    let status = pod.member("status");
     let reported = ["containerStatuses", "initContainerStatuses"]
         .into_iter()
         .flat_map(|list| status.items(list));

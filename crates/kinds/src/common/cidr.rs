@@ -102,7 +102,8 @@ pub(super) fn lenient(text: &str) -> Option<(IpAddr, bool)> {
         return Some((IpAddr::V6(text.parse::<Ipv6Addr>().ok()?), false));
     }
     let mut octets = [0; 4];
-    let (mut parts, mut has_zeros) = (text.split('.'), false);
+    let mut parts = text.split('.');
+    let mut has_zeros = false;
     for octet in &mut octets {
         let part = parts.next().filter(|part| part.bytes().all(|byte| byte.is_ascii_digit()))?;
         has_zeros |= part.len() > 1 && part.starts_with('0');

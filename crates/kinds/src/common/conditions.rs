@@ -19,7 +19,8 @@ pub(crate) fn validate(errors: &mut Errors, status: &Value, path: &Path) {
     let has_tags = errors.follows_tags_of("meta.v1.Condition.type");
     let mut types = BTreeSet::new();
     for (index, condition) in status.items("conditions").iter().enumerate() {
-        let (path, name) = (path.child("conditions").index(index), condition.text("type"));
+        let path = path.child("conditions").index(index);
+        let name = condition.text("type");
         if !types.insert(name) {
             let path = if has_tags { path.clone() } else { path.child("type") };
             errors.push(Error::duplicate(&path, name));

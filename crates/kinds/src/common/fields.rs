@@ -7,7 +7,9 @@ use serde_json::{Map, Value};
 /// Formats a duration like `3m47s` or `8d`. Upstream: `HumanDuration`.
 #[must_use]
 pub fn age(seconds: i64) -> String {
-    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86400);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
+    let days = seconds / 86400;
     match seconds {
         ..=-2 => "<invalid>".to_owned(),
         -1 => "0s".to_owned(),

@@ -29,7 +29,8 @@ pub(crate) fn validate_create(errors: &mut Errors, object: &Value, names: Names)
     let mut found = object_meta::validate(&Metadata::of(object), names.into());
     if names == Names::Service && !errors.features.on(Gate::RelaxedServiceNameValidation) {
         for field in ["generateName", "name"] {
-            let (name, path) = (object.member("metadata").text(field), format!("metadata.{field}"));
+            let name = object.member("metadata").text(field);
+            let path = format!("metadata.{field}");
             if !name.is_empty() {
                 // A prefix may end with a hyphen.
                 let masked = name

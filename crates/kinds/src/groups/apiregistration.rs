@@ -57,7 +57,8 @@ fn prepare_create_api_service(service: &mut Value) {
 /// Upstream: `ValidateAPIService`.
 fn validate_api_service(errors: &mut Errors, service: &Value) {
     let (spec, path) = (service.member("spec"), Path::new("spec"));
-    let (group, version) = (spec.text("group"), spec.text("version"));
+    let group = spec.text("group");
+    let version = spec.text("version");
     let expected = format!("{version}.{group}");
     for field in ["generateName", "name"] {
         let name = service.member("metadata").text(field);
@@ -85,7 +86,8 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
             errors.push(Error::invalid(&path.child(field), priority, detail));
         }
     }
-    let (skips, bundle) = (spec.flag("insecureSkipTLSVerify"), !spec.is_blank("caBundle"));
+    let skips = spec.flag("insecureSkipTLSVerify");
+    let bundle = !spec.is_blank("caBundle");
     let backend = spec.member("service");
     let skip_path = path.child("insecureSkipTLSVerify");
     if backend.is_null() {

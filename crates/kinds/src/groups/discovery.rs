@@ -74,7 +74,8 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
     }
     let mut seen = BTreeSet::new();
     for (index, port) in slice.items("ports").iter().enumerate() {
-        let (path, name) = (Path::new("ports").index(index), port.text("name"));
+        let path = Path::new("ports").index(index);
+        let name = port.text("name");
         if !seen.insert(name) {
             errors.push(Error::duplicate(&path.child("name"), name));
         }

@@ -80,7 +80,8 @@ fn validate_cluster_role(errors: &mut Errors, role: &Value) {
         errors.push(Error::required(&path, detail));
     }
     for (index, selected) in selectors.iter().enumerate() {
-        let (path, before) = (path.index(index), errors.iter().count());
+        let path = path.index(index);
+        let before = errors.iter().count();
         selector::validate(errors, selected, &path);
         if errors.iter().count() > before {
             errors.push(Error::invalid(&path, Shown::null(), "invalid label selector."));
@@ -167,7 +168,8 @@ fn immutable_role_ref(errors: &mut Errors, binding: &Value, old: &Value) {
 }
 
 fn validate_binding(errors: &mut Errors, binding: &Value, namespaced: bool) {
-    let (role, path) = (binding.member("roleRef"), Path::new("roleRef"));
+    let role = binding.member("roleRef");
+    let path = Path::new("roleRef");
     if role.text("apiGroup") != GROUP {
         errors.push(Error::not_supported(&path.child("apiGroup"), role.text("apiGroup"), &[GROUP]));
     }
@@ -190,7 +192,8 @@ fn validate_binding(errors: &mut Errors, binding: &Value, namespaced: bool) {
 }
 
 fn validate_subject(errors: &mut Errors, subject: &Value, namespaced: bool, path: &Path) {
-    let (name, group) = (subject.text("name"), subject.text("apiGroup"));
+    let name = subject.text("name");
+    let group = subject.text("apiGroup");
     match subject.text("kind") {
         "ServiceAccount" => {
             if !name.is_empty() {

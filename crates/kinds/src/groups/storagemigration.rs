@@ -24,7 +24,8 @@ pub(super) const KINDS: &[Kind] =
 fn validate_migration(errors: &mut Errors, migration: &Value) {
     let resource = migration.member("spec").member("resource");
     let path = Path::new("spec").child("resource");
-    let (name, name_path) = (resource.text("resource"), path.child("resource"));
+    let name = resource.text("resource");
+    let name_path = path.child("resource");
     let violations = dns_1035_label(name);
     if name.is_empty() {
         errors.push(Error::required(&name_path, "resource is required to be set"));

@@ -78,7 +78,8 @@ fn release_secondary(errors: &mut ErrorList, spec: &mut Value, old: &Value) {
     for (field, what) in
         [("clusterIPs", "secondary cluster IP"), ("ipFamilies", "secondary IP family")]
     {
-        let (now, before) = (spec.items(field).len(), old.items(field).len());
+        let now = spec.items(field).len();
+        let before = old.items(field).len();
         if is_single && now > 1 && spec.member(field) == old.member(field) {
             let first = spec.items(field)[..1].to_vec();
             spec.set(field, first);

@@ -85,7 +85,8 @@ impl Network {
         } else {
             (size / 16).clamp(RESERVED_ADDRESSES.0, RESERVED_ADDRESSES.1).min(size - 1)
         };
-        let (begin, count) = (low + reserved, size - reserved);
+        let begin = low + reserved;
+        let count = size - reserved;
         let start = u128::from(random) % count;
         let upper = (start..count).chain(0..start).map(|at| begin + at);
         upper
@@ -151,7 +152,8 @@ impl FromStr for NodePorts {
         let (first, last) = if let Some((first, last)) = text.split_once('-') {
             (number(first)?, number(last)?)
         } else if let Some((first, more)) = text.split_once('+') {
-            let (first, more) = (number(first)?, number(more)?);
+            let first = number(first)?;
+            let more = number(more)?;
             (first, first.checked_add(more).ok_or(RangeError::Ports)?)
         } else {
             (number(text)?, number(text)?)
@@ -186,8 +188,8 @@ impl NodePorts {
         } else {
             (size / 32).clamp(RESERVED_PORTS.0, RESERVED_PORTS.1).min(size - 1)
         };
-        let (begin, count) =
-            (i64::from(self.first) + i64::from(reserved), i64::from(size - reserved));
+        let begin = i64::from(self.first) + i64::from(reserved);
+        let count = i64::from(size - reserved);
         let start = i64::try_from(random % u64::from(size - reserved)).unwrap_or(0);
         let upper = (start..count).chain(0..start).map(move |at| begin + at);
         upper.chain(i64::from(self.first)..begin)

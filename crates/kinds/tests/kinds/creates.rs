@@ -32,7 +32,8 @@ fn cases() -> Vec<Case> {
 fn case(line: &Value) -> Case {
     let body = line["body"].clone();
     let (group, kind, resource) = resource_of(&body);
-    let (group, kind) = (group.to_owned(), kind.to_owned());
+    let group = group.to_owned();
+    let kind = kind.to_owned();
     Case {
         name: line["name"].as_str().unwrap().to_owned(),
         group,

@@ -7,7 +7,8 @@ use serde_json::Value;
 /// The group, the kind and the resource of a body.
 pub(crate) fn resource_of(body: &Value) -> (&str, &str, Resource) {
     let text = |field: &str| body[field].as_str().unwrap();
-    let (api_version, kind) = (text("apiVersion"), text("kind"));
+    let api_version = text("apiVersion");
+    let kind = text("kind");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let recorded = recorded::group_versions().iter().find(|recorded| {
         let known = recorded.group_version();

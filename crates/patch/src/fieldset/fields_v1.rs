@@ -122,7 +122,8 @@ impl PathElement {
         let refused = || FieldsError::Key(text.to_owned());
         let json = |text: &str| api::json::parse(text.as_bytes()).ok_or_else(refused);
         let mut characters = text.chars();
-        let (kind, colon) = (characters.next(), characters.next());
+        let kind = characters.next();
+        let colon = characters.next();
         if colon != Some(':') {
             return Err(refused());
         }

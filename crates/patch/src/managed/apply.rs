@@ -110,7 +110,8 @@ fn check_body(endpoint: &Endpoint<'_>, applied: &Value) -> Result<(), ApplyError
         ));
     }
     let member = |name: &str| applied.get(name).and_then(Value::as_str).unwrap_or_default();
-    let (group_version, kind) = (member("apiVersion"), member("kind"));
+    let group_version = member("apiVersion");
+    let kind = member("kind");
     if group_version != endpoint.group_version || kind != endpoint.kind {
         let is_other_version =
             kind == endpoint.kind && endpoint.versions.type_def(group_version).is_some();
@@ -176,7 +177,8 @@ fn check_types(
 
 /// `<namespace>/<name>; <group>/<version>, Kind=<kind>`
 fn object_text(endpoint: &Endpoint<'_>, object: &Value) -> String {
-    let (namespace, name) = (text(object, "namespace"), text(object, "name"));
+    let namespace = text(object, "namespace");
+    let name = text(object, "name");
     let kind = group_version_kind(endpoint.group_version, endpoint.kind);
     format!("{namespace}/{name}; {kind}")
 }
@@ -298,7 +300,8 @@ impl Application<'_> {
     /// Removes the fields that the manager no longer applies and no other manager owns. Returns
     /// `None` if a conversion fails.
     fn pruned(&self, merged: &Value, entries: &Entries, last: &Owned) -> Option<Value> {
-        let (own, version) = (self.endpoint.group_version, last.group_version.as_str());
+        let own = self.endpoint.group_version;
+        let version = last.group_version.as_str();
         let type_def = self.endpoint.versions.type_def(version)?;
         let merged = self.converted(
             "failed to convert merged object to last applied version: ",

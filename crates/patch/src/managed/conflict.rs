@@ -57,7 +57,8 @@ impl Conflicts {
 impl fmt::Display for Conflicts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let [conflict] = self.0.as_slice() {
-            let (manager, path) = (Shown(&conflict.identity), &conflict.path);
+            let manager = Shown(&conflict.identity);
+            let path = &conflict.path;
             return write!(f, "Apply failed with 1 conflict: conflict with {manager}: {path}");
         }
         write!(f, "Apply failed with {} conflicts: ", self.0.len())?;

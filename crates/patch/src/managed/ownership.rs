@@ -85,7 +85,8 @@ impl Entries {
     }
 
     fn conflicts(&self, change: &mut Change<'_>, writer: Option<&Identity>) -> Vec<Conflict> {
-        let (mut conflicts, mut room_bytes) = (Vec::new(), CONFLICT_BYTES_MAX);
+        let mut conflicts = Vec::new();
+        let mut room_bytes = CONFLICT_BYTES_MAX;
         for (identity, owned) in self.0.iter().filter(|(identity, _)| Some(*identity) != writer) {
             let Some(comparison) = change.in_version(&owned.group_version) else { continue };
             let [added, modified] =

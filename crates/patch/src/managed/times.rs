@@ -11,7 +11,8 @@ use crate::fieldset::equal;
 /// Restores the old `managedFields` timestamps if nothing else differs, so that the write is
 /// detected as a no-op.
 pub fn keep_times_if_unchanged(old: &Value, new: &mut Value) {
-    let (old_entries, new_entries) = (managed_fields(old), managed_fields(new));
+    let old_entries = managed_fields(old);
+    let new_entries = managed_fields(new);
     let is_unchanged = old_entries.len() == new_entries.len()
         && equal_except(&old["metadata"], &new["metadata"], "managedFields")
         && equal_except(old, new, "metadata")

@@ -22,7 +22,8 @@ pub(super) fn enforce(
     for item in merged.iter().chain(patch_order) {
         require_key(item, key)?;
     }
-    let (in_patch, in_before) = (Places::of(patch_order, key), Places::of(before, key));
+    let in_patch = Places::of(patch_order, key);
+    let in_before = Places::of(before, key);
     let placed = |item: Value| Placed {
         in_patch: in_patch.find(&item),
         in_before: in_before.find(&item),

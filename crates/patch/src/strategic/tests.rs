@@ -243,7 +243,8 @@ fn large_lists_and_maps_are_merged_in_time() {
         let names = |start: usize| -> Vec<String> {
             (start..start + size).map(|number| format!("x/{number}")).collect()
         };
-        let (before, order) = (names(0), names(size / 2));
+        let before = names(0);
+        let order = names(size / 2);
         let target = json!({"metadata": {"finalizers": before}});
         let patch =
             json!({"metadata": {"$setElementOrder/finalizers": order, "finalizers": order}});

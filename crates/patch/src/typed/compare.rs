@@ -106,7 +106,8 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
             Difference { removed: true, below, ..Difference::default() }
         }
         (Some(before), Some(after)) => {
-            let (before, after) = (node.resolved(before), node.resolved(after));
+            let before = node.resolved(before);
+            let after = node.resolved(after);
             let mut difference = walk(after, scope, old, new);
             if before.form() != after.form() {
                 // At most one of the two is a map, and the other is compared as a whole.
@@ -123,7 +124,8 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
 
 /// The fields and items of a value that only one side has.
 fn all_fields(node: Node<'_>, scope: Scope, value: &Value) -> FieldSet {
-    let (node, mut steps) = (node.resolved(value), Steps::default());
+    let node = node.resolved(value);
+    let mut steps = Steps::default();
     match (node.form(), value) {
         (Form::Map, Value::Object(members)) if !node.is_atomic() => {
             for (name, member) in members {
@@ -175,7 +177,8 @@ fn of_members(
     old: Option<&Value>,
     new: Option<&Value>,
 ) -> Difference {
-    let (old, new) = (members(old), members(new));
+    let old = members(old);
+    let new = members(new);
     let in_new = new.into_iter().flatten();
     let in_new =
         in_new.map(|(name, after)| (name, old.and_then(|old| find(old, name)), Some(after)));
@@ -203,7 +206,8 @@ fn of_items(node: Node<'_>, old: &[Value], new: &[Value]) -> Difference {
     if all_equal(old, new) {
         return Difference::default();
     }
-    let (mut old, mut parts) = (by_element(node, old), Parts::default());
+    let mut old = by_element(node, old);
+    let mut parts = Parts::default();
     for (element, after) in by_element(node, new) {
         let before = old.remove(&element).unwrap_or_default();
         parts.add(|| element.clone(), of_item(node.item(), &before, &after));
@@ -216,7 +220,8 @@ fn of_items(node: Node<'_>, old: &[Value], new: &[Value]) -> Difference {
 
 /// Compares the items with one key. Duplicates are compared as a unit.
 fn of_item(node: Node<'_>, old: &[&Value], new: &[&Value]) -> Difference {
-    let (before, after) = (old.first().copied(), new.first().copied());
+    let before = old.first().copied();
+    let after = new.first().copied();
     match (old.len() > 1, new.len() > 1) {
         (false, false) => value(node, Scope::Everything, before, after),
         (true, true) => {

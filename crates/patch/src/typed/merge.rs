@@ -24,14 +24,16 @@ fn merged(node: Node<'_>, live: Option<&Value>, applied: Option<&Value>) -> Opti
     let node = node.resolved(applied.or(live)?);
     match node.form() {
         Form::List if !node.is_atomic() => {
-            let (live_items, applied_items) = (items(live), items(applied));
+            let live_items = items(live);
+            let applied_items = items(applied);
             if !(live_items.is_empty() && applied_items.is_empty()) {
                 let merged = merged_items(node, live_items, applied_items);
                 return (!merged.is_empty()).then_some(Value::Array(merged));
             }
         }
         Form::Map if !node.is_atomic() => {
-            let (live_members, applied_members) = (members(live), members(applied));
+            let live_members = members(live);
+            let applied_members = members(applied);
             if live_members.or(applied_members).is_some() {
                 let merged = merged_members(node, live_members, applied_members);
                 return (!merged.is_empty()).then_some(Value::Object(merged));
@@ -65,7 +67,8 @@ fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value>
     let elements = |items: &[Value]| -> Vec<PathElement> {
         items.iter().filter_map(|item| path_element(node, item).ok()).collect()
     };
-    let (live_elements, applied_elements) = (elements(live), elements(applied));
+    let live_elements = elements(live);
+    let applied_elements = elements(applied);
     if live_elements.len() != live.len() || applied_elements.len() != applied.len() {
         // Unreachable for validated values. A list with unidentifiable items is replaced.
         return applied.to_vec();

@@ -318,7 +318,8 @@ proptest! {
         let [left, right] = [left, right].map(|object| field_set(KIND.type_def(), &object));
         prop_assert_eq!(left.union(&right), right.union(&left));
         prop_assert_eq!(left.intersection(&right), right.intersection(&left));
-        let (only_left, both) = (left.difference(&right), left.intersection(&right));
+        let only_left = left.difference(&right);
+        let both = left.intersection(&right);
         prop_assert_eq!(only_left.union(&both), left.clone());
         prop_assert_eq!(only_left.len() + both.len(), left.len());
         prop_assert_eq!(FieldSet::from_fields_v1(&left.to_fields_v1()), Ok(left.clone()));

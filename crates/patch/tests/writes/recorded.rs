@@ -142,7 +142,8 @@ fn compare_objects(object: Option<&Value>, expected: &Value, at: &str) -> bool {
         return false;
     }
     let object = object.unwrap_or_else(|| panic!("{at}: not found"));
-    let (found, expected) = (comparable(object), comparable(expected));
+    let found = comparable(object);
+    let expected = comparable(expected);
     for part in ["metadata", "spec", "status"] {
         assert_eq!(found[part], expected[part], "{at}: {part} of {object}");
     }

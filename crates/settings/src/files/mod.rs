@@ -142,7 +142,8 @@ fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
     }
     let tree = parse_yaml_file(text)?;
     let member = |name: &str| tree.text_member(name).unwrap_or_default();
-    let (found, api_version) = (member("kind"), member("apiVersion"));
+    let found = member("kind");
+    let api_version = member("apiVersion");
     for (name, value) in [("Kind", found), ("apiVersion", api_version)] {
         if value.is_empty() {
             return Err(format!("Object '{name}' is missing"));

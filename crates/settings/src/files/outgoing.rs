@@ -93,8 +93,8 @@ fn members(servers: &[String], scheme: &str) -> Result<Vec<Uri>, Error> {
 fn member(server: &str, scheme: &str) -> Option<Uri> {
     if let Some((kind @ ("unix" | "unixs"), path)) = server.split_once(':') {
         // As for etcd's own client, `unix` means TLS if a file for that is given.
-        let (path, is_tls) =
-            (path.strip_prefix("//").unwrap_or(path), kind == "unixs" || scheme == "https");
+        let path = path.strip_prefix("//").unwrap_or(path);
+        let is_tls = kind == "unixs" || scheme == "https";
         return socket_member(path, is_tls);
     }
     let (scheme, rest) = server.split_once("://").unwrap_or((scheme, server));

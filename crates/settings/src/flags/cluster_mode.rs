@@ -35,7 +35,8 @@ pub fn mode_of_program(
     command_line: &ArgMatches,
     is_stub: fn(&str) -> bool,
 ) -> Mode {
-    let (usual, sources) = (Mode::Program(persona), [command_line]);
+    let usual = Mode::Program(persona);
+    let sources = [command_line];
     let reader = Reader::new(&sources, usual);
     let is_cluster = persona == Persona::KubeApiserver
         && reader.optional(SWITCH).is_some()

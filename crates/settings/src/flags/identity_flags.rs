@@ -200,7 +200,8 @@ fn pairs(reader: &mut Reader<'_>, flag: &str, given: Vec<&str>) -> Vec<(String, 
             reader.wrong(flag, text, "malformed pair, expect string=string");
             continue;
         };
-        let (name, value) = (name.trim(), value.trim());
+        let name = name.trim();
+        let value = value.trim();
         pairs.retain(|(known, _)| known != name);
         pairs.push((name.to_owned(), value.to_owned()));
     }

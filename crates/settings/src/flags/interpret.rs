@@ -302,7 +302,8 @@ fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {
 
 /// How many nodes are simulated, and how.
 fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
-    let (count, names) = (reader.count("simulate-nodes"), reader.list("simulate-node-names"));
+    let count = reader.count("simulate-nodes");
+    let names = reader.list("simulate-node-names");
     let named = u32::try_from(names.len()).unwrap_or(u32::MAX);
     if count > 0 && named > 0 && count != named {
         reader

@@ -13,7 +13,8 @@ pub const FORMER_NAMES: [(&str, &str); 1] =
 
 /// Rewrites the flags before `--`, but no argument that is a flag's value.
 pub fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
-    let (mut rest, mut canonical) = (arguments.into_iter(), Vec::new());
+    let mut rest = arguments.into_iter();
+    let mut canonical = Vec::new();
     while let Some(argument) = rest.next() {
         match argument.to_str().and_then(|text| text.strip_prefix("--")) {
             None => canonical.push(argument),

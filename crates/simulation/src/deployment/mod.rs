@@ -161,7 +161,8 @@ fn is_saturated(set: &Object, desired: i64) -> bool {
 /// Upstream: `getNewReplicaSet`.
 fn create_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, replicas: i64) {
     let spec = pass.object.spec();
-    let (mut template, mut selector) = (spec["template"].clone(), spec["selector"].clone());
+    let mut template = spec["template"].clone();
+    let mut selector = spec["selector"].clone();
     template.ensure("metadata").ensure("labels").set(HASH, &*sets.hash);
     selector.ensure("matchLabels").set(HASH, &*sets.hash);
     let mut metadata = pass.child_metadata(&template["metadata"]["labels"]);
@@ -175,8 +176,9 @@ fn create_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, replicas: i6
 }
 
 fn update_set(pass: &mut ReconcilePass<'_>, sets: &ReplicaSets<'_>, set: &Object, replicas: i64) {
-    let (deployment, is_new, is_active) =
-        (pass.object, set.name() == sets.name, replicas > 0 || set.replicas() > 0);
+    let deployment = pass.object;
+    let is_new = set.name() == sets.name;
+    let is_active = replicas > 0 || set.replicas() > 0;
     let edit = |set: &mut Value| {
         if is_new {
             mark_as_latest_revision(set, deployment, sets.next_revision());

@@ -26,9 +26,10 @@ pub(super) struct RolloutLimits {
 
 impl RolloutLimits {
     pub(super) fn of(deployment: &Object) -> Self {
-        let (desired, strategy) = (deployment.replicas(), deployment.spec().member("strategy"));
-        let (rolling, recreates) =
-            (strategy.member("rollingUpdate"), strategy.text("type") == "Recreate");
+        let desired = deployment.replicas();
+        let strategy = deployment.spec().member("strategy");
+        let rolling = strategy.member("rollingUpdate");
+        let recreates = strategy.text("type") == "Recreate";
         let surge = resolve_int_or_percent(&rolling["maxSurge"], desired, Round::Up);
         // `maxSurge` and `maxUnavailable` may both be rounded to 0, which would block the rollout.
         let unavailable = resolve_int_or_percent(&rolling["maxUnavailable"], desired, Round::Down)

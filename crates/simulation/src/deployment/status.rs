@@ -23,7 +23,8 @@ pub(super) fn of(
     asked: i64,
     creates: bool,
 ) -> Value {
-    let (deployment, now) = (pass.object, pass.timestamp());
+    let deployment = pass.object;
+    let now = pass.timestamp();
     let sum = |field| sets.all().map(|set| number(set.status(), field)).sum::<i64>();
     let available = sum("availableReplicas");
     let mut status = json!({
@@ -84,8 +85,8 @@ fn start_or_pause_condition(
     sets: &ReplicaSets<'_>,
     creates: bool,
 ) -> Option<Value> {
-    let (reason, name) =
-        (conditions::find(pass.object.status(), PROGRESSING).text("reason"), &sets.name);
+    let reason = conditions::find(pass.object.status(), PROGRESSING).text("reason");
+    let name = &sets.name;
     let (status, reason, message) = match pass.failure {
         _ if pass.object.spec().flag("paused") => {
             (reason != TIMED_OUT).then(|| ("Unknown", PAUSED, "Deployment is paused".to_owned()))?
@@ -112,7 +113,8 @@ fn start_or_pause_condition(
 /// The Progressing condition when a rollout advances, ends or times out.
 /// Upstream: `syncRolloutStatus`.
 fn progress_condition(pass: &mut ReconcilePass<'_>, name: &str, status: &Value) -> Option<Value> {
-    let (deployment, current) = (pass.object, conditions::find(status, PROGRESSING));
+    let deployment = pass.object;
+    let current = conditions::find(status, PROGRESSING);
     let growth = |field| number(status, field) - number(deployment.status(), field);
     let has_advanced = growth("replicas") < growth("updatedReplicas")
         || ["updatedReplicas", "readyReplicas", "availableReplicas"]
@@ -145,7 +147,8 @@ fn progress_condition(pass: &mut ReconcilePass<'_>, name: &str, status: &Value) 
 /// Sets a condition and moves it to the end of the list. Does nothing if the reason is unchanged,
 /// except for `ReplicaSetUpdated`, whose `lastUpdateTime` records the latest progress.
 fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
-    let (kind, reason) = (condition.text("type").to_owned(), condition.text("reason"));
+    let kind = condition.text("type").to_owned();
+    let reason = condition.text("reason");
     if reason != UPDATED && conditions::find(status, &kind).text("reason") == reason {
         return;
     }

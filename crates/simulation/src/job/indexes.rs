@@ -30,7 +30,8 @@ pub(super) fn is_invalid(job: &Object, pod: &Object) -> bool {
 
 /// Writes a completion index into a new pod's name, labels, annotations, hostname and environment.
 pub(super) fn assign(pod: &mut Value, job: &Object, index: i64) {
-    let (metadata, suffix) = (pod.ensure("metadata"), format!("-{index}-"));
+    let metadata = pod.ensure("metadata");
+    let suffix = format!("-{index}-");
     metadata.set("generateName", format!("{}{suffix}", shortened(job.name(), 58 - suffix.len())));
     for map in ["labels", "annotations"] {
         metadata.ensure(map).set(KEY, index.to_string());

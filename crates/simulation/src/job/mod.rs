@@ -22,7 +22,8 @@ const FAILING: &str = "FailureTarget";
 
 /// Upstream: `syncJob`.
 pub(crate) fn sync(pass: &mut ReconcilePass<'_>) {
-    let (job, spec) = (pass.object, pass.object.spec());
+    let job = pass.object;
+    let spec = pass.object.spec();
     if !is_managed(job) || finished_condition(job).is_some() {
         return;
     }
@@ -148,8 +149,9 @@ fn finish(
     if !is_settled {
         return None;
     }
-    let (succeeds, reason, message) =
-        (verdict["type"] == SUCCEEDING, verdict.text("reason"), verdict.text("message"));
+    let succeeds = verdict["type"] == SUCCEEDING;
+    let reason = verdict.text("reason");
+    let message = verdict.text("message");
     set_condition(
         status,
         conditions::new(if succeeds { "Complete" } else { "Failed" }, true, reason, message),
@@ -169,7 +171,8 @@ fn finish(
 }
 
 fn suspend_or_resume(pass: &ReconcilePass<'_>, status: &mut Value) -> OptionalEvent {
-    let (suspends, now) = (pass.object.spec().flag("suspend"), pass.timestamp());
+    let suspends = pass.object.spec().flag("suspend");
+    let now = pass.timestamp();
     if suspends && pass.cluster.features.on(Gate::MutableSchedulingDirectivesForSuspendedJobs) {
         status.take_member("startTime");
     }
@@ -199,7 +202,8 @@ fn reconcile_active_pods(
     pods: &[&Object],
     mut active: Vec<&Object>,
 ) {
-    let (job, spec) = (pass.object, pass.object.spec());
+    let job = pass.object;
+    let spec = pass.object.spec();
     let remaining = match spec.int("completions") {
         _ if spec.flag("suspend") => 0,
         Some(completions) => completions - tally.succeeded - tally.failed_indexes.count(),
@@ -209,7 +213,8 @@ fn reconcile_active_pods(
     let wanted = usize::try_from(remaining.min(number(spec, "parallelism"))).unwrap_or(0);
     sort_for_deletion(&mut active);
     let ended = tally.ended_indexes();
-    let (mut taken, mut kept) = (BTreeSet::new(), 0);
+    let mut taken = BTreeSet::new();
+    let mut kept = 0;
     for pod in active.iter().rev() {
         let is_needed = !indexes::is_indexed_job(job)
             || indexes::of(job, pod)
@@ -247,7 +252,8 @@ fn create_pods(
     pods: &[&Object],
     free: impl Iterator<Item = i64>,
 ) {
-    let (job, spec) = (pass.object, pass.object.spec());
+    let job = pass.object;
+    let spec = pass.object.spec();
     if !retries::has_backoff_limit_per_index(job) && is_backing_off(pass, pods) {
         return;
     }

@@ -133,7 +133,8 @@ fn topology_spread_honors_node_affinity_policy_min_domains_and_selector() {
 
 #[test]
 fn a_cached_domain_count_is_updated_without_rescanning_all_pods() {
-    let (mut model, mut census) = (ClusterModel::new(0), DomainCountCache::default());
+    let mut model = ClusterModel::new(0);
+    let mut census = DomainCountCache::default();
     census.count(&model.cluster, 0, || (4, Vec::new()), |_, _| None);
     census.record_pod_change(&model.add_pod("new", json!({ "nodeName": "node-1" })));
     let count = census.count(&model.cluster, 0, || panic!("surveyed"), |_, node| Some(node.name()));
@@ -190,7 +191,8 @@ fn an_ephemeral_volume_waits_for_its_class_and_an_allowed_node() {
 
 #[test]
 fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
-    let (zone, region) = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region");
+    let zone = "topology.kubernetes.io/zone";
+    let region = "topology.kubernetes.io/region";
     let old_zone = "failure-domain.beta.kubernetes.io/zone";
     for (node_key, key, value, fits) in [
         (zone, zone, "a", true),
@@ -265,7 +267,8 @@ fn a_node_is_rejected_if_its_declared_features_lack_a_required_feature() {
         ("UserNamespacesHostNetworkSupport", json!({ "hostNetwork": true, "hostUsers": false })),
         ("VolumeBindMountOptions", json!({ "containers": [mounts] })),
     ] {
-        let (mut model, node) = (ClusterModel::new(0), Resource::Node.id("", "node-0"));
+        let mut model = ClusterModel::new(0);
+        let node = Resource::Node.id("", "node-0");
         spec["nodeSelector"] = json!({ HOST: "node-0" });
         model.add_pod("first", spec.clone());
         assert_eq!(model.settled_pods_per_node(), [1, 0, 0, 0]);

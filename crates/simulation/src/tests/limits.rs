@@ -231,7 +231,8 @@ fn any_workload_stays_within_the_bounds_and_comes_to_rest() {
         let mut model = ClusterModel::new(seed);
         model.admission = *admission;
         model.add_random_workload(resource);
-        let (room, start) = (max_units_per_owner(&model.cluster), model.now);
+        let room = max_units_per_owner(&model.cluster);
+        let start = model.now;
         // Allow for overshoot: the largest pod here has 16 size units, and admission may orphan up
         // to `STRAYS_MAX` objects both before and after the restart.
         let slack = 16 * (1 + 2 * STRAYS_MAX);
@@ -295,8 +296,8 @@ fn a_workload_stops_at_the_pod_limit_with_a_warning_and_can_scale_down() {
 fn a_job_over_the_pod_limit_is_rate_limited_and_keeps_few_ended_pods() {
     for mode in ["Indexed", "NonIndexed"] {
         let mut model = ClusterModel::new(0);
-        let (start, completions) =
-            (model.now, max_units_per_owner(&model.cluster) + 5 * CREATED_PER_SECOND);
+        let start = model.now;
+        let completions = max_units_per_owner(&model.cluster) + 5 * CREATED_PER_SECOND;
         let spec = json!({
             "completions": completions, "parallelism": 2, "completionMode": mode,
             "template": { "spec": { "restartPolicy": "Never" } },

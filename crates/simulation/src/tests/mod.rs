@@ -235,8 +235,11 @@ impl ClusterModel {
     }
 
     fn write(&mut self, write: &mut Write, is_dry_run: bool) -> Result<Value, Refusal> {
-        let (verb, resource, mut object) = (write.verb, write.resource, write.object.take());
-        let (stamp, pods) = (self.revision, self.cluster.list(Resource::Pod, "").count());
+        let verb = write.verb;
+        let resource = write.resource;
+        let mut object = write.object.take();
+        let stamp = self.revision;
+        let pods = self.cluster.list(Resource::Pod, "").count();
         let mut request =
             AdmissionRequest { verb, resource, object: &mut object, is_dry_run, stamp, pods };
         if !(self.admission)(&mut request) {

@@ -8,7 +8,8 @@ use crate::{Id, Resource, conditions, state, time};
 
 impl ClusterModel {
     fn write_readiness(&mut self, id: &Id, status: &str) {
-        let (ready, now) = (json!({ "type": "Ready", "status": status }), time::format(self.now));
+        let ready = json!({ "type": "Ready", "status": status });
+        let now = time::format(self.now);
         self.edit(id, |it| conditions::set(&mut it["status"], ready, &now));
     }
 
@@ -44,7 +45,8 @@ fn a_disruption_budget_counts_only_pods_on_ready_nodes() {
 
 #[test]
 fn pods_set_unready_by_a_real_controller_manager_stay_so_until_the_node_is_ready() {
-    let (mut model, node) = (ClusterModel::new(0), Resource::Node.id("", "node-0"));
+    let mut model = ClusterModel::new(0);
+    let node = Resource::Node.id("", "node-0");
     let pods = model.add_plain_and_annotated_pods();
     model.settle(&|_| ());
     model.write_readiness(&node, "False");

@@ -209,8 +209,8 @@ fn selectors_are_indexed_by_their_least_common_label() {
 #[test]
 fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
     let mut model = ClusterModel::new(0);
-    let (waiting, bound) =
-        (model.add_pod("a", json!({})), model.add_pod("b", json!({ "nodeName": "node-0" })));
+    let waiting = model.add_pod("a", json!({}));
+    let bound = model.add_pod("b", json!({ "nodeName": "node-0" }));
     for (pods, has_flag, prefix, events) in
         [(0, false, "198.1", 4), (1200, false, "240.", 0), (0, true, "240.", 4)]
     {

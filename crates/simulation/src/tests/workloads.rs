@@ -21,7 +21,8 @@ impl ClusterModel {
     /// asserts that all pods are ready with the last image.
     fn roll_out_random_images(&mut self, id: &Id, check: &impl Fn(&Self)) {
         self.settle(&|_| {});
-        let (before, mut image) = (self.count_pods(|_| true), String::new());
+        let before = self.count_pods(|_| true);
+        let mut image = String::new();
         for _ in 0..3 {
             image = self.rng.u8(..3).to_string();
             self.set_image(id, &image);
@@ -48,7 +49,8 @@ fn image_of(pod: &Object) -> &str {
 fn a_rolling_update_stays_within_its_surge_and_availability() {
     for seed in 0..SEEDS {
         let mut model = ClusterModel::new(seed);
-        let (replicas, surge) = (model.rng.i64(1..7), model.rng.i64(0..3));
+        let replicas = model.rng.i64(1..7);
+        let surge = model.rng.i64(0..3);
         let unavailable = model.rng.i64(i64::from(surge == 0)..3);
         let strategy =
             json!({ "rollingUpdate": { "maxSurge": surge, "maxUnavailable": unavailable } });
@@ -208,7 +210,8 @@ fn the_pods_of_a_deleted_node_survive_if_it_returns_quickly() {
         let mut model = ClusterModel::new(0);
         model.add_workload(resource, json!({ "replicas": 4 }));
         model.settle(&|_| ());
-        let (node, pods) = (Resource::Node.id("", "node-0"), model.cluster.ids(Resource::Pod));
+        let node = Resource::Node.id("", "node-0");
+        let pods = model.cluster.ids(Resource::Pod);
         model.delete(&node, false);
         while !model.due.is_empty() || !model.running.is_empty() {
             model.step();

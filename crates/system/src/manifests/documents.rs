@@ -118,7 +118,9 @@ fn newlines(text: &str) -> usize {
 /// that begins with `---` is one, and only a comment may follow on it.
 fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
     let mut chunks = Vec::new();
-    let (mut start, mut start_line, mut at) = (0, 1, 0);
+    let mut start = 0;
+    let mut start_line = 1;
+    let mut at = 0;
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
         if let Some(rest) = line.strip_prefix("---").map(str::trim) {
             chunks.push(Ok((start_line, &text[start..at])));
@@ -140,7 +142,8 @@ fn documents(first_line: usize, chunk: &str) -> Vec<Document<'_>> {
     let chunk = chunk.trim_start_matches('\u{feff}');
     let is_blank = |line: &&str| matches!(line.trim_start().chars().next(), None | Some('#'));
     let skipped: usize = chunk.split_inclusive('\n').take_while(is_blank).map(str::len).sum();
-    let (line, source) = (first_line + newlines(&chunk[..skipped]), &chunk[skipped..]);
+    let line = first_line + newlines(&chunk[..skipped]);
+    let source = &chunk[skipped..];
     if source.is_empty() {
         return Vec::new();
     }
@@ -179,7 +182,9 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
 fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
     let mut documents = Vec::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Tree>();
-    let (mut start, mut counted, mut line) = (0, 0, first_line);
+    let mut start = 0;
+    let mut counted = 0;
+    let mut line = first_line;
     loop {
         start = text.len() - text[start..].trim_start().len();
         line += newlines(&text[counted..start]);

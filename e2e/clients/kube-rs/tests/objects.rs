@@ -123,7 +123,8 @@ async fn pages_make_up_a_list_and_a_collection_is_deleted() {
         api.create(&PostParams::default(), &schema).await.unwrap();
     }
     let selected = ListParams::default().labels("test=pages");
-    let (mut names, mut page) = (Vec::new(), selected.clone().limit(5));
+    let mut names = Vec::new();
+    let mut page = selected.clone().limit(5);
     loop {
         let list = api.list(&page).await.unwrap();
         names.extend(list.items.iter().map(|item| item.name_any()));
@@ -149,7 +150,8 @@ async fn under_run_no_request_reaches_the_users_cluster() {
         return;
     }
     let own = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, home) = (own.local_addr().unwrap(), tempfile::tempdir().unwrap());
+    let address = own.local_addr().unwrap();
+    let home = tempfile::tempdir().unwrap();
     let url = format!("http://{address}");
     let kubeconfig = json!({"current-context": "own",
         "clusters": [{"name": "own", "cluster": {"server": url}}],

@@ -135,8 +135,8 @@ async fn a_starved_lease_renewal() {
         let leases = Api::<Lease>::default_namespaced(rehearsal.developer.clone());
         let lease = Lease { metadata: rehearsal.metadata(), spec: None };
         leases.create(&PostParams::default(), &lease).await.unwrap();
-        let (options, renewal) =
-            (PatchParams::default(), Patch::Merge(json!({"spec": {"holderIdentity": "a"}})));
+        let options = PatchParams::default();
+        let renewal = Patch::Merge(json!({"spec": {"holderIdentity": "a"}}));
 
         rehearsal.begin().await;
         while rehearsal.status("holding").await == 0 {}

@@ -56,7 +56,8 @@ async fn flow_control_limits_a_client_by_its_groups() {
         Api::<ConfigMap>::default_namespaced(client.unwrap())
     });
 
-    let (holder, mut held) = (jailed.clone(), ConfigMap::default());
+    let holder = jailed.clone();
+    let mut held = ConfigMap::default();
     held.metadata.name = Some("held".to_owned());
     let create = tokio::spawn(async move { holder.create(&PostParams::default(), &held).await });
     let _holding_the_seat = tokio::select! {

@@ -116,7 +116,8 @@ impl Driver {
         count: usize,
         watchers: &mut [Watcher],
     ) -> Result<f64, Error> {
-        let (mark, mut lanes) = (self.next_round()?, self.lanes()?);
+        let mark = self.next_round()?;
+        let mut lanes = self.lanes()?;
         let stopwatch = self.running.stopwatch()?;
         receive_during(watchers, &mark, || self.send_patches(&mut lanes, 0..count, &mark))?;
         Ok(each(stopwatch.used()?, count))

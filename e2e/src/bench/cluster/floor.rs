@@ -24,7 +24,8 @@ pub(super) fn title() -> String {
 }
 
 pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
-    let (folder, size) = (Folder::new()?, Size { pods: size.pods.min(PODS), ..size });
+    let folder = Folder::new()?;
+    let size = Size { pods: size.pods.min(PODS), ..size };
     let running = driver::start(program, folder.path(), size)?;
     let mut driver = Driver::new(running, size, Encoding::Json)?;
     driver.create_pods(0..size.pods)?;
@@ -62,7 +63,8 @@ struct Pace {
 impl Pace {
     /// The cost of a patch with its events, and what these contain.
     fn patch(self, driver: &mut Driver, watchers: &mut [Watcher]) -> Result<(f64, Mark), Error> {
-        let (mark, mut lanes) = (driver.next_round()?, driver.lanes()?);
+        let mark = driver.next_round()?;
+        let mut lanes = driver.lanes()?;
         let patch = |pods| driver.send_patches(&mut lanes, pods, &mark);
         Ok((self.measure(&driver.running.stopwatch()?, watchers, &mark, patch)?, mark))
     }

@@ -86,7 +86,8 @@ pub fn on_etcd(
     replicas: NonZeroUsize,
 ) -> Result<Table, Error> {
     let missing = || Error::program("the part etcd", "it needs --kube-apiserver and --etcd");
-    let (baseline, replicas) = (plan.baseline.clone().ok_or_else(missing)?, replicas.get());
+    let baseline = plan.baseline.clone().ok_or_else(missing)?;
+    let replicas = replicas.get();
     let ours =
         Program::OursOnEtcd { binary: plan.server.clone(), etcd: baseline.etcd.clone(), replicas };
     let table = side_by_side(

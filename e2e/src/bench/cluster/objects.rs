@@ -45,7 +45,8 @@ impl Pod {
 
     pub(super) fn body(self, encoding: Encoding) -> Vec<u8> {
         let name = format!("pod-{}", self.number);
-        let (app, node) = (format!("app-{}", self.app), format!("node-{}", self.node));
+        let app = format!("app-{}", self.app);
+        let node = format!("node-{}", self.node);
         match encoding {
             Encoding::Json => json_pod(&name, &app, &node).to_string().into_bytes(),
             Encoding::Protobuf => protobuf_pod(&name, &app, &node).into_body("v1", "Pod"),

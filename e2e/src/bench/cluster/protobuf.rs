@@ -87,7 +87,8 @@ pub(crate) fn integer(message: &[u8], wanted: u64) -> Option<u64> {
 /// For each field, its key, its integer or length, and its bytes.
 fn fields(mut message: &[u8]) -> impl Iterator<Item = (u64, u64, &[u8])> {
     std::iter::from_fn(move || {
-        let (key, number) = (take_varint(&mut message)?, take_varint(&mut message)?);
+        let key = take_varint(&mut message)?;
+        let number = take_varint(&mut message)?;
         let length = match key & 7 {
             VARINT => 0,
             LENGTH_DELIMITED => usize::try_from(number).ok()?,
@@ -115,7 +116,8 @@ mod tests {
 
     #[test]
     fn a_frame_that_is_cut_off_is_an_error() {
-        let (mut body, mut event) = (b"\0\0\0\x02ab\0\0\0\x02c".as_slice(), Vec::new());
+        let mut body = b"\0\0\0\x02ab\0\0\0\x02c".as_slice();
+        let mut event = Vec::new();
         assert_eq!(read_frame(&mut body, &mut event).unwrap(), 2);
         assert_eq!(event, b"ab");
         let error = read_frame(&mut body, &mut event).unwrap_err();

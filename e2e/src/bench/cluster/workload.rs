@@ -86,7 +86,8 @@ fn time(name: impl Into<String>, milliseconds: f64) -> Figure {
 }
 
 fn creates(driver: &Driver) -> Result<Vec<Figure>, Error> {
-    let (pods, etcd) = (driver.size.pods, driver.running.etcd_stopwatch()?);
+    let pods = driver.size.pods;
+    let etcd = driver.running.etcd_stopwatch()?;
     let whole = driver.create_pods(0..pods)?;
     let of_etcd = each(etcd.used()?, pods);
     Ok(vec![time("create a pod", whole), time("create a pod, without etcd", whole - of_etcd)])
@@ -138,7 +139,8 @@ fn patches(driver: &mut Driver) -> Result<[Figure; 4], Error> {
         let round = |_| driver.patch_pods(count, &mut driver.watch_all(count, http)?);
         (0..rounds).map(round).sum::<Result<f64, Error>>().map(|sum| sum / rounds as f64)
     };
-    let (by_all, over_http_2) = (under_full_watches(Http::One)?, under_full_watches(Http::Two)?);
+    let by_all = under_full_watches(Http::One)?;
+    let over_http_2 = under_full_watches(Http::Two)?;
     Ok([
         time("patch a pod's status", unwatched),
         time(format!("a patch under {nodes} watches by node"), by_nodes),

@@ -60,7 +60,8 @@ fn light_flow_overtakes(checker: &Checker<'_>) -> Outcome {
 
     let light = Flow::new(checker, level, "light");
     let send = |_| {
-        let (target, call) = (checker.target.clone(), light.call.clone());
+        let target = checker.target.clone();
+        let call = light.call.clone();
         std::thread::spawn(move || target.call(&call))
     };
     let senders: Vec<_> = (0..LIGHT_REQUESTS).map(send).collect();

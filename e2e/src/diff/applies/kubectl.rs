@@ -37,7 +37,8 @@ impl Kubectl {
         if objects.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let (home, manifests) = (self.home.path(), self.home.path().join("manifests.json"));
+        let home = self.home.path();
+        let manifests = self.home.path().join("manifests.json");
         let text: String = objects.iter().map(|object| object.to_string() + "\n").collect();
         write_file(&manifests, text)?;
         let mut command = Command::new(&self.binary);

@@ -107,7 +107,8 @@ impl Author<'_> {
         invalid_percent: u64,
     ) -> Result<Value, Error> {
         for _ in 0..TRIES {
-            let (schema, mut mutant) = (&self.subject.schema, object.clone());
+            let schema = &self.subject.schema;
+            let mut mutant = object.clone();
             let edits = mutate::edits(schema, self.examples, object.clone(), field, self.rng);
             edits.iter().for_each(|edit| edit.apply(&mut mutant));
             // kubectl would address another object, or retry a conflict for seconds.

@@ -42,7 +42,8 @@ impl Relay {
         let (target, (notes, noted)) = (target.clone(), sync_channel(NOTED_MAX));
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let (target, notes) = (target.clone(), notes.clone());
+                let target = target.clone();
+                let notes = notes.clone();
                 std::thread::spawn(move || serve(&stream, &target, &notes));
             }
         });
@@ -87,7 +88,8 @@ fn forwarded(request: &Message) -> Call {
 }
 
 fn encoded(response: &Response) -> Vec<u8> {
-    let (status, length) = (response.head.status, response.body.len());
+    let status = response.head.status;
+    let length = response.body.len();
     let mut head = format!("HTTP/1.1 {status} Relayed\r\nContent-Length: {length}\r\n");
     for (name, value) in passed_on(&response.head.headers) {
         head.extend([name, ": ", value, "\r\n"]);

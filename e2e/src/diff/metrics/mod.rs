@@ -119,7 +119,8 @@ impl Observed {
     /// must be complete.
     #[must_use]
     pub fn compare(&self, candidate: &Self) -> Comparison {
-        let (expected, found) = (self.metrics(), candidate.metrics());
+        let expected = self.metrics();
+        let found = candidate.metrics();
         let mut result = Comparison { samples: self.samples.len(), ..Comparison::default() };
         for (name, stability) in &expected {
             let is_promised = matches!(*stability, "STABLE" | "BETA");

@@ -41,10 +41,12 @@ impl Scrape {
     /// `text` is the help text, the line of the type, and the samples.
     fn add(&mut self, name: &str, text: &str) {
         let mut lines = text.lines();
-        let (help, kind) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
+        let help = lines.next().unwrap_or_default();
+        let kind = lines.next().unwrap_or_default();
         let level = help.split_once('[').and_then(|(_, rest)| rest.split_once("] "));
         let (stability, help) = level.unwrap_or(("none", help));
-        let (mut names, mut buckets) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut buckets = Vec::new();
         for (sample, value) in lines.filter_map(|line| line.rsplit_once(' ')) {
             let labels = sample.split_once('{').map_or("", |(_, labels)| labels);
             let labels = labels.trim_end_matches("\"}").split("\",");

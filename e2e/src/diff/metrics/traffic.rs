@@ -65,7 +65,8 @@ impl Step {
             call.sender = Sender::Named(user.clone());
         }
         let response = target.call(&call)?;
-        let (status, text) = (response.head.status, response.text());
+        let status = response.head.status;
+        let text = response.text();
         if status == *expected && text.contains(self.until.as_deref().unwrap_or_default()) {
             return Ok(());
         }

@@ -49,7 +49,8 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
         seeds::gather(&mut pair, &Plan { kinds: Vec::new(), ..plan.clone() }, &mut notes)?;
     let scenarios = Scenarios::load(&subjects, &plan.kinds)?;
     let mut player = Player::new(pair, plan.seed)?;
-    let (mut rng, mut report) = (SeededRng::new(plan.seed), Report::new(versions, plan.seed));
+    let mut rng = SeededRng::new(plan.seed);
+    let mut report = Report::new(versions, plan.seed);
     for _ in (0..plan.count.unwrap_or(DEFAULT_COUNT)).take_while(|_| has_time()) {
         let sequence = scenarios.draw(&mut rng)?;
         let mut played = player.play(&sequence, Pace::Fast)?;

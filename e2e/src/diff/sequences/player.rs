@@ -171,7 +171,8 @@ impl Run<'_> {
         let watch = "$collection?watch=true&fieldSelector=metadata.name=$name&resourceVersion=";
         let watch = substituted(&Call::get([watch, RESOURCE_VERSION].concat()), self.variables);
         let events = SIDES.map(|side| {
-            let (before, after) = (&before[side as usize], &self.stored[side as usize]);
+            let before = &before[side as usize];
+            let after = &self.stored[side as usize];
             observe::events(self.pair.target(side), &addressed(&watch, before), before, after)
         });
         if let [Some(reference), Some(candidate)] = events {
@@ -184,7 +185,8 @@ impl Run<'_> {
         let worst = differences(&outcomes).into_iter().min_by_key(|difference| difference.class);
         let Played { history, findings } = &mut self.played;
         if let Some(difference) = worst.filter(|_| !findings.iter().any(Finding::is_substantial)) {
-            let (exchange, object) = (Exchange { request, outcomes }, self.get.path.clone());
+            let exchange = Exchange { request, outcomes };
+            let object = self.get.path.clone();
             findings.push(Finding {
                 step,
                 view,

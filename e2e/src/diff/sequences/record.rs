@@ -45,7 +45,8 @@ fn watch_steps(Finding { difference, exchange, .. }: &Finding) -> [Value; 2] {
     // The difference's pointer starts with the event's number.
     let within = difference.field.splitn(3, '/').nth(2);
     let pointers: Vec<_> = ["type"].into_iter().chain(within).map(|it| format!("/{it}")).collect();
-    let (mut symbols, events) = (Symbols::new(false), exchange.outcomes[0].body.as_object());
+    let mut symbols = Symbols::new(false);
+    let events = exchange.outcomes[0].body.as_object();
     let events: Vec<_> = events
         .into_iter()
         .flatten()

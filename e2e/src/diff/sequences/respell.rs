@@ -39,7 +39,8 @@ impl Edits {
             match &schema.0[child].step {
                 Step::Property(name) if id == 0 && name == "metadata" => {}
                 Step::Property(name) => {
-                    let (path, shape) = (below(Segment::Key(name.clone())), schema.0[child].shape);
+                    let path = below(Segment::Key(name.clone()));
+                    let shape = schema.0[child].shape;
                     match value.get(name) {
                         Some(inner) => {
                             self.collect(schema, child, inner, &path);

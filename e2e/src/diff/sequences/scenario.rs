@@ -82,7 +82,8 @@ fn read<T: serde::de::DeserializeOwned>(file: &str) -> Result<T, Error> {
 
 impl Scenarios {
     pub(super) fn load(subjects: &[Subject], wanted: &[String]) -> Result<Self, Error> {
-        let (common, mut written) = (read("common.yaml")?, Vec::<Scenario>::new());
+        let common = read("common.yaml")?;
+        let mut written = Vec::<Scenario>::new();
         for file in FILES {
             written.append(&mut read(file)?);
         }
@@ -107,8 +108,8 @@ impl Scenarios {
         let is_written =
             self.of_seeds.is_empty() || (!self.written.is_empty() && rng.percent(WRITTEN_PERCENT));
         let scenario = rng.pick(if is_written { &self.written } else { &self.of_seeds });
-        let (collection, seed) =
-            (choose_text(&scenario.collection, rng), choose(&scenario.seed, rng));
+        let collection = choose_text(&scenario.collection, rng);
+        let seed = choose(&scenario.seed, rng);
         let name = seed["metadata"]["name"].as_str().unwrap_or_default().to_owned();
         let mut steps = Vec::new();
         for index in 0..scenario.setup.len() + STEPS {

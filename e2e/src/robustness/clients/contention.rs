@@ -18,7 +18,8 @@ use crate::robustness::session::{Session, merge_patch, post};
 impl Worker<'_, '_> {
     /// Raises this client's label on an object. No other client's label may go back.
     pub(super) fn contend(&mut self, round: &Round<'_>, habit: u64) {
-        let (collection, shared) = (self.collection, self.session.shared);
+        let collection = self.collection;
+        let shared = self.session.shared;
         let path = format!("{}/{CONTENDED}", collection.path(self.api_version()));
         let (label, value) = (format!("client-{habit}"), self.history.lock().moment().tick);
         let set = |label: &str| {

@@ -42,10 +42,10 @@ impl Verb {
     /// The conditional writes of an object, which is null if it is absent.
     fn all_for(stored: &Value) -> Vec<Self> {
         let common = [Self::Update, Self::Apply, Self::MergePatch, Self::JsonPatch];
-        let (status, scale) =
-            ([Self::UpdateStatus, Self::PatchStatus], [Self::UpdateScale, Self::PatchScale]);
-        let (strategic, deletions) =
-            ([Self::StrategicPatch], [Self::Delete, Self::DeleteCollection]);
+        let status = [Self::UpdateStatus, Self::PatchStatus];
+        let scale = [Self::UpdateScale, Self::PatchScale];
+        let strategic = [Self::StrategicPatch];
+        let deletions = [Self::Delete, Self::DeleteCollection];
         match stored["kind"].as_str() {
             None => vec![Self::Create],
             // The deletion of a pod is two writes.
@@ -58,9 +58,10 @@ impl Verb {
 
     /// No two requests have the same `number`, so each changes the object.
     fn request(self, manifest: &Value, stored: &Value, number: usize) -> Call {
-        let (path, metadata) = (path_of(manifest), &stored["metadata"]);
-        let (version, name) =
-            (&metadata["resourceVersion"], metadata["name"].as_str().unwrap_or_default());
+        let path = path_of(manifest);
+        let metadata = &stored["metadata"];
+        let version = &metadata["resourceVersion"];
+        let name = metadata["name"].as_str().unwrap_or_default();
         let labels = json!({ "holder": number.to_string() });
         let changed = |object: &Value| {
             let mut object = object.clone();
@@ -109,7 +110,8 @@ impl Verb {
 
 /// Lets the candidates compete for a new Lease, or for a new object beside a collection.
 pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<(), Error> {
-    let (shared, name) = (session.shared, format!("elected-{}", rng.below(u64::MAX)));
+    let shared = session.shared;
+    let name = format!("elected-{}", rng.below(u64::MAX));
     let collections = &shared.scenario.collections;
     let collection = collections.get(rng.index(collections.len() + 1));
     let mut manifest = match collection {
@@ -121,12 +123,14 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
     };
     let padding = *rng.pick(&PADDING_BYTES);
     manifest["metadata"]["annotations"] = json!({ "padding": "a".repeat(padding) });
-    let (user, get) = (*rng.pick(&USERS), Call::get(path_of(&manifest)));
+    let user = *rng.pick(&USERS);
+    let get = Call::get(path_of(&manifest));
     let mut candidates = [(); CANDIDATES]
         .map(|()| Session::new(shared, user, rng.index(shared.scenario.setup.replicas())));
     let mut stored = Value::Null;
     for ballot in 1..=BALLOTS {
-        let (verbs, start) = (Verb::all_for(&stored), Barrier::new(CANDIDATES));
+        let verbs = Verb::all_for(&stored);
+        let start = Barrier::new(CANDIDATES);
         let numbered = candidates.iter_mut().zip(ballot * CANDIDATES..);
         let outcomes =
             all_at_once(numbered.map(|it| (it, *rng.pick(&verbs))), |((session, number), verb)| {
@@ -138,7 +142,8 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
             });
         shared.note_small_writes(1, padding);
         let Some(outcomes) = of_participants(outcomes) else { break };
-        let (before, read) = (revision(&stored), session.insist(&get, &[200, 404])?);
+        let before = revision(&stored);
+        let read = session.insist(&get, &[200, 404])?;
         stored = if read.head.status == 200 { read.json() } else { Value::Null };
         shared.tally.add(Count::Ballots, u64::from(outcomes.len() > 1));
         let is_right = if outcomes.is_empty() {
@@ -188,8 +193,10 @@ mod tests {
 
     #[test]
     fn only_one_write_may_succeed_and_it_must_be_the_stored_one() {
-        let (won, lost) = ((Verb::Update, 200, Some(2)), (Verb::Apply, 409, None));
-        let (deleted, swept) = ((Verb::Delete, 200, None), (Verb::DeleteCollection, 200, None));
+        let won = (Verb::Update, 200, Some(2));
+        let lost = (Verb::Apply, 409, None);
+        let deleted = (Verb::Delete, 200, None);
+        let swept = (Verb::DeleteCollection, 200, None);
         assert!(has_one_winner(&[won, lost], Some(2)) && has_one_winner(&[deleted, swept], None));
         assert!(!has_one_winner(&[won, lost], Some(3)) && !has_one_winner(&[lost, lost], Some(1)));
         assert!(!has_one_winner(&[won, deleted], None) && !has_one_winner(&[won, swept], None));

@@ -111,7 +111,8 @@ impl Client {
                 std::thread::sleep(Duration::from_millis(20));
                 continue;
             }
-            let (next, rng) = (Deadline::after(self.pause), &mut rng);
+            let next = Deadline::after(self.pause);
+            let rng = &mut rng;
             match self.job {
                 Job::Write(at) => Worker::new(session, rng, round, at).write_any(),
                 Job::HotLoop(at) => Worker::new(session, rng, round, at).write_again(habit),

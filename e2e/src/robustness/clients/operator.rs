@@ -34,7 +34,8 @@ struct Member {
 
 /// Deletes one member after the other, and each time waits until exactly the right ones are gone.
 pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<(), Error> {
-    let (shared, mut family) = (session.shared, Vec::new());
+    let shared = session.shared;
+    let mut family = Vec::new();
     let collects_garbage = shared.scenario.setup.collects_garbage;
     let policies: &[_] =
         if collects_garbage { &["Background", "Foreground", "Orphan"] } else { &["Background"] };
@@ -44,7 +45,8 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
     }
     while !family.is_empty() {
         // The earlier members have more dependents.
-        let (at, policy) = (rng.index(family.len().div_ceil(2)), *rng.pick(policies));
+        let at = rng.index(family.len().div_ceil(2));
+        let policy = *rng.pick(policies);
         let delete = Call::of("DELETE", format!("{}?propagationPolicy={policy}", family[at].path));
         session.insist(&delete, &[200, 202, 404])?;
         family[at].must_go = true;
@@ -90,8 +92,10 @@ impl Member {
         earlier: &[Self],
         rng: &mut SeededRng,
     ) -> Result<Self, Error> {
-        let (kind, name) = (*rng.pick(&KINDS), format!("member-{}", rng.below(u64::MAX)));
-        let (version, is_held) = (*rng.pick(kind.api_versions()), rng.percent(FINALIZER_PERCENT));
+        let kind = *rng.pick(&KINDS);
+        let name = format!("member-{}", rng.below(u64::MAX));
+        let version = *rng.pick(kind.api_versions());
+        let is_held = rng.percent(FINALIZER_PERCENT);
         let count = earlier.len().min(*rng.pick(&OWNERS));
         let mut owners: Vec<_> = (0..count).map(|_| &rng.pick(earlier).reference).collect();
         owners.dedup();
@@ -115,10 +119,13 @@ impl Member {
         let mut send = |call: Call, expected: &[u16]| {
             session.insist(&call, expected).map_err(|why| why.to_string())
         };
-        let (path, response) = (&self.path, send(Call::get(&self.path), &[200, 404])?);
-        let (metadata, is_gone) = (&response.json()["metadata"], response.head.status == 404);
+        let path = &self.path;
+        let response = send(Call::get(&self.path), &[200, 404])?;
+        let metadata = &response.json()["metadata"];
+        let is_gone = response.head.status == 404;
         let is_going = metadata["deletionTimestamp"].is_string();
-        let (finalizers, owners) = (&metadata["finalizers"], &metadata["ownerReferences"]);
+        let finalizers = &metadata["finalizers"];
+        let owners = &metadata["ownerReferences"];
         let own = items(finalizers).iter().position(|it| it == FINALIZER);
         if (is_gone || is_going) && !self.must_go {
             return Err(format!("{path} was deleted too"));

@@ -70,7 +70,8 @@ impl Query {
 
     /// The path and the selectors, to which more parameters can be appended.
     pub(super) fn path(&self, collection: &Collection) -> String {
-        let (mut path, namespace) = (collection.path(self.version), &collection.namespace);
+        let mut path = collection.path(self.version);
+        let namespace = &collection.namespace;
         let mut fields = Vec::new();
         if self.selects_namespace {
             path = path.replace(&format!("/namespaces/{namespace}"), "");
@@ -177,11 +178,12 @@ pub(super) fn list(
     let (shared, sent) = (session.shared, history.lock().moment());
     let request =
         format!("{} in {:?}", session.describe(&query.page(collection, "")), query.format);
-    let (mut listed, mut token) = (Listed::default(), String::new());
+    let mut listed = Listed::default();
+    let mut token = String::new();
     loop {
         let can_expire = !token.is_empty() || matches!(query.freshness, Freshness::Exactly(_));
-        let (call, expected) =
-            (query.page(collection, &token), if can_expire { &[200, 410][..] } else { &[200] });
+        let call = query.page(collection, &token);
+        let expected = if can_expire { &[200, 410][..] } else { &[200] };
         let response = match query.is_slow && token.is_empty() {
             true => session.send_and_read_slowly(&call, expected)?,
             false => session.send(&call, expected)?,
@@ -200,7 +202,8 @@ pub(super) fn list(
         }
     }
     shared.tally.add(Count::Reads, 1);
-    let (revision, objects) = (Some(listed.revision), listed.objects.clone());
+    let revision = Some(listed.revision);
+    let objects = listed.objects.clone();
     let is_consistent = query.freshness == Freshness::Consistent;
     history.lock().record_read(Read {
         request,
@@ -238,7 +241,8 @@ pub(in crate::robustness) fn list_all(
 
 impl Worker<'_, '_> {
     pub(super) fn read_any(&mut self) {
-        let (collection, version) = (self.collection, self.api_version());
+        let collection = self.collection;
+        let version = self.api_version();
         let index = self.rng.index(collection.objects);
         if self.rng.percent(25) {
             return self.get(version, index);
@@ -247,7 +251,8 @@ impl Worker<'_, '_> {
             let mut history = self.history.lock();
             (history.base, history.moment().newest)
         };
-        let (earlier, rng) = (base + self.rng.below(newest - base + 1), &mut *self.rng);
+        let earlier = base + self.rng.below(newest - base + 1);
+        let rng = &mut *self.rng;
         let others = [Freshness::Any, Freshness::NotOlderThan(newest), Freshness::Exactly(earlier)];
         let scope = match rng.below(6) {
             0..3 => Scope::All,
@@ -288,7 +293,8 @@ impl Worker<'_, '_> {
     }
 
     fn get(&mut self, version: &str, index: usize) {
-        let (collection, shared) = (self.collection, self.session.shared);
+        let collection = self.collection;
+        let shared = self.session.shared;
         let call = Call::get(format!("{}/{}", collection.path(version), Collection::name(index)));
         let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
         let Ok(response) = self.session.send(&call, &[200, 404]) else { return };
@@ -299,7 +305,8 @@ impl Worker<'_, '_> {
             return shared.report(Property::Stored, collection, format!("{request}: {why}"));
         }
         shared.tally.add(Count::Reads, 1);
-        let (scope, objects) = (Scope::One(index), found.objects);
+        let scope = Scope::One(index);
+        let objects = found.objects;
         self.history.lock().record_read(Read {
             request,
             sent,

@@ -34,7 +34,8 @@ impl Worker<'_, '_> {
         let scope = *self.rng.pick(&[Scope::All, Scope::All, Scope::Selected]);
         let format = Format::pick(&Format::OF_WATCHES, self.collection, self.rng);
         let query = Query::new(self.api_version(), scope, format).with_any_selectors(self.rng);
-        let (shared, mut position) = (self.session.shared, None);
+        let shared = self.session.shared;
+        let mut position = None;
         let mut epoch = shared.addresses.epoch();
         loop {
             if round.ended.lock().is_some_and(|ended| ended.elapsed() > SILENCE_MAX * 2) {
@@ -57,7 +58,8 @@ impl Worker<'_, '_> {
                 }
                 position = Some(listed.revision);
             }
-            let (before, opening) = (position, shared.addresses.epoch());
+            let before = position;
+            let opening = shared.addresses.epoch();
             let end = self.watch(round, &query, &mut position).unwrap_or_else(|why| {
                 shared.report(Property::Agreement, self.collection, why);
                 End::Finished
@@ -106,8 +108,8 @@ impl Worker<'_, '_> {
         if head.status == 410 {
             return Ok(End::Expired);
         }
-        let (mut events, tally) =
-            (BufReader::with_capacity(1 << 16, body), &self.session.shared.tally);
+        let mut events = BufReader::with_capacity(1 << 16, body);
+        let tally = &self.session.shared.tally;
         tally.add(Count::Watches, 1);
         let wrong = |why| format!("{request}: {why}");
         let after = match *position {
@@ -117,7 +119,8 @@ impl Worker<'_, '_> {
                     return Ok(End::Interrupted);
                 };
                 let Listed { objects, revision, marker, .. } = listed;
-                let (request, scope) = (request.clone(), query.scope);
+                let request = request.clone();
+                let scope = query.scope;
                 let read = Read {
                     request,
                     sent,
@@ -181,7 +184,8 @@ impl Worker<'_, '_> {
         query: &Query,
         stream: &mut Stream,
     ) -> Result<End, String> {
-        let (most, stalls_at) = (*self.rng.pick(&[10, 100, usize::MAX]), self.rng.index(200));
+        let most = *self.rng.pick(&[10, 100, usize::MAX]);
+        let stalls_at = self.rng.index(200);
         for count in 0..most {
             if count == stalls_at {
                 let longest = *self.rng.pick(&[2_000, 2_000, 8_000]);

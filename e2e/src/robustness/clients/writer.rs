@@ -81,7 +81,8 @@ impl Verb {
 
 impl Worker<'_, '_> {
     pub(super) fn write_any(&mut self) {
-        let (start, verb) = (self.rng.index(self.collection.objects), *self.rng.pick(&OF_PRESENT));
+        let start = self.rng.index(self.collection.objects);
+        let verb = *self.rng.pick(&OF_PRESENT);
         self.write(start, verb);
     }
 
@@ -91,8 +92,9 @@ impl Worker<'_, '_> {
 
     /// Writes the first idle object from `start` on. It is created if it is absent.
     fn write(&mut self, start: usize, verb: Verb) {
-        let (collection, shared, version) =
-            (self.collection, self.session.shared, self.api_version());
+        let collection = self.collection;
+        let shared = self.session.shared;
+        let version = self.api_version();
         let mut history = self.history.lock();
         let Some((index, stored)) = history.next_idle(start) else {
             drop(history);
@@ -146,8 +148,10 @@ impl Worker<'_, '_> {
         stamp: Stamp,
         stored: Option<Seen>,
     ) -> Call {
-        let (collection, name) = (self.collection, Collection::name(index));
-        let (all, revision) = (collection.path(version), stored.map_or(0, |it| it.revision));
+        let collection = self.collection;
+        let name = Collection::name(index);
+        let all = collection.path(version);
+        let revision = stored.map_or(0, |it| it.revision);
         let one = format!("{all}/{name}");
         let filled = |mut object: Value| {
             let schema = self.session.shared.generations.schema(self.session.shared);
@@ -192,7 +196,8 @@ impl Worker<'_, '_> {
 
 /// Creates the objects of a collection, and begins its history.
 pub(in crate::robustness) fn load(shared: &Shared, at: usize) -> Result<History, Error> {
-    let (collection, mut session) = (&shared.scenario.collections[at], Session::admin(shared));
+    let collection = &shared.scenario.collections[at];
+    let mut session = Session::admin(shared);
     let version = collection.kind.api_versions()[0];
     let numbered = (0..collection.objects).map(|index| (index, Collection::name(index)));
     for (index, name) in numbered.chain([(0, CONTENDED.to_owned())]) {
@@ -248,7 +253,8 @@ pub(in crate::robustness) fn check_service(shared: &Shared) -> Result<(), Error>
         let mut session = Session::new(shared, user, 0);
         for collection in &shared.scenario.collections {
             let version = collection.kind.api_versions()[0];
-            let (path, mut object) = (collection.path(version), collection.skeleton(version, user));
+            let path = collection.path(version);
+            let mut object = collection.skeleton(version, user);
             collection.fill(&mut object, version, 0, 1, shared.generations.schema(shared));
             let create = post(&path, &object).with_header("Accept", METADATA);
             for call in [create, Call::get(path)] {

@@ -63,7 +63,8 @@ fn others(number: usize) -> [Value; 4] {
 
 /// Resizes one of the users' priority levels, or deletes one of the crowd and creates it again.
 pub(in crate::robustness) fn churn(shared: &Shared, rng: &mut SeededRng) {
-    let (crowd, mut admin) = (&shared.scenario.configuration.crowd, Session::admin(shared));
+    let crowd = &shared.scenario.configuration.crowd;
+    let mut admin = Session::admin(shared);
     let (manifest, is_deleted) = match rng.below(3) {
         0 if crowd.roles > 0 => (crowd.role(rng.index(crowd.roles)), true),
         1 if crowd.others > 0 => {

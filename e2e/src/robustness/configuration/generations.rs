@@ -102,7 +102,8 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
     let (replicas, [first, second]) = (shared.scenario.setup.replicas(), copies(rule));
     let previous = shared.generations.with(first, |it| it.sent);
     let generation = previous + rng.pick(&BURSTS);
-    let (mut admin, epoch) = (Session::admin(shared), shared.addresses.epoch());
+    let mut admin = Session::admin(shared);
+    let epoch = shared.addresses.epoch();
     admin.move_to(rng.index(replicas));
     for (instance, generation) in
         (previous + 1..=generation).flat_map(|it| [(first, it), (second, it)])
@@ -117,12 +118,14 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
         }
     }
     shared.tally.add(Count::Changes, 1);
-    let (begin, mut waited) = (now(), Duration::ZERO);
+    let begin = now();
+    let mut waited = Duration::ZERO;
     let order = (0..replicas).flat_map(|replica| [(replica, second), (replica, first)]);
     for (replica, instance) in order {
         let mut session = Session::new(shared, rng.pick::<&str>(&USERS), replica);
         while shared.generations.shown(instance, replica) < generation {
-            let (sent, variant) = (begin.elapsed(), rule == Rule::Schema && rng.percent(50));
+            let sent = begin.elapsed();
+            let variant = rule == Rule::Schema && rng.percent(50);
             if sent > PATIENCE {
                 let example = format!("generation {generation} never shows");
                 return shared.report(Property::InForce, instance.name(), example);
@@ -149,9 +152,10 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
 
 /// Sends a probe for the first, the due, the newest or the next generation.
 pub(in crate::robustness) fn probe_any(session: &mut Session<'_>, rule: Rule, rng: &mut SeededRng) {
-    let (instance, generations) = (*rng.pick(&copies(rule)), &session.shared.generations);
-    let (due, sent) =
-        (generations.due(instance, session.replica), generations.with(instance, |it| it.sent));
+    let instance = *rng.pick(&copies(rule));
+    let generations = &session.shared.generations;
+    let due = generations.due(instance, session.replica);
+    let sent = generations.with(instance, |it| it.sent);
     let mark = *rng.pick(&[FIRST, FIRST, due, due, sent, sent + 1]);
     // A large object could by itself use up the short timeout of the optional webhook.
     let sizes = &PROBE_BYTES[..PROBE_BYTES.len() - usize::from(rule == Rule::OptionalWebhook)];
@@ -166,18 +170,23 @@ fn probe(
     bytes: usize,
     variant: bool,
 ) -> Option<bool> {
-    let (shared, replica, probe) =
-        (session.shared, session.replica, instance.probe(mark, bytes, variant));
-    let (due, begin) = (shared.generations.due(instance, replica), now());
+    let shared = session.shared;
+    let replica = session.replica;
+    let probe = instance.probe(mark, bytes, variant);
+    let due = shared.generations.due(instance, replica);
+    let begin = now();
     let denial = if let Sign::Denied(status) = probe.sign { status } else { 200 };
     let response = session.send(&probe.call, &[200, 201, 409, denial]).ok()?;
-    let (took, status, name) = (begin.elapsed(), response.head.status, instance.name());
+    let took = begin.elapsed();
+    let status = response.head.status;
+    let name = instance.name();
     if status == 409 {
         return None;
     }
     shared.tally.add(Count::Probes, 1);
     let Progress { sent, uid, .. } = shared.generations.with(instance, |it| it.clone());
-    let (is_reached, request) = (probe.is_reached(&response, &uid), session.describe(&probe.call));
+    let is_reached = probe.is_reached(&response, &uid);
+    let request = session.describe(&probe.call);
     let example =
         format!("{request}, with mark {mark} and {bytes} bytes: {status} after {took:.2?}");
     if is_reached && mark > sent {
@@ -195,7 +204,9 @@ fn probe(
         let waited = Duration::from_secs(shared.scenario.configuration.webhook_timeout_seconds);
         if instance.rule == Rule::OptionalWebhook && took >= waited {
             // The call may have begun at any time during the request.
-            let (subject, begin, allowance) = (name, begin + (took - waited) / 2, WEBHOOK_CALL);
+            let subject = name;
+            let begin = begin + (took - waited) / 2;
+            let allowance = WEBHOOK_CALL;
             let suspect = Suspect { property, subject, example, begin, waited, allowance };
             shared.suspects.lock().push(suspect);
         } else {
@@ -222,8 +233,8 @@ fn remove(session: &mut Session<'_>, response: &[u8]) {
 /// Looks for objects that every generation denies. It finds those that were stored although their
 /// client got an error.
 pub(in crate::robustness) fn check_denied(shared: &Shared) -> Result<(), Error> {
-    let (mut admin, optional) =
-        (Session::admin(shared), copies(Rule::OptionalWebhook).map(Instance::name));
+    let mut admin = Session::admin(shared);
+    let optional = copies(Rule::OptionalWebhook).map(Instance::name);
     let selector =
         format!("labelSelector=mark%3D{FIRST},rule!%3D{},rule!%3D{}", optional[0], optional[1]);
     let custom = ["widgets", "gadgets"].map(|resource| format!("/apis/{GROUP}/v1/{resource}"));

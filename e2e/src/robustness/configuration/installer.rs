@@ -55,8 +55,9 @@ pub(in crate::robustness) fn install_and_delete(
 
 impl<'a> Package<'a> {
     fn new(shared: &'a Shared, number: usize, size: usize, rng: &mut SeededRng) -> Self {
-        let (name, kind, setup) =
-            (format!("package-{number}"), format!("Part{number}"), &shared.scenario.setup);
+        let name = format!("package-{number}");
+        let kind = format!("Part{number}");
+        let setup = &shared.scenario.setup;
         let rule = json!({ "verbs": ["get"], "apiGroups": [""], "resources": [name] });
         let mut bound = binding("ClusterRoleBinding", &name);
         bound["subjects"][0]["name"] = json!(name);

@@ -82,7 +82,8 @@ impl fmt::Display for Configuration {
 
 /// Creates the whole configuration, and waits until it is in force on every replica.
 pub(super) fn install(shared: &Shared) -> Result<(), Error> {
-    let (scenario, mut admin) = (&shared.scenario, Session::admin(shared));
+    let scenario = &shared.scenario;
+    let mut admin = Session::admin(shared);
     let configuration = &scenario.configuration;
     let data = scenario.collections.iter().map(|it| it.namespace.as_str());
     let writable: Vec<_> = data.chain([LEASES, COUNTED, OPERATED, PROBED]).collect();

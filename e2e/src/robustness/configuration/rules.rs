@@ -116,7 +116,8 @@ impl Instance {
 
     /// The objects of a generation.
     pub(super) fn manifests(self, shared: &Shared, generation: u64) -> Vec<Value> {
-        let (name, configuration) = (self.name(), &shared.scenario.configuration);
+        let name = self.name();
+        let configuration = &shared.scenario.configuration;
         let own = json!({ "matchLabels": { "rule": name } });
         let constraints =
             json!({ "resourceRules": writes_of("configmaps"), "objectSelector": own });

@@ -43,7 +43,8 @@ impl fmt::Display for Change {
 impl History {
     /// Returns the first violation of each read and each watch.
     pub(in crate::robustness) fn check(&mut self) -> Vec<(Property, String)> {
-        let (reads, streams) = (std::mem::take(&mut self.reads), std::mem::take(&mut self.streams));
+        let reads = std::mem::take(&mut self.reads);
+        let streams = std::mem::take(&mut self.streams);
         // A replica that lags may show the state before this round, which is forgotten.
         let is_recent = |read: &&Read| read.is_consistent || read.revision >= Some(self.base);
         let reads: Vec<_> = reads.iter().filter(is_recent).collect();
@@ -138,7 +139,8 @@ impl History {
                 let is_due =
                     change.is_visible(stream.scope) || changes[at - 1].is_visible(stream.scope);
                 if is_due && !delivered.contains(&(index, at)) {
-                    let (name, reached) = (Collection::name(index), stream.reached);
+                    let name = Collection::name(index);
+                    let reached = stream.reached;
                     return Err(format!("it reached revision {reached} without {name}: {change}"));
                 }
             }

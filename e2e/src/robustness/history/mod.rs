@@ -147,7 +147,8 @@ impl History {
 
     /// Records the response to the write in flight. Fails if it is not what was written.
     pub(super) fn acknowledge(&mut self, index: usize, seen: Option<Seen>) -> Result<(), String> {
-        let (tick, position) = (self.moment().tick, self.changes[index].len() - 1);
+        let tick = self.moment().tick;
+        let position = self.changes[index].len() - 1;
         let change = &mut self.changes[index][position];
         let is_right = change.stamp == seen.map(|it| it.stamp)
             && seen.is_none_or(|it| it.revision > change.sent.newest && change.learn(&it));

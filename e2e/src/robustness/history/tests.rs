@@ -26,8 +26,10 @@ fn history() -> History {
 }
 
 fn list(history: &mut History, is_consistent: bool, revision: u64, objects: &[(usize, Seen)]) {
-    let (sent, objects) = (history.moment(), objects.iter().copied().collect());
-    let (request, revision) = (String::new(), Some(revision));
+    let sent = history.moment();
+    let objects = objects.iter().copied().collect();
+    let request = String::new();
+    let revision = Some(revision);
     history.record_read(Read {
         request,
         sent,
@@ -67,7 +69,8 @@ fn a_list_must_be_the_state_at_its_revision() {
 
 #[test]
 fn a_watch_must_deliver_each_change_in_its_scope() {
-    let (created, deleted) = ((Added, 0, seen(10, 4)), (Deleted, 1, seen(2, 5)));
+    let created = (Added, 0, seen(10, 4));
+    let deleted = (Deleted, 1, seen(2, 5));
     let updated = (Modified, 0, seen(21, 6));
     let cases: [(Scope, u64, &[_], bool); 8] = [
         (Scope::All, 4, &[created], true),

@@ -107,7 +107,8 @@ fn every_event_is_as_kube_apiserver_wrote_it() {
         let name = text(step, "name");
         let ours: Vec<Value> = events.get(name).into_iter().flatten().map(mask::event).collect();
         // Compare as strings, so that the order of fields matters.
-        let (ours, theirs) = (json!(ours).to_string(), step["events"].to_string());
+        let ours = json!(ours).to_string();
+        let theirs = step["events"].to_string();
         if ours != theirs {
             differing.push_str(&format!("{name}\n  reference {theirs}\n  ours      {ours}\n"));
         }

@@ -47,7 +47,8 @@ fn check_delete(home: &Home, command: &str, own: &Value, cases: &[(Value, &[&str
     let files: Vec<_> = (0..cases.len()).map(|index| index.to_string()).collect();
     home.ok(&format!("KUBECONFIG={} {command}", files.join(":")));
     for (file, (changes, staying)) in files.iter().zip(cases) {
-        let (before, after) = (edited(own, changes), read(home, file));
+        let before = edited(own, changes);
+        let after = read(home, file);
         for list in LISTS {
             let right = if staying.contains(&list) { &before[list] } else { &json!([]) };
             assert_eq!(&after[list], right, "{list} after {changes}");
@@ -72,7 +73,8 @@ fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() 
     let own = create(&home, "kind create cluster");
     home.write("ca.crt", &decoded(&own["clusters"][0]["cluster"][AUTHORITY]).replace('\n', "\r\n"));
     home.write("user.crt", &decoded(&own["users"][0]["user"][CERTIFICATE]));
-    let (near, far) = (with_other_host(&own), "https://far.invalid");
+    let near = with_other_host(&own);
+    let far = "https://far.invalid";
     let insecure = |server: &str| json!({ "server": server, AUTHORITY: null, "insecure-skip-tls-verify": true });
     let token = json!({ CERTIFICATE: null, "client-key-data": null, "token": "precious" });
     let cases: [(Value, &[&str]); 10] = [
@@ -92,8 +94,8 @@ fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() 
     ];
     let kept = edited(&own, &json!({ "context": { "namespace": "mine" } }));
     for (changes, staying) in &cases {
-        let (before, export) =
-            (edited(&kept, changes), "cd bin; kind export kubeconfig --kubeconfig ../own");
+        let before = edited(&kept, changes);
+        let export = "cd bin; kind export kubeconfig --kubeconfig ../own";
         home.write("own", &before.to_string());
         match staying.is_empty() {
             true => drop(home.ok(export)),

@@ -88,7 +88,8 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     let (said, get) = create(&home, "--emulated-version=1.35", &format!("-q {image}"));
     assert_eq!(said, "This cluster is a simulation by apiserver. It runs no containers.\n");
     let node = get("/api/v1/nodes/kind-control-plane");
-    let (id, range) = ("kind://docker/kind/kind-control-plane", "10.244.0.0/24");
+    let id = "kind://docker/kind/kind-control-plane";
+    let range = "10.244.0.0/24";
     assert_eq!(node["spec"], json!({ "providerID": id, "podCIDR": range, "podCIDRs": [range] }));
     assert_eq!(node["metadata"]["annotations"]["node.alpha.kubernetes.io/ttl"], "0");
     assert_eq!(node["status"]["conditions"][3]["message"], "kubelet is posting ready status");

@@ -72,7 +72,8 @@ nodes:
             ),
         ] {
             let node = get(&format!("/api/v1/nodes/{name}"));
-            let (labels, spec) = (&node["metadata"]["labels"], &node["spec"]);
+            let labels = &node["metadata"]["labels"];
+            let spec = &node["spec"];
             assert_eq!((&labels["pool"], &labels["replaced"]), (&pool, &Value::Null), "{name}");
             assert_eq!(spec["taints"], taints, "{name}");
             assert_eq!(spec["podCIDR"], format!("10.244.{range}.0/24"));
@@ -387,8 +388,10 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
     home.ok("mkdir files; ln -s ../policy files/link; ln -s ../new files/dangling");
     home.write("policy", POLICY);
     home.write("files/policy", POLICY);
-    let (outside, log) = (home.path("policy"), home.path("log"));
-    let (outside, log) = (outside.display(), log.display());
+    let outside = home.path("policy");
+    let log = home.path("log");
+    let outside = outside.display();
+    let log = log.display();
     home.write("files/webhook", &format!("users: [{{user: {{tokenFile: '{outside}'}}}}]"));
     for (flags, error) in [
         (&*format!("{{audit-policy-file: '{outside}'}}"), "is in none of"),

@@ -48,7 +48,8 @@ fn only_the_lines_of_the_cluster_change_in_any_form_of_file() {
 
 #[test]
 fn comments_and_spelling_outlast_unusual_layouts() {
-    let (home, none) = (Home::new(), "current-context: \"\"");
+    let home = Home::new();
+    let none = "current-context: \"\"";
     let current = |text| PRODUCTION.replace("current-context: prod", text);
     let mixed = PRODUCTION.replace("Config\n", "Config\r\n");
     let merged = PRODUCTION
@@ -95,7 +96,8 @@ fn an_access_control_list_is_neither_lost_nor_gained() {
     let entries = [(1_u16, 6_u16, !0_u32), (2, 4, 1234), (4, 0, !0), (16, 4, !0), (32, 0, !0)];
     let entries = entries.map(|(tag, may, id)| [u32::from(tag) | (u32::from(may) << 16), id]);
     let words = std::iter::once(2).chain(entries.into_iter().flatten());
-    let (home, list) = (Home::new(), words.flat_map(u32::to_le_bytes).collect::<Vec<_>>());
+    let home = Home::new();
+    let list = words.flat_map(u32::to_le_bytes).collect::<Vec<_>>();
     home.ok("mkdir shared; touch shared/config");
     for (file, name) in
         [(CONFIG, "system.posix_acl_access"), ("shared", "system.posix_acl_default")]
@@ -160,7 +162,8 @@ fn a_file_that_is_not_understood_or_not_to_be_written_stays() {
 
 #[test]
 fn a_real_kind_cluster_of_the_same_name_is_left_alone() {
-    let (home, real) = (Home::new(), PRODUCTION.replace("prod", "kind-kind"));
+    let home = Home::new();
+    let real = PRODUCTION.replace("prod", "kind-kind");
     home.write("real", &real);
     for files in ["real", ".kube/config:real"] {
         home.fails(&format!("KUBECONFIG={files} kind create cluster"), "of another cluster");
@@ -283,7 +286,8 @@ fn the_lock_of_kubectl_is_respected() {
 
 #[test]
 fn a_kill_in_the_middle_of_a_change_leaves_the_file_whole_and_blocks_no_later_command() {
-    let (home, long) = (Home::new(), format!("{PRODUCTION}{}\n", "#".repeat(20_000)));
+    let home = Home::new();
+    let long = format!("{PRODUCTION}{}\n", "#".repeat(20_000));
     home.write(CONFIG, &long);
     home.ok("kind create cluster --kubeconfig other");
     for command in ["kind export kubeconfig", "kind delete cluster"] {
@@ -358,7 +362,8 @@ fn a_context_that_another_file_overrides_gives_a_warning() {
 
 #[test]
 fn an_indented_comment_stays_with_its_entry() {
-    let (home, user) = (Home::new(), "users:\n- name: a\n  user:\n    # token: old\n");
+    let home = Home::new();
+    let user = "users:\n- name: a\n  user:\n    # token: old\n";
     home.write(CONFIG, user);
     home.ok("kind create cluster");
     assert!(home.read(CONFIG).starts_with(user));
@@ -366,7 +371,8 @@ fn an_indented_comment_stays_with_its_entry() {
 
 #[test]
 fn a_group_that_cannot_be_kept_is_an_error_only_if_it_has_rights_of_its_own() {
-    let (home, limited) = (Home::new(), "setpriv --bounding-set -chown --inh-caps -chown");
+    let home = Home::new();
+    let limited = "setpriv --bounding-set -chown --inh-caps -chown";
     // Only root can set this up.
     if home.spawn(&format!("chgrp 54321 {CONFIG}; {limited} true")).wait().unwrap().success() {
         let create = |mode| format!("chmod {mode} {CONFIG}; {limited} kind create cluster");

@@ -4,7 +4,8 @@ use super::Home;
 
 #[test]
 fn archives_are_read_and_errors_are_those_of_kind() {
-    let (home, load) = (Home::new(), "kind load image-archive");
+    let home = Home::new();
+    let load = "kind load image-archive";
     home.write("a.tar", "image");
     home.fails(&format!("{load} a.tar b.tar"), "ERROR: stat b.tar: no such file or directory\n");
     home.fails(&format!("{load} a.tar"), "ERROR: no nodes found for cluster \"kind\"\n");

@@ -80,7 +80,8 @@ impl Home {
     }
 
     fn spawn(&self, script: &str) -> Child {
-        let (mut shell, path) = (Command::new("sh"), std::env::var("PATH").unwrap());
+        let mut shell = Command::new("sh");
+        let path = std::env::var("PATH").unwrap();
         shell.args(["-ec", script]).current_dir(&self.0).env_clear().env("HOME", self.0.path());
         shell.env("PATH", format!("{}:{path}", self.path("bin").display()));
         shell.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()

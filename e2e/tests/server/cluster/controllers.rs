@@ -70,8 +70,8 @@ fn the_usage_of_an_aggregated_resource_is_zero_with_a_warning() {
         "groupPriorityMinimum": 1, "service": { "namespace": "default", "name": "absent" } });
     let api_service = json!({ "metadata": { "name": "v1.a.example.com" }, "spec": spec });
     server.create("/apis/apiregistration.k8s.io/v1/apiservices", api_service);
-    let (quotas, limit) =
-        (format!("{NAMESPACES}/default/resourcequotas"), "count/as.a.example.com");
+    let quotas = format!("{NAMESPACES}/default/resourcequotas");
+    let limit = "count/as.a.example.com";
     let spec = json!({ "hard": { limit: "5" } });
     server.create(&quotas, json!({ "metadata": { "name": "a" }, "spec": spec }));
     server.wait_for_object(&format!("{quotas}/a"), |quota| quota["status"]["used"][limit] == "0");
@@ -342,8 +342,10 @@ fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_crea
     let server = Running::new();
     let quotas = format!("{NAMESPACES}/default/resourcequotas");
     for number in 0..3 {
-        let (plural, kind) = (format!("things{number}"), format!("Thing{number}"));
-        let (name, quota) = (format!("{plural}.example.com"), format!("{quotas}/{plural}"));
+        let plural = format!("things{number}");
+        let kind = format!("Thing{number}");
+        let name = format!("{plural}.example.com");
+        let quota = format!("{quotas}/{plural}");
         let count = format!("count/{name}");
         let spec = json!({ "hard": { &count: "1" } });
         server.create(&quotas, json!({ "metadata": { "name": plural }, "spec": spec }));

@@ -72,7 +72,8 @@ fn a_client_that_prefers_protobuf_gets_custom_resources_in_json() {
     const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
     let server = Running::new();
     define(&server);
-    let (one, body) = (format!("{OBJECTS}/a"), || Body::Json(object(&json!({ "name": "a" }))));
+    let one = format!("{OBJECTS}/a");
+    let body = || Body::Json(object(&json!({ "name": "a" })));
     let create = || Call::of("POST", OBJECTS).with_body(body());
     assert_eq!(server.call(&create().with_header("Accept", PROTOBUF)).0, 406);
     assert_eq!(server.find(&one), None, "it is rejected before it is stored");

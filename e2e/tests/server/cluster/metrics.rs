@@ -18,7 +18,8 @@ fn wait_for_metric(server: &Server, start: &str) -> f64 {
 
 #[test]
 fn a_store_on_disk_has_a_size_and_one_in_memory_has_none() {
-    let (on_disk, in_memory) = (Running::on(Backend::Sled), Running::new());
+    let on_disk = Running::on(Backend::Sled);
+    let in_memory = Running::new();
     let size =
         wait_for_metric(&on_disk, "apiserver_storage_size_bytes{storage_cluster_id=\"etcd-0\"}");
     let file = fs::metadata(on_disk.folder().join("data/objects/db")).unwrap();
@@ -97,7 +98,8 @@ fn credentials_and_decisions_are_counted_by_their_result() {
 #[test]
 fn reloads_of_the_authentication_configuration_are_counted() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, next) = (folder.path().join("authentication.yaml"), folder.path().join("next"));
+    let path = folder.path().join("authentication.yaml");
+    let next = folder.path().join("next");
     let write = |rest: &str| {
         let head = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration";
         fs::write(&next, format!("{head}\n{rest}\n")).unwrap();

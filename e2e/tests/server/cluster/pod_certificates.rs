@@ -134,7 +134,8 @@ fn the_spec_is_validated_and_immutable() {
 
 #[test]
 fn a_certificate_must_fit_the_request_and_is_issued_once() {
-    let (running, key) = (Running::new(), KeyPair::generate().unwrap());
+    let running = Running::new();
+    let key = KeyPair::generate().unwrap();
     running.create(REQUESTS, request(&key));
     let write = |status| running.patch(&format!("{REQUESTS}/a/status"), status);
     for (status, cause) in [

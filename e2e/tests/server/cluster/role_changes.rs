@@ -104,7 +104,8 @@ fn permissions_equal_the_stored_rules_after_each_change_of_a_role_or_policy() {
         for name in NAMES {
             let read = || {
                 let role = server.find(&format!("{ROLES}/{name}")).unwrap_or_default();
-                let (stored, granted) = (resources(&role["rules"]), permitted(&server, name));
+                let stored = resources(&role["rules"]);
+                let granted = permitted(&server, name);
                 // Only an aggregated role may have to wait for its controller.
                 if role["aggregationRule"].is_null() {
                     assert_eq!(granted, stored, "role {name} after step {step}");

@@ -69,7 +69,8 @@ fn a_scale_is_admitted_again_if_its_parent_changes_meanwhile() {
         json!({ "specReplicasPath": ".spec.size", "statusReplicasPath": ".status.size" });
     running.define(&crd("widgets", "Widget", &[scalable]));
     running.call_ok("POST", WIDGETS, widget("a"));
-    let (path, scale) = (format!("{WIDGETS}/a"), format!("{WIDGETS}/a/scale"));
+    let path = format!("{WIDGETS}/a");
+    let scale = format!("{WIDGETS}/a/scale");
     let resize = |size: u64| running.patch(&path, json!({ "spec": { "size": size } })).0;
     assert_eq!(resize(2), 200);
 

@@ -82,7 +82,8 @@ fn exactly_one_of_several_concurrent_applies_creates_the_object() {
     for round in 0..10 {
         let object = widget(&format!("w{round}"));
         let mut codes = std::thread::scope(|scope| {
-            let (running, object) = (&running, &object);
+            let running = &running;
+            let object = &object;
             ["a", "b", "c", "d"]
                 .map(|manager| scope.spawn(move || running.apply(WIDGETS, manager, object).0))
                 .map(|applying| applying.join().unwrap())

@@ -33,7 +33,8 @@ fn assert_responds_during_writes(running: &Running, collection: &str, object: &V
         // The writers end when this is dropped, also by a timeout's panic.
         let is_waiting = Arc::new(());
         for _ in 0..2 * WORKERS_MAX {
-            let (path, is_waiting) = (&path, Arc::downgrade(&is_waiting));
+            let path = &path;
+            let is_waiting = Arc::downgrade(&is_waiting);
             scope.spawn(move || {
                 while is_waiting.strong_count() > 0 {
                     running.call_ok("POST", path, object.clone());

@@ -150,11 +150,10 @@ fn a_loop_sees_its_items_in_a_policy_without_variables() {
 #[test]
 fn policies_see_decoded_objects_whichever_fields_the_client_sent() {
     let running = Running::new();
-    let (accounts, sets) = (
-        "/api/v1/namespaces/default/serviceaccounts",
-        "/apis/apps/v1/namespaces/default/replicasets",
-    );
-    let (named, labels) = (json!({ "metadata": { "name": "a" } }), json!({ "a": "a" }));
+    let accounts = "/api/v1/namespaces/default/serviceaccounts";
+    let sets = "/apis/apps/v1/namespaces/default/replicasets";
+    let named = json!({ "metadata": { "name": "a" } });
+    let labels = json!({ "a": "a" });
     let template = json!({ "metadata": { "labels": labels },
         "spec": { "containers": [{ "name": "c", "image": "i" }] } });
     let spec = json!({ "selector": { "matchLabels": labels }, "template": template });

@@ -121,7 +121,8 @@ fn an_apply_fails_while_a_manager_has_a_version_that_cannot_hold_the_object() {
     let size = json!({ "size": { "type": "integer" } });
     let both = json!({ "size": { "type": "integer" }, "color": { "type": "string" } });
     running.define(&crd("widgets", "Widget", &[version("v1", &both), version("v2", &size)]));
-    let (mut early, mut late) = (widget("a"), widget("a"));
+    let mut early = widget("a");
+    let mut late = widget("a");
     (early["apiVersion"], late["spec"]["color"]) = (json!("example.com/v2"), json!("red"));
     assert_eq!(running.apply(V2, "early", &early).0, 201);
     let fails_with = |cause: &str| {

@@ -40,7 +40,8 @@ fn number(variable: &str, otherwise: u64) -> u64 {
 #[test]
 fn nothing_is_lost_whatever_is_written() {
     let steps = STEPS[usize::from(std::env::var_os("APISERVER_BINARY").is_some())];
-    let (steps, seed) = (number("E2E_RANDOM_STEPS", steps), number("E2E_RANDOM_SEED", SEED));
+    let steps = number("E2E_RANDOM_STEPS", steps);
+    let seed = number("E2E_RANDOM_SEED", SEED);
     let folder = tempfile::tempdir().unwrap();
     let mut server = launch(folder.path(), Backend::Sled).start().unwrap();
     let target = server.target().clone();

@@ -121,7 +121,8 @@ fn part(written: &Fields, before: &Fields, status: bool) -> Fields {
 
 /// Models an apply: sets its fields, and removes the omitted ones that only its manager owned.
 fn applied(body: &Value, applier: Applier<'_>, force: bool, before: &Value) -> Option<Fields> {
-    let (wanted, others) = (fields(body), owned_by_others(before, applier));
+    let wanted = fields(body);
+    let others = owned_by_others(before, applier);
     let mut after = fields(before);
     let conflicts = wanted.iter().any(|(path, value)| {
         others.contains(path) && after.get(path).is_some_and(|before| before != value)

@@ -134,7 +134,8 @@ impl Worker {
             45..57 => Some(Operation::Steps(kind.steps(rng))),
             57..63 => self.applied.get(&(kind, name)).cloned(),
             63..80 => {
-                let (body, manager) = (kind.object(name, rng), *rng.pick(&APPLIERS));
+                let body = kind.object(name, rng);
+                let manager = *rng.pick(&APPLIERS);
                 let force = rng.percent(50);
                 Some(Operation::Apply { body, manager, force, status: false })
             }
@@ -172,7 +173,8 @@ impl Worker {
 
     fn send(&mut self, call: &Call) -> (u16, Value) {
         let response = self.client.call(call).unwrap();
-        let (status, body) = (response.head.status, response.body);
+        let status = response.head.status;
+        let body = response.body;
         *self.tally.0.entry(status).or_default() += 1;
         let json: Value = serde_json::from_slice(&body).unwrap_or(Value::Null);
         assert!(status < 500 || is_about_the_patch(&json), "{status} for {call:?}: {json}");

@@ -25,8 +25,8 @@ fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
         let resources = ["status", granted].map(|name| format!("resourceclaims/{name}"));
         let rule = json!({"apiGroups": ["*"], "resources": resources, "verbs": ["patch", "arbitrary-node:patch"]});
         post(&format!("{RBAC}/clusterroles"), json!({"rules": [rule]}));
-        let (role, user) =
-            (json!({"kind": "ClusterRole", "name": "a"}), json!({"kind": "User", "name": "alice"}));
+        let role = json!({"kind": "ClusterRole", "name": "a"});
+        let user = json!({"kind": "User", "name": "alice"});
         post(&format!("{RBAC}/clusterrolebindings"), json!({"roleRef": role, "subjects": [user]}));
         post(
             CLAIMS,
@@ -37,7 +37,8 @@ fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
         let codes =
             [json!({"allocation": {"devices": {"results": device}}}), json!({"devices": device})]
                 .map(|status| {
-                    let (path, patch) = (format!("{CLAIMS}/a/status"), json!({"status": status}));
+                    let path = format!("{CLAIMS}/a/status");
+                    let patch = json!({"status": status});
                     let call = Call::of("PATCH", &path)
                         .with_header("Content-Type", "application/merge-patch+json")
                         .with_body(Body::Json(patch.clone()))

@@ -31,7 +31,8 @@ fn an_update_is_validated_with_its_empty_values() {
         let (_, response) = patched(patch.clone());
         assert!(response.to_string().contains(cause), "{response}");
 
-        let (stored, mut applied) = (get(server.target(), &format!("{collection}/a")), patch);
+        let stored = get(server.target(), &format!("{collection}/a"));
+        let mut applied = patch;
         for field in ["apiVersion", "kind"] {
             applied[field] = stored[field].clone();
         }

@@ -201,8 +201,8 @@ fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
                 .flag("--controllers=*")
                 .flag(format!("--emulated-version={release}"))
                 .flag(format!("--feature-gates={gates}"));
-            let (server, driver) =
-                (launch.start().unwrap(), json!({"metadata": {"name": "a"}, "spec": {}}));
+            let server = launch.start().unwrap();
+            let driver = json!({"metadata": {"name": "a"}, "spec": {}});
             let (code, response) =
                 send(server.target(), "POST", "/apis/storage.k8s.io/v1/csidrivers", &driver);
             assert_eq!(code, 201, "{release} {gates}: {response}");

@@ -65,7 +65,9 @@ fn between<'t>(text: &'t str, before: &str, after: &str) -> Option<&'t str> {
 fn of_rules(target: &Target) -> Results {
     let subject: Value = serde_json::from_str(&read("subject.json")).unwrap();
     let schema = |rules: Value| json!({"type": "object", "properties": subject["properties"], "x-kubernetes-validations": rules});
-    let (text, mut results, mut affordable) = (read("rules.txt"), Results::new(), Vec::new());
+    let text = read("rules.txt");
+    let mut results = Results::new();
+    let mut affordable = Vec::new();
     for rules in Vec::from_iter(text.lines()).chunks(RULES_PER_REQUEST) {
         // The padding costs exactly the budget, so the digits of the excess are the rule's cost.
         let padded =
@@ -159,10 +161,11 @@ fn results(target: &Target) -> Results {
 #[test]
 #[ignore = "slow: replays a recording for each Kubernetes version"]
 fn each_release_responds_as_its_oracle() {
-    let (known, mut wrong) = (read("not-yet-passing.txt"), Vec::new());
+    let known = read("not-yet-passing.txt");
+    let mut wrong = Vec::new();
     for &release in RELEASES.iter().skip_while(|release| **release != "1.35") {
-        let (ours, recorded) =
-            (results(start(release, &[]).target()), read(&format!("{release}.txt")));
+        let ours = results(start(release, &[]).target());
+        let recorded = read(&format!("{release}.txt"));
         assert_eq!(ours.len(), recorded.lines().count(), "{release}");
         let known = known.lines().filter_map(|line| line.split_once('\t'));
         let known: Vec<_> = known

@@ -23,7 +23,8 @@ fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
     };
     let label = |value: &str| json!({"metadata": {"labels": {"a": value}}});
     let named = |spec| json!({"metadata": {"name": "a"}, "spec": spec});
-    let (pod, containers) = (format!("{PODS}/a"), json!([{"name": "c", "image": "i"}]));
+    let pod = format!("{PODS}/a");
+    let containers = json!([{"name": "c", "image": "i"}]);
 
     let server = start("1.37");
     let spec = json!({"containers": containers, "hostnameOverride": "h"});
@@ -76,7 +77,8 @@ fn data_of_the_default_release_opens_as_the_next_and_back() {
     let pod = json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}],
         "volumes": [{"name": "v"}]}});
     let (_, mut stored) = send(start("1.37").target(), "POST", PODS, &pod);
-    let (path, fields) = (format!("{PODS}/a/status"), ["volumeHealth", "volumeStatuses"]);
+    let path = format!("{PODS}/a/status");
+    let fields = ["volumeHealth", "volumeStatuses"];
     // Each release has one of the two fields, and its write loses the other.
     for (release, own) in [("1.37", fields[0]), ("1.38", fields[1]), ("1.37", fields[0])] {
         let server = start(release);

@@ -21,10 +21,12 @@ fn cases() -> impl Iterator<Item = Value> {
 }
 
 fn result(target: &Target, case: &Value) -> Value {
-    let (mut code, mut body) = (200, Value::Null);
+    let mut code = 200;
+    let mut body = Value::Null;
     for step in case["steps"].as_array().unwrap() {
         assert!(code < 300, "{}: {body}", case["name"]);
-        let (method, path) = (step[0].as_str().unwrap(), step[1].as_str().unwrap());
+        let method = step[0].as_str().unwrap();
+        let path = step[1].as_str().unwrap();
         // A CRD takes a moment to be served.
         (code, body) = wait_for(&format!("{path} to be served")).until(
             || send(target, method, path, &step[2]),

@@ -101,7 +101,8 @@ fn a_renewal_is_due_exactly_when_a_restart_would_renew() {
         (366, Some("has expired at 2027-11-30T00:53:20Z")),
     ] {
         let data = tempfile::tempdir().unwrap();
-        let (config, now) = (config(data.path(), &[]), NOW + days * DAY);
+        let config = config(data.path(), &[]);
+        let now = NOW + days * DAY;
         let running = Pki::prepare(&config, None, NOW).unwrap();
         let due = running.renewal_due(&config, now).map(|due| due.to_string());
         assert_eq!(due.as_deref(), expected, "{days}");
@@ -121,7 +122,8 @@ fn with_the_operators_serving_certificate_only_the_client_certificates_become_du
         format!("--tls-cert-file={}", old.certificate.path.display()),
         format!("--tls-private-key-file={}", old.key.path.display()),
     ];
-    let (pki, config) = (prepare(ours.path(), &flags), config(ours.path(), &flags));
+    let pki = prepare(ours.path(), &flags);
+    let config = config(ours.path(), &flags);
     assert_eq!(pki.renewal_due(&config, NOW), None);
     assert!(pki.renewal_due(&config, NOW + YEAR).is_some());
 }

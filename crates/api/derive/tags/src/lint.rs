@@ -124,7 +124,8 @@ fn check_chain(tag: &Tag, PackageLevel(level): PackageLevel) -> Vec<String> {
     }
     let unsettled = chain.filter_map(|tag| info(&tag.name)).filter(|info| info.stability < needed);
     texts.extend(unsettled.map(|info| {
-        let (name, stability) = (info.name, info.stability);
+        let name = info.name;
+        let stability = info.stability;
         format!(
             "tag \"k8s:{name}\" with stability level \"{stability}\" cannot be used in {needed} \
              validation"

@@ -74,7 +74,9 @@ impl<'s> Reader<'s> {
         let may_skip = |from: usize, to: usize| {
             from <= to && !type_def.fields[from..to].iter().any(is_always_written)
         };
-        let (mut fields, mut next, mut is_canonical) = (type_def.cursor(), 0, true);
+        let mut fields = type_def.cursor();
+        let mut next = 0;
+        let mut is_canonical = true;
         for (name, member) in members {
             let Some((index, field)) = fields.find(name) else {
                 self.note("unknown", name);

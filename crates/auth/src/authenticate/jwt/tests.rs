@@ -178,7 +178,8 @@ fn a_token_may_come_one_minute_early_and_have_its_times_in_quotes() {
 #[test]
 fn keys_are_read_in_the_forms_that_issuers_publish() {
     let pair = Pair::rsa("r", Algorithm::RS256);
-    let (token, modulus) = (pair.sign(&claims(json!({}))), pair.jwk()["n"].clone());
+    let token = pair.sign(&claims(json!({})));
+    let modulus = pair.jwk()["n"].clone();
     let modulus = URL_SAFE_NO_PAD.decode(modulus.as_str().unwrap()).unwrap();
     let with = |field: &str, value: Value| {
         let mut key = pair.jwk();
@@ -206,14 +207,15 @@ fn keys_are_read_in_the_forms_that_issuers_publish() {
 
 #[test]
 fn forged_tokens_are_rejected() {
-    let (pair, forger) = (Pair::ec("k1"), Pair::ec("k1"));
+    let pair = Pair::ec("k1");
+    let forger = Pair::ec("k1");
     let error = ask(&tokens(issuer(), &[&pair]), &forger.sign(&claims(json!({})))).unwrap_err();
     let wrong = "oidc: verify token: failed to verify signature: failed to verify id token \
                  signature";
     assert_eq!(error, wrong);
     // The claims of one token with the signature of another.
-    let (one, other) =
-        (pair.sign(&claims(json!({}))), pair.sign(&claims(json!({ "sub": "root" }))));
+    let one = pair.sign(&claims(json!({})));
+    let other = pair.sign(&claims(json!({ "sub": "root" })));
     let cut = |token: &str, at: usize| token.split('.').nth(at).unwrap().to_owned();
     let mixed = format!("{}.{}.{}", cut(&one, 0), cut(&other, 1), cut(&one, 2));
     assert_eq!(ask(&tokens(issuer(), &[&pair]), &mixed).unwrap_err(), wrong);
@@ -269,7 +271,8 @@ fn email_addresses_are_accepted_unless_marked_unverified() {
 
 #[test]
 fn keys_are_fetched_again_only_for_an_unknown_key() {
-    let (known, new) = (Pair::ec("k1"), Pair::ec("k2"));
+    let known = Pair::ec("k1");
+    let new = Pair::ec("k2");
     let tokens = tokens(issuer(), &[&known]);
     assert_eq!(tokens.issuer_to_ask(&known.sign(&claims(json!({})))), None);
     assert_eq!(tokens.issuer_to_ask(&new.sign(&claims(json!({})))).as_deref(), Some(ISSUER));
@@ -363,7 +366,8 @@ fn rules_about_claims_and_users_must_hold() {
 fn keys_on_p521_verify_es512() {
     use aws_lc_rs::rand::SystemRandom;
     use aws_lc_rs::signature::{ECDSA_P521_SHA512_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
-    let (random, signing) = (SystemRandom::new(), &ECDSA_P521_SHA512_FIXED_SIGNING);
+    let random = SystemRandom::new();
+    let signing = &ECDSA_P521_SHA512_FIXED_SIGNING;
     let pkcs8 = EcdsaKeyPair::generate_pkcs8(signing, &random).unwrap();
     let pair = EcdsaKeyPair::from_pkcs8(signing, pkcs8.as_ref()).unwrap();
     let point = pair.public_key().as_ref();

@@ -40,7 +40,8 @@ impl Signer {
 
     /// The signature of a message, in base64url.
     pub(super) fn sign(&self, message: &[u8]) -> Result<String, Error> {
-        let (random, aws_random) = (SystemRandom::new(), aws_lc_rs::rand::SystemRandom::new());
+        let random = SystemRandom::new();
+        let aws_random = aws_lc_rs::rand::SystemRandom::new();
         let signature = match self {
             Self::Ecdsa(key) => key
                 .sign(&random, message)

@@ -209,7 +209,8 @@ fn tokens_of_other_issuers_are_skipped() {
 
 #[test]
 fn forged_tokens_are_rejected() {
-    let (ours, theirs) = (issuer(), issuer());
+    let ours = issuer();
+    let theirs = issuer();
     let verifier = verifier(&ours, objects());
     let forged = theirs.issue(&spec(), "id", NOW).unwrap();
     assert_eq!(

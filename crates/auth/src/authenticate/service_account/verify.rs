@@ -113,7 +113,8 @@ impl ServiceAccountTokens {
             return Err(format!("service account {namespace}/{} has been deleted", account.name));
         }
         if found.uid != account.uid {
-            let (found, claimed) = (&found.uid, &account.uid);
+            let found = &found.uid;
+            let claimed = &account.uid;
             return Err(format!("service account UID ({found}) does not match claim ({claimed})"));
         }
         // With a pod, the node claim is informational: the token is bound only to the pod.
@@ -153,7 +154,8 @@ pub(super) fn shared_audiences(
     let [own, asked] = [&claimed.0[..], asked].map(|it| if it.is_empty() { of_server } else { it });
     let shared = intersect(asked, own);
     if shared.is_empty() && !of_server.is_empty() {
-        let (own, asked) = (quote_list(own), quote_list(asked));
+        let own = quote_list(own);
+        let asked = quote_list(asked);
         return Err(format!("token audiences {own} is invalid for the target audiences {asked}"));
     }
     Ok(shared)
@@ -178,7 +180,8 @@ pub(super) fn verify_signature<T: DeserializeOwned>(
 }
 
 fn check_times(claims: &Claims, now: i64) -> Result<(), &'static str> {
-    let (early, late) = (now.saturating_add(LEEWAY_SECONDS), now.saturating_sub(LEEWAY_SECONDS));
+    let early = now.saturating_add(LEEWAY_SECONDS);
+    let late = now.saturating_sub(LEEWAY_SECONDS);
     if claims.nbf.is_some_and(|not_before| early < not_before) {
         return Err("service account token is not valid yet");
     }

@@ -74,7 +74,8 @@ impl GraphSource {
     }
 
     pub(super) fn edges(self, namespace: &str, name: &str, object: &Value) -> Vec<Edge> {
-        let (own, spec) = (self.vertex(namespace, name), &object["spec"]);
+        let own = self.vertex(namespace, name);
+        let spec = &object["spec"];
         match self.kind {
             VertexKind::Pod => pod(&own, namespace, name, object),
             VertexKind::Volume => volume(&own, spec),

@@ -12,10 +12,15 @@ fn kubelet(node: &str) -> User {
 fn ask(authorizer: &NodeAuthorizer, node: &str, question: &str) -> Result<(), String> {
     let mut words = question.split(' ');
     let mut word = || words.next().unwrap_or_default();
-    let (verb, path, object, field_selector) = (word(), word(), word(), word());
+    let verb = word();
+    let path = word();
+    let object = word();
+    let field_selector = word();
     let mut path = path.split('/');
     let mut part = || path.next().unwrap_or_default();
-    let (group, resource, subresource) = (part(), part(), part());
+    let group = part();
+    let resource = part();
+    let subresource = part();
     let (namespace, name) = object.split_once('/').unwrap_or(("", object));
     let target = ResourceTarget {
         group,

@@ -194,7 +194,9 @@ impl ClusterRoles {
     /// The rules of a role's parts, in the order of their names. Aggregation can nest and form
     /// cycles, so each role is visited once.
     fn search(&self, role: &ClusterRole) -> Vec<Rules> {
-        let (mut waiting, mut visited, mut found) = (vec![role], BTreeSet::new(), Vec::new());
+        let mut waiting = vec![role];
+        let mut visited = BTreeSet::new();
+        let mut found = Vec::new();
         // Many roles may have the same selector, whose parts need to be found only once.
         let mut followed = BTreeMap::new();
         while let Some(role) = waiting.pop() {
@@ -305,7 +307,8 @@ mod tests {
     #[test]
     fn only_a_role_that_a_selector_can_match_causes_a_new_search() {
         let mut all = ClusterRoles::of(&[role("a", "x", None), whole("x", "none")]);
-        let (mut unlabeled, before) = (role("b", "x", None), all.find("x").unwrap());
+        let mut unlabeled = role("b", "x", None);
+        let before = all.find("x").unwrap();
         unlabeled.metadata.labels.clear();
         all.put(Arc::new(ClusterRole::new(unlabeled)));
         assert!(Arc::ptr_eq(&before.rules, &all.find("x").unwrap().rules));

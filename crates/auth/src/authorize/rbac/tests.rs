@@ -30,7 +30,8 @@ fn request(method: &str, url: &str) -> RequestInfo {
 }
 
 fn may(index: &RbacIndex, who: &str, method: &str, url: &str) -> bool {
-    let (user, info) = (user(who), request(method, url));
+    let user = user(who);
+    let info = request(method, url);
     index.authorize(&Attributes::of_request(&user, &info)).is_allowed()
 }
 
@@ -288,7 +289,8 @@ fn role_bindings_reach_their_own_namespace_only() {
 }
 
 fn reason(index: &RbacIndex, who: &str, method: &str, url: &str) -> String {
-    let (user, info) = (user(who), request(method, url));
+    let user = user(who);
+    let info = request(method, url);
     index.authorize(&Attributes::of_request(&user, &info)).reason.into_owned()
 }
 
@@ -341,7 +343,8 @@ fn rules_of_a_user_are_listed_in_full() {
 fn a_new_policy_is_in_force_at_once() {
     let rbac = Arc::new(RbacAuthorizer::default());
     let union = Union::new(vec![Arc::<RbacAuthorizer>::clone(&rbac)]);
-    let (alice, info) = (user("alice"), request("GET", "/api"));
+    let alice = user("alice");
+    let info = request("GET", "/api");
     let question = Attributes::of_request(&alice, &info);
     let refusal: Forbidden = union.check(&question).unwrap_err();
     assert_eq!(refusal.to_string(), "forbidden: User \"alice\" cannot get path \"/api\"");

@@ -138,7 +138,8 @@ impl Config {
 
     /// Warns of the fields that concern only containers and their network.
     pub(super) fn warn(&self, warnings: &mut Warnings) {
-        let (networking, nodes) = (&self.networking, || self.nodes.iter());
+        let networking = &self.networking;
+        let nodes = || self.nodes.iter();
         let proxy_mode = networking.kube_proxy_mode.as_str();
         for (setting, is_set) in [
             ("networking.dnsSearch", !networking.dns_search.is_empty()),

@@ -58,7 +58,8 @@ impl Document {
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Flags, ConfigError> {
         let generated = self.generated.pointer(&pointer(path)).cloned().unwrap_or_default();
-        let (generated, patched) = (self.pairs(path, generated)?, self.take_value(path)?);
+        let generated = self.pairs(path, generated)?;
+        let patched = self.take_value(path)?;
         let (wanted, rest): (Flags, Flags) =
             self.pairs(path, patched)?.into_iter().partition(|(name, _)| is_wanted(name));
         let changed = rest.into_iter().filter(|flag| !generated.contains(flag));

@@ -247,7 +247,9 @@ fn configure<'a>(
     let Generator { config, cluster, .. } = *generator;
     let common =
         Patches::parse(&config.kubeadm_config_patches, &config.kubeadm_json_patches, warnings)?;
-    let (mut planes, mut workers, mut configured) = (0, 0, Vec::new());
+    let mut planes = 0;
+    let mut workers = 0;
+    let mut configured = Vec::new();
     for node in &config.nodes {
         let (role, count) = match node.role {
             Role::ControlPlane => ("control-plane", &mut planes),

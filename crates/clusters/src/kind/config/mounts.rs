@@ -103,8 +103,10 @@ impl Mounts {
         let path = clean(path);
         let (at, rest) = innermost(self.volumes.iter().map(|it| &it.mount_path), &path)
             .ok_or_else(|| FileError::NoVolume(path.clone()))?;
-        let (volume, is_volume) = (&self.volumes[at], rest.as_os_str().is_empty());
-        let (on_node, is_read_only) = (volume.host_path.join(rest), volume.read_only);
+        let volume = &self.volumes[at];
+        let is_volume = rest.as_os_str().is_empty();
+        let on_node = volume.host_path.join(rest);
+        let is_read_only = volume.read_only;
         let on_host = self.on_node(&on_node)?;
         Ok(HostPath {
             path: on_host.path,

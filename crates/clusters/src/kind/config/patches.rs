@@ -169,7 +169,8 @@ fn as_list(flags: Value) -> Vec<Value> {
 }
 
 fn documents(text: &str, warnings: &mut Warnings) -> Result<Vec<Value>, ConfigError> {
-    let (text, mut values) = (Text::new(text.as_bytes()), Vec::new());
+    let text = Text::new(text.as_bytes());
+    let mut values = Vec::new();
     let place = |it: Remark| format!("line {}: {}", it.line, it.message);
     for document in text.documents() {
         let tree = document.content.map_err(|it| ConfigError::PatchSyntax(place(it)))?;

@@ -206,7 +206,8 @@ fn an_object_inside_another_may_have_an_envelope() {
 fn a_message_of_any_length_is_written_like_bytes() {
     for length in [0, 1, 127, 128, 16_383, 16_384] {
         let bytes: Vec<u8> = (1..=255).cycle().take(length).collect();
-        let (mut found, mut expected) = (vec![9], vec![9]);
+        let mut found = vec![9];
+        let mut expected = vec![9];
         wire::put_message(&mut found, 30, |out| out.extend(&bytes));
         wire::put_bytes(&mut expected, 30, &bytes);
         assert_eq!(found, expected, "{length}");

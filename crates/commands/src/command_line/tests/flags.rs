@@ -135,8 +135,8 @@ fn every_flag_of_kube_apiserver_is_taken_in_each_of_its_forms() {
     for line in upstream::UPSTREAM_FLAGS.lines() {
         let mut columns = line.splitn(3, ' ');
         let [name, kind, default] = [(); 3].map(|()| columns.next().unwrap_or_default());
-        let (flag, with_underscores) =
-            (format!("--{name}"), format!("--{}", name.replace('-', "_")));
+        let flag = format!("--{name}");
+        let with_underscores = format!("--{}", name.replace('-', "_"));
         let assigned = [&flag, &with_underscores].map(|flag| format!("{flag}={default}"));
         // The flag behind a boolean must not become its value.
         let apart = vec![&*flag, if kind == "bool" { "--v=0" } else { default }];

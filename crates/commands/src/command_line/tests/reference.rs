@@ -35,7 +35,8 @@ fn the_reference_of_flags_is_current() {
 
 #[test]
 fn the_reference_of_commands_is_current() {
-    let (mut program, mut setup_envtest) = (parser::program(), setup_envtest::parser());
+    let mut program = parser::program();
+    let mut setup_envtest = setup_envtest::parser();
     program.build();
     setup_envtest.build();
     let mut commands = commands_below(&program);
@@ -93,7 +94,8 @@ fn other_flags() -> [String; 8] {
     let usual = parse_temporary(Vec::new()).unwrap();
     let etcd = "--storage-backend=etcd";
     let on_etcd = parse_temporary(vec![etcd.into(), "--etcd-servers=a".into()]).unwrap();
-    let (mut refused, mut ignored) = (Vec::new(), Vec::new());
+    let mut refused = Vec::new();
+    let mut ignored = Vec::new();
     for (name, kind) in flag::accepted() {
         let flag = format!("`--{name}`");
         match (settings::checks::cause(name, &usual), settings::checks::cause(name, &on_etcd)) {

@@ -63,7 +63,8 @@ type Families<'a> = BTreeMap<(&'a str, &'a str), Vec<Family<'a>>>;
 pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
     let writes = baseline.iter().flat_map(|history| &history.writes);
     let usual: BTreeSet<_> = writes.map(|write| resource_and_name(write)).collect();
-    let (baseline, lagging) = (families(baseline, &usual), families(lagging, &usual));
+    let baseline = families(baseline, &usual);
+    let lagging = families(lagging, &usual);
     let suspects = lagging.iter().filter_map(|(key @ (kind, resource), families)| {
         let without_lag = baseline.get(key)?;
         let is_owned = *kind != NO_OWNER;
@@ -153,8 +154,8 @@ fn with_usual_peaks<'f, 'a>(
     let mut by_name = BTreeMap::<&str, (Vec<_>, Vec<_>)>::new();
     lagging.iter().for_each(|it| by_name.entry(it.owner).or_default().0.push(it));
     baseline.iter().for_each(|it| by_name.entry(it.owner).or_default().1.push(it.peak));
-    let (mut classes, mut unmatched) =
-        (Vec::new(), (Vec::<&Family<'_>>::new(), Vec::<usize>::new()));
+    let mut classes = Vec::new();
+    let mut unmatched = (Vec::<&Family<'_>>::new(), Vec::<usize>::new());
     for (families, peaks) in by_name.into_values() {
         if families.is_empty() || peaks.is_empty() {
             unmatched.0.extend(families);

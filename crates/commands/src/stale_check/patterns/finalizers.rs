@@ -24,7 +24,9 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     let writes = baseline.iter().flat_map(|history| &history.writes);
     let deletes = writes.filter(|write| write.outcome == Outcome::Deleted);
     let deleted: BTreeSet<_> = deletes.map(|write| write.object.resource.as_str()).collect();
-    let (baseline, lagging, none) = (removals(baseline), removals(lagging), Removals::default());
+    let baseline = removals(baseline);
+    let lagging = removals(lagging);
+    let none = Removals::default();
     let suspects = lagging.iter().filter_map(|(key @ (finalizer, owners, children), removals)| {
         // A finalizer that waits for its children may never have been removed.
         let usual = baseline.get(key).or(deleted.contains(owners).then_some(&none))?;
@@ -56,7 +58,8 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
 fn removals<'a>(run: &[History<'a>]) -> BTreeMap<(&'a str, &'a str, &'a str), Removals<'a>> {
     let mut all = BTreeMap::<_, Removals<'_>>::new();
     for history in run {
-        let (mut children, mut namesakes) = (Children::default(), Namesakes::of(history));
+        let mut children = Children::default();
+        let mut namesakes = Namesakes::of(history);
         for &write in &history.writes {
             let owner = write.object.owner.as_ref().map(|owner| owner.uid.as_str());
             children.apply(write, owner.or(namesakes.owner_after(write)));

@@ -81,8 +81,8 @@ fn the_same_children_are_not_suspect_if_the_oldest_is_deleted_later() {
 
 #[test]
 fn a_finalizer_is_suspect_only_if_it_waits_for_its_children_without_lag() {
-    let (waits, leaves) =
-        ("0 created a.1, 5 deleted a.1, 9 finalized a", "0 created b.1, 9 finalized b");
+    let waits = "0 created a.1, 5 deleted a.1, 9 finalized a";
+    let leaves = "0 created b.1, 9 finalized b";
     let expected = "the finalizer a/b of pools leaves pods behind with lag | \
         n/b: removed while the creation of its child b.1 was held";
     assert_eq!(found(waits, leaves), expected);

@@ -145,7 +145,8 @@ impl Flags {
             None => (None, None, Base::Files(self.base.clone())),
         };
         let Scrape { metrics, is_apf_off } = saved.or(scraped).unwrap_or_default();
-        let (metrics, default) = (metrics.in_release(release), Server::default());
+        let metrics = metrics.in_release(release);
+        let default = Server::default();
         let server = Server {
             seats: self.seats.or(metrics.seats()).unwrap_or(default.seats).min(SEATS_MAX),
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),

@@ -79,7 +79,8 @@ impl Loader {
     }
 
     fn document(&mut self, file: &str, document: Document<'_>) {
-        let (start, outline) = (document.line, document.outline());
+        let start = document.line;
+        let outline = document.outline();
         let mut objects = match document.content {
             Ok(tree) => objects::of(tree),
             Err(Remark { line, message }) => return self.fault(file, Some(line), message),
@@ -93,7 +94,8 @@ impl Loader {
         }
         let outline = Arc::new(outline().unwrap_or_default());
         for object in objects {
-            let (api_version, items) = (object.api_version().to_owned(), object.items.clone());
+            let api_version = object.api_version().to_owned();
+            let items = object.items.clone();
             let name = object.tree.member("metadata").and_then(|it| it.text_member("name"));
             let about = format!("{} {}", object.kind(), go_quote(name.unwrap_or_default()));
             let line_of = Arc::new(locator(start, Arc::clone(&outline), items.clone()));
@@ -110,7 +112,8 @@ impl Loader {
         if let Some(fault) = object.fault {
             return Err(problem(&fault));
         }
-        let (is_schema, version) = (object.kind() == SCHEMA, object.api_version());
+        let is_schema = object.kind() == SCHEMA;
+        let version = object.api_version();
         let resource = self.resources.of_kind(version, object.kind()).ok_or_else(|| {
             problem(&format!("no matches for this kind in version {}", go_quote(version)))
         })?;

@@ -26,7 +26,8 @@ impl<R> Progress<R> {
 
 impl<R: Read> Read for Progress<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (count, before) = (self.input.read(buffer)?, self.read);
+        let count = self.input.read(buffer)?;
+        let before = self.read;
         self.read += count as u64;
         if let Some(name) =
             self.name.as_ref().filter(|_| self.read / STEP_BYTES > before / STEP_BYTES)

@@ -93,7 +93,8 @@ fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
     let header: Header =
         serde_json::from_str(&first).map_err(|why| format!("line {number}: {why}"))?;
     if (header.format.as_str(), header.version) != (FORMAT, VERSION) {
-        let (format, version) = (header.format, header.version);
+        let format = header.format;
+        let version = header.version;
         return Err(format!(
             "it holds {format:?} in version {version}, not {FORMAT:?} in {VERSION}"
         ));

@@ -156,7 +156,8 @@ fn report(checked: &Checked) -> Findings {
     let stranded = records::stranded::findings(&checked.entries);
     let lines = checked.broken.iter().chain(&stranded);
     let lines: String = lines.map(|line| format!("{}\n", api::text::printable(line))).collect();
-    let (keys, records) = (checked.entries.len(), checked.records);
+    let keys = checked.entries.len();
+    let records = checked.records;
     let verdict = match checked.broken.len() {
         0 => "nothing is broken".to_owned(),
         count => format!("{count} things are broken"),

@@ -41,7 +41,8 @@ fn contents(folder: &TempDir) -> Contents {
 
 #[tokio::test]
 async fn export_and_import_preserve_revisions() {
-    let (from, to) = (folder().await, tempfile::tempdir().unwrap());
+    let from = folder().await;
+    let to = tempfile::tempdir().unwrap();
     let file = from.path().join("export");
     done(&format!("export -f {}", file.display()), &from, b"").unwrap();
     let text = std::fs::read(&file).unwrap();
@@ -59,7 +60,8 @@ async fn export_and_import_preserve_revisions() {
 
 #[tokio::test]
 async fn an_incomplete_export_is_rejected_and_imports_nothing() {
-    let (from, to) = (folder().await, tempfile::tempdir().unwrap());
+    let from = folder().await;
+    let to = tempfile::tempdir().unwrap();
     let mut text = Vec::new();
     lines::write(&contents(&from), &mut text).unwrap();
     let text = String::from_utf8(text).unwrap();
@@ -80,7 +82,8 @@ async fn an_incomplete_export_is_rejected_and_imports_nothing() {
 
 #[tokio::test]
 async fn a_re_encoded_export_reads_the_same() {
-    let (expected, mut text) = (contents(&folder().await), Vec::new());
+    let expected = contents(&folder().await);
+    let mut text = Vec::new();
     lines::write(&expected, &mut text).unwrap();
     let text = String::from_utf8(text).unwrap();
     let windows = format!("\u{feff}{}\r\n", text.replace('\n', "\r\n"));
@@ -97,8 +100,10 @@ async fn a_re_encoded_export_reads_the_same() {
 
 #[tokio::test]
 async fn compaction_preserves_symlinks_and_unrelated_files() {
-    let (disk, data) = (folder().await, tempfile::tempdir().unwrap());
-    let (store, link) = (disk.path().join(OBJECTS), data.path().join(OBJECTS));
+    let disk = folder().await;
+    let data = tempfile::tempdir().unwrap();
+    let store = disk.path().join(OBJECTS);
+    let link = data.path().join(OBJECTS);
     std::os::unix::fs::symlink(&store, &link).unwrap();
     std::fs::write(store.join("backup.jsonl"), "mine").unwrap();
     let before = contents(&disk);
@@ -119,7 +124,8 @@ async fn compaction_preserves_the_contents() {
 
 #[tokio::test]
 async fn a_non_json_value_is_reported() {
-    let (folder, text) = (tempfile::tempdir().unwrap(), "{\"a\":");
+    let folder = tempfile::tempdir().unwrap();
+    let text = "{\"a\":";
     let entry = KeyValue {
         key: Key::new("/registry/a"),
         value: text.into(),

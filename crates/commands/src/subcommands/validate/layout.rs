@@ -72,7 +72,8 @@ impl Layout {
     }
 
     pub(super) fn role(&self, input: &Input) -> Option<Role> {
-        let (file, bytes) = (canonical(input)?, input.bytes.as_ref().ok()?);
+        let file = canonical(input)?;
+        let bytes = input.bytes.as_ref().ok()?;
         let is_template = file.ancestors().any(|directory| self.templates.contains(directory))
             && Text::new(bytes).contains("{{");
         self.roles.get(&file).copied().or(is_template.then_some(Role::Data))

@@ -89,7 +89,8 @@ pub(super) fn gates_without_effect(releases: &[Features]) -> Option<Entry> {
 
 /// Lists each finding once. Rejections get their releases only if the flags name any.
 pub(super) fn merge(found: Vec<(Release, Vec<Problem>)>, are_named: bool) -> Vec<Problem> {
-    let (mut merged, mut indexes) = (Vec::<Problem>::new(), BTreeMap::new());
+    let mut merged = Vec::<Problem>::new();
+    let mut indexes = BTreeMap::new();
     for (release, problems) in found {
         // A server may report the same error twice.
         let mut repeats = BTreeMap::new();

@@ -53,7 +53,9 @@ impl Schemas {
     }
 
     pub(super) fn find(&self, object: &Object) -> Result<&Resource, NoSchema> {
-        let (api_version, group, kind) = (object.api_version(), object.group(), object.kind());
+        let api_version = object.api_version();
+        let group = object.group();
+        let kind = object.kind();
         if let Some(resource) = self.built_in.of_kind(api_version, kind)
             && !registry::internal::is_disabled(&self.built_in, group, &resource.described.plural)
         {

@@ -403,7 +403,8 @@ fn a_dropped_field_is_an_error_only_if_a_release_is_named() {
         let found = validate(&[&["-f", "-"], flags].concat(), pod);
         (found.text.lines().last().unwrap().to_owned(), found.ok)
     };
-    let (named, warned) = ("--emulated-version=v1.34.x", "1 object, 0 errors, 1 warning");
+    let named = "--emulated-version=v1.34.x";
+    let warned = "1 object, 0 errors, 1 warning";
     assert_eq!(with(&[named], pod), ("1 object, 1 error".into(), false));
     assert_eq!(with(&[named, "--allow-dropped-fields"], pod), (warned.into(), true));
     let gate = "--feature-gates=HostnameOverride=true";

@@ -52,7 +52,8 @@ impl Validator {
                 self.file(input, Pass::Crds);
             }
         }
-        let (before, mut skipped_files) = (objects.len(), Vec::new());
+        let before = objects.len();
+        let mut skipped_files = Vec::new();
         for (input, role) in roles {
             match self.manifests(input, role, layout.namespace(input)) {
                 None => skipped_files.push(input.name.clone()),
@@ -118,7 +119,8 @@ impl Validator {
                 return vec![Entry { errors: vec![remark(unreadable)], is_foreign, ..start }];
             }
         };
-        let (objects, mut entries) = (objects::of(tree), Vec::new());
+        let objects = objects::of(tree);
+        let mut entries = Vec::new();
         let is_left_out = objects.iter().all(|object| self.selection.skips(object));
         for object in objects {
             if pass == Pass::Crds && !schemas::is_crd(&object) {

@@ -56,7 +56,8 @@ pub(super) fn resource<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     if resource.trim().is_empty() {
         return refuse("resource must not be empty");
     }
-    let (group, resource) = (group.to_string(), resource.to_string());
+    let group = group.to_string();
+    let resource = resource.to_string();
     let access = ResourceAccess { group, resource, ..ResourceAccess::default() };
     Ok(Value::Question(Question::Resource(asked.clone(), Arc::new(access))))
 }

@@ -109,7 +109,8 @@ impl Semver {
         let [major, minor, rest] = parts.as_slice() else {
             return Err("No Major.Minor.Patch elements found".to_owned());
         };
-        let (major, minor) = (component(major, "major")?, component(minor, "minor")?);
+        let major = component(major, "major")?;
+        let minor = component(minor, "minor")?;
         let (rest, build) = cut(rest, '+');
         let (patch, before) = cut(rest, '-');
         let patch = component(patch, "patch")?;

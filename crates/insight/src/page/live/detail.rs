@@ -12,7 +12,8 @@ use crate::text::count_with_noun;
 const QUEUES_SHOWN: usize = 1024;
 
 pub(super) fn render_level_detail(monitor: &Monitor, level: &LevelState) -> String {
-    let (name, points) = (&level.row.level, level.history.points.clone());
+    let name = &level.row.level;
+    let points = level.history.points.clone();
     let first = (monitor.sampled.unwrap_or(0) + 1).saturating_sub(points.len() as u64);
     let time = TimeAxis { step_seconds: 1.0, start: Some(first % 86_400) };
     let exempt = levels::is_exempt(monitor, level) || monitor.limits(name).is_none();

@@ -42,7 +42,9 @@ pub(super) fn render_table(monitor: &Monitor, shown: &LevelState) -> String {
 }
 
 fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
-    let (name, seats, waiting) = (escape(&level.row.level), level.seats, level.row.waiting);
+    let name = escape(&level.row.level);
+    let seats = level.seats;
+    let waiting = level.row.waiting;
     let is_exempt = is_exempt(monitor, level);
     let limits = monitor.limits(&level.row.level).filter(|_| !is_exempt);
     let (bar, limit, borrowing) = match limits {
@@ -58,7 +60,8 @@ fn render_row(monitor: &Monitor, level: &LevelState, is_shown: bool) -> String {
         let class = if count > 0 { class } else { "zero" };
         format!("<td class=\"{class}\" data-label=\"{label}\">{text}</td>")
     };
-    let (longest, rejected) = (level.longest_wait_seconds, level.history.rejected());
+    let longest = level.longest_wait_seconds;
+    let rejected = level.history.rejected();
     format!(
         "<tr data-level=\"{name}\" class=\"{}\"><td><button aria-pressed=\"{is_shown}\">{name}</button></td>\
          <td class=\"bar\">{bar}</td><td><b data-seats>{seats}</b>{limit}</td><td class=\"borrowing\">{borrowing}</td>{}{}{}</tr>",

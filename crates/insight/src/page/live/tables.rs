@@ -36,7 +36,8 @@ pub(super) fn render_users(monitor: &Monitor) -> String {
 pub(super) fn render_servers(monitor: &Monitor) -> String {
     let rows = monitor.servers.known.iter().filter_map(|server| {
         let started = jiff::Timestamp::from_second(server.started? as i64).ok()?;
-        let (started, read) = (started.strftime("%F %T UTC"), format_time_of_day(server.scraped));
+        let started = started.strftime("%F %T UTC");
+        let read = format_time_of_day(server.scraped);
         Some(format!("<tr><td>{started}</td><td>{read}</td><td>{}</td></tr>", server.rejected))
     });
     let mut rows: Vec<_> = rows.collect();

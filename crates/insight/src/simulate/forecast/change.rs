@@ -154,7 +154,8 @@ pub(super) fn compare_users(
 fn compare_outcomes(base: &Outcomes, new: &Outcomes) -> Option<Verdict> {
     let rate = |side: &Outcomes| side.rejected as f64 / side.requests.max(1) as f64;
     let compared = |base: f64, new: f64, factor: f64, least: f64| {
-        let (low, high) = (base.min(new), base.max(new));
+        let low = base.min(new);
+        let high = base.max(new);
         (high > low * factor && high - low > least).then_some(if new < base {
             Verdict::Gains
         } else {

@@ -99,7 +99,8 @@ impl Forecast {
     }
 
     pub(crate) fn describe_rejection_range(&self) -> String {
-        let (total, sensitivity) = (&self.report.total, self.report.sensitivity);
+        let total = &self.report.total;
+        let sensitivity = self.report.sensitivity;
         let (which, last) = total.new.map_or(("base", total.base), |new| ("new", new));
         match self.range {
             Some(Range { least, most }) if !self.changes.iter().all(Change::is_certain) => {

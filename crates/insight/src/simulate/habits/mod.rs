@@ -246,8 +246,9 @@ impl ServerClients {
         rejections: &RetryAfterHistories<'_>,
         programs: Vec<Vec<(&LoggedRequest, SimulatedRequest)>>,
     ) -> Self {
-        let (mut logged_clients, mut backoff, mut most_retries) =
-            (Vec::new(), rejections.initial_state(0), 0);
+        let mut logged_clients = Vec::new();
+        let mut backoff = rejections.initial_state(0);
+        let mut most_retries = 0;
         for (requests, is_informer) in
             programs.into_iter().flat_map(|it| informers::split_off_informers(trace, it))
         {

@@ -146,8 +146,8 @@ fn detect_pool_from_pauses(calls: &[ClientCall], peak: usize) -> Option<PaceCand
     });
     let (_, extra, workers, pauses, periods) = fits.min_by(|a, b| a.0.total_cmp(&b.0))?;
     let spacing = periods.median.max(1.0) / workers as f64;
-    let (idle, is_constant) =
-        (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT_DISPERSION_MAX);
+    let idle = pauses.median / spacing;
+    let is_constant = pauses.dispersion(spacing) < CONSTANT_DISPERSION_MAX;
     let follows_ends = pauses.spread < BETTER_FIT_RATIO * periods.spread;
     let is_mostly_busy = idle < workers as f64 / 2.0;
     // A full queue keeps the number of calls in flight constant, just as a pool does. So if there
@@ -237,7 +237,8 @@ fn detect_pool_from_steady_rate(timing: &CallTimes, peak: usize) -> Option<PaceC
             && timing.dispersion(1) > CONSTANT_DISPERSION_MAX
         {
             true => {
-                let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
+                let least = peak.max(workers * 2 / 3);
+                let most = workers * 3 / 2;
                 timing
                     .first_burst_size(least..=most)
                     .map_or([workers, least, most], |it| [it; PACE_CANDIDATES])
@@ -256,7 +257,9 @@ pub(super) fn waits_between_bursts(calls: &[ClientCall]) -> bool {
     if calls.len() < CALLS_MIN || !is_bursty(calls) {
         return false;
     }
-    let (mut starts, mut ends, mut end) = (vec![calls[0].start], Vec::new(), 0);
+    let mut starts = vec![calls[0].start];
+    let mut ends = Vec::new();
+    let mut end = 0;
     for (call, next) in calls.iter().zip(&calls[1..]) {
         end = call.end.max(end);
         if next.start >= end.max(call.start + BURST_GAP_MIN) {

@@ -84,7 +84,8 @@ impl<'a> RetryAfterHistories<'a> {
         let histories = overloads.chain(phases).map(|start| {
             let mut seconds = BTreeMap::new();
             for level in times.chunk_by(|a, b| a.0 == b.0) {
-                let (mut backoff, mut last) = (start.clone(), 0);
+                let mut backoff = start.clone();
+                let mut last = 0;
                 let values = level.iter().map(|at| (*at, backoff.reject(at.1)));
                 seconds.extend(values.filter(|(_, it)| std::mem::replace(&mut last, *it) != *it));
             }
@@ -233,7 +234,8 @@ impl RetryDetector<'_> {
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
         // `calls` collects (merged call, time at which its next retry would be due). `ages`
         // collects the time from the first attempt to each retry.
-        let (mut calls, mut ages) = (Vec::new(), vec![0]);
+        let mut calls = Vec::new();
+        let mut ages = vec![0];
         for first in 0..attempts.len() {
             let Some(mut call) = attempts[first].take() else { continue };
             let mut number = first;

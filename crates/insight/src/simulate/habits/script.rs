@@ -46,7 +46,8 @@ impl PoolReplayScript {
     pub(super) fn new(calls: &[ClientCall], workers: usize, extra: ExtraPause, span: u64) -> Self {
         // `links[i]` is (index of the same worker's previous call, pause before call `i`), or
         // `None` for a worker's first call.
-        let (mut links, mut free) = (Vec::new(), BinaryHeap::new());
+        let mut links = Vec::new();
+        let mut free = BinaryHeap::new();
         let ready = |call: &ClientCall| call.end + extra.after(call.is_rejected);
         for (number, call) in calls.iter().enumerate() {
             let previous = if number < workers { None } else { free.pop() };

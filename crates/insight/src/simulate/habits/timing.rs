@@ -50,7 +50,8 @@ impl IntervalStats {
         };
         let gaps = (0..to.len().min(SAMPLES)).map(index).map(|at| to[at] as f64 - from[at] as f64);
         let mut gaps: Vec<f64> = gaps.collect();
-        let (median, kept) = (median(gaps.iter().copied()), gaps.len() * 9 / 10);
+        let median = median(gaps.iter().copied());
+        let kept = gaps.len() * 9 / 10;
         gaps.iter_mut().for_each(|gap| *gap = (*gap - median).abs());
         let (nearest, ..) = gaps.select_nth_unstable_by(kept, f64::total_cmp);
         Self { median, spread: nearest.iter().sum::<f64>() / kept.max(1) as f64 }
@@ -118,8 +119,8 @@ impl CallTimes {
     pub(super) fn first_burst_size(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
         let silence = |size: usize| self.starts[size] - self.starts[size - 1];
         let size = (1..self.count()).take(*sizes.end()).max_by_key(|size| silence(*size))?;
-        let (length, usual) =
-            (self.starts[size - 1] - self.starts[0], self.start_interval_stats(size).median);
+        let length = self.starts[size - 1] - self.starts[0];
+        let usual = self.start_interval_stats(size).median;
         let is_clear = (length as f64) < usual / 2.0 && silence(size) as f64 > usual / 4.0;
         (is_clear && sizes.contains(&size)).then_some(size)
     }

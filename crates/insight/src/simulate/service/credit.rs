@@ -82,7 +82,8 @@ pub(super) fn estimate_execution_times(
         if let (Outcome::Served, Some(duration)) = (request.outcome, request.duration) {
             replay.advance(Some(*now));
             let placed = plan.route(job.class).placed;
-            let (work, hash) = (plan.work_estimate(job), placed.route.flow_hash);
+            let work = plan.work_estimate(job);
+            let hash = placed.route.flow_hash;
             replay.arrive(*now, placed.level_index, queueset::Arrival { work, hash, data: number });
             replay.events.push(Reverse((now + u64::from(duration), Event::End(number))));
         }
@@ -104,7 +105,9 @@ fn never_rejecting_configuration(level: &Allotment) -> Configuration {
 
 impl DispatchReplay {
     fn arrive(&mut self, now: u64, level: usize, arrival: queueset::Arrival<usize>) {
-        let (number, seats, mut effects) = (arrival.data, arrival.work.max_seats(), Effects::new());
+        let number = arrival.data;
+        let seats = arrival.work.max_seats();
+        let mut effects = Effects::new();
         let arrived = self.levels[level].arrive(moment_from_micros(now), arrival, &mut effects);
         self.estimates[number].had_free_seats = matches!(arrived, Arrived::Executing(_));
         if let Arrived::Executing(id) | Arrived::Queued(id) = arrived {
@@ -138,7 +141,8 @@ impl DispatchReplay {
     fn finish_request(&mut self, now: u64, number: usize) {
         let Some(place) = self.in_flight.swap_remove(&number) else { return };
         let (place, holder) = self.swap_with_dispatched_request(place).unwrap_or((place, number));
-        let (level, mut effects) = (&mut self.levels[place.level], Effects::new());
+        let level = &mut self.levels[place.level];
+        let mut effects = Effects::new();
         if let Some(dispatched) = place.dispatched {
             self.swappable.remove(&(place.level, place.seats, dispatched, holder));
             self.estimates[number].micros = u32::try_from(now - dispatched).ok();

@@ -115,7 +115,8 @@ fn has_service_time(request: &LoggedRequest) -> bool {
 /// Groups the request classes that should have similar service times. Returns each class's group
 /// index, and the number of groups.
 fn group_similar_classes(trace: &Trace, plan: &RoutingPlan<'_>) -> (Vec<usize>, usize) {
-    let (mut numbers, mut served) = (BTreeMap::new(), vec![0; plan.classes.len()]);
+    let mut numbers = BTreeMap::new();
+    let mut served = vec![0; plan.classes.len()];
     for request in trace.servers.iter().flat_map(|server| &server.requests) {
         served[request.class as usize] += usize::from(has_service_time(request));
     }
@@ -124,7 +125,8 @@ fn group_similar_classes(trace: &Trace, plan: &RoutingPlan<'_>) -> (Vec<usize>, 
             // Keep namespaces apart if there is enough data, because one may have a thousand times
             // as many objects as another.
             let own = (served >= OWN_GROUP_MIN).then_some(&class.shape.namespace);
-            let (shape, level) = (&*class.shape, route.placed.level_index);
+            let shape = &*class.shape;
+            let level = route.placed.level_index;
             let resource = (&shape.api_group, &shape.resource, &shape.subresource, &shape.path);
             let scope = (shape.namespace.is_empty(), shape.has_name, &shape.query);
             let next = numbers.len();

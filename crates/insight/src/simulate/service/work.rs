@@ -54,7 +54,8 @@ pub(super) fn fit_and_remove_slowdown(
             .collect();
         let mut samples = Vec::new();
         for (server, concurrency) in concurrencies.iter().enumerate() {
-            let (share, most) = (concurrency.integral(f64::recip), executed[server].len() as f64);
+            let share = concurrency.integral(f64::recip);
+            let most = executed[server].len() as f64;
             samples.extend(own(server).map(|Execution { class, time, .. }| {
                 let micros = (time.end - time.start) as f64;
                 ExecutionSample {

@@ -208,7 +208,8 @@ fn bin_by_concurrency(samples: &[ExecutionSample]) -> Vec<&[ExecutionSample]> {
     let bin = |sample: &ExecutionSample| {
         (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round()
     };
-    let (mut bins, mut rest) = (Vec::new(), samples);
+    let mut bins = Vec::new();
+    let mut rest = samples;
     while let Some(last) = rest.get(BIN_SAMPLES_MIN - 1) {
         let end = rest.partition_point(|sample| bin(sample) <= bin(last));
         let end = if rest.len() - end < BIN_SAMPLES_MIN { rest.len() } else { end };

@@ -68,7 +68,8 @@ impl<'a, T: Ord + Copy> ExecutingRequests<'a, T> {
         )));
         self.adjust_concurrency(job.class, 1);
         if self.concurrency.iter().any(|count| *count > self.factors.len()) {
-            let (curves, at) = (self.slowdown.curves.each_ref(), (self.factors.len() + 1) as f64);
+            let curves = self.slowdown.curves.each_ref();
+            let at = (self.factors.len() + 1) as f64;
             self.factors.push(
                 curves.map(|it| (it.slowdown_factor(at, self.estimate), it.covers_concurrency(at))),
             );

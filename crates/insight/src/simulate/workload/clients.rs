@@ -23,7 +23,8 @@ impl Workload {
         factors: Option<&[f64]>,
         seed: u64,
     ) -> Result<ClientScheduler<'_>, Error> {
-        let (mut random, mut least_requests) = (Rng::with_seed(seed), 0.0);
+        let mut random = Rng::with_seed(seed);
+        let mut least_requests = 0.0;
         let mut clients = Vec::new();
         for (number, (client, class)) in self.clients.iter().zip(&self.classes).enumerate() {
             let factor = factors.map_or(1.0, |factors| factors[number]);

@@ -65,7 +65,8 @@ struct FieldReader<'v> {
 
 impl<'v> FieldReader<'v> {
     fn new(path: String, value: &'v Value, known: &[&str]) -> Result<Self, WorkloadError> {
-        let (fields, known_list) = (Self { path, value }, known.join(", "));
+        let fields = Self { path, value };
+        let known_list = known.join(", ");
         let Some(object) = value.as_object() else {
             return Err(
                 fields.error("", &format!("must be a mapping with the fields {known_list}"))
@@ -178,7 +179,8 @@ fn parse_client(
         Some(text) => fields.parse_duration_micros(name, &text, duration),
         None => Ok(default),
     };
-    let (start, end) = (time("start", 0)?, time("end", duration)?);
+    let start = time("start", 0)?;
+    let end = time("end", duration)?;
     if start >= end {
         return Err(fields.error("start", &"must be before the end"));
     }

@@ -47,7 +47,8 @@ impl PodSecurity {
         mut is_late: impl FnMut() -> bool,
     ) -> Vec<String> {
         let mut found = BTreeMap::<String, Group>::new();
-        let (mut checked, mut count) = (0, pods.len());
+        let mut checked = 0;
+        let mut count = pods.len();
         for pod in pods.take(EXISTING_PODS_MAX) {
             let Some(pod) = Pod::of("Pod", &pod).filter(|pod| !self.has_exempt_class(*pod)) else {
                 count -= 1;
@@ -119,11 +120,9 @@ mod tests {
 
     #[test]
     fn pods_with_the_same_findings_share_a_warning() {
-        let (pid, ipc) = (
-            json!({ "hostPID": true }),
-            json!({ "hostIPC": true, "volumes":
-            [{ "name": "v", "hostPath": {} }] }),
-        );
+        let pid = json!({ "hostPID": true });
+        let ipc = json!({ "hostIPC": true, "volumes":
+            [{ "name": "v", "hostPath": {} }] });
         let pods = [
             pod("c", &pid),
             pod("a", &pid),

@@ -147,7 +147,8 @@ impl PodSecurity {
         old: Option<&Value>,
     ) -> Result<NamespaceVerdict, ErrorList> {
         let metadata = namespace.member("metadata");
-        let (name, labels) = (metadata.text("name"), metadata.member("labels"));
+        let name = metadata.text("name");
+        let labels = metadata.member("labels");
         let (policy, errors) = Policy::of_labels(labels, self.defaults);
         let before = old
             .map(|old| Policy::of_labels(old.member("metadata").member("labels"), self.defaults));
@@ -234,7 +235,8 @@ fn is_stricter(new: Standard, old: Standard) -> bool {
 fn is_significant(pod: &Value, old: &Value) -> bool {
     let (spec, old) = (pod.member("spec"), old.member("spec"));
     let differs = |list: &str| {
-        let (new, old) = (spec.items(list), old.items(list));
+        let new = spec.items(list);
+        let old = old.items(list);
         let images = |(a, b): (&Value, &Value)| a.text("image") != b.text("image");
         new.len() != old.len() || new.iter().zip(old).any(images)
     };
@@ -350,8 +352,9 @@ mod tests {
     #[test]
     fn existing_pods_are_checked_when_the_level_is_tightened() {
         let change = |old: &Value, new: &Value| security().namespace(new, Some(old)).unwrap();
-        let (privileged, baseline, restricted) =
-            (namespace("privileged"), namespace("baseline"), namespace("restricted"));
+        let privileged = namespace("privileged");
+        let baseline = namespace("baseline");
+        let restricted = namespace("restricted");
         let existing =
             |level| NamespaceVerdict::Existing(Standard { level, version: Version::Latest });
         assert_eq!(change(&privileged, &baseline), existing(Level::Baseline));
@@ -365,7 +368,8 @@ mod tests {
 
     #[test]
     fn invalid_labels_are_rejected_unless_unchanged() {
-        let (wrong, other) = (namespace("x"), namespace("y"));
+        let wrong = namespace("x");
+        let other = namespace("y");
         assert!(security().namespace(&wrong, None).is_err());
         assert!(security().namespace(&wrong, Some(&other)).is_err());
         let unchanged = security().namespace(&wrong, Some(&wrong));

@@ -61,14 +61,16 @@ impl Part {
     /// The first lines of an equal part.
     fn head(&self, lines: usize) -> Self {
         let skipped = self.old.len().saturating_sub(lines);
-        let (old, new) = (self.old.end - skipped, self.new.end - skipped);
+        let old = self.old.end - skipped;
+        let new = self.new.end - skipped;
         Self { old: self.old.start..old, new: self.new.start..new, is_equal: true }
     }
 
     /// The last lines of an equal part.
     fn end(&self, lines: usize) -> Self {
         let skipped = self.old.len().saturating_sub(lines);
-        let (old, new) = (self.old.start + skipped, self.new.start + skipped);
+        let old = self.old.start + skipped;
+        let new = self.new.start + skipped;
         Self { old: old..self.old.end, new: new..self.new.end, is_equal: true }
     }
 }
@@ -76,9 +78,11 @@ impl Part {
 /// Splits both inputs into alternating equal and replaced parts.
 fn parts(runs: &[Run]) -> Vec<Part> {
     let mut parts = Vec::new();
-    let (mut old, mut new) = (0, 0);
+    let mut old = 0;
+    let mut new = 0;
     for run in runs {
-        let (old_end, new_end) = (run.old + run.length, run.new + run.length);
+        let old_end = run.old + run.length;
+        let new_end = run.new + run.length;
         if old < run.old || new < run.new {
             parts.push(Part { old: old..run.old, new: new..run.new, is_equal: false });
         }
@@ -238,7 +242,8 @@ mod tests {
 
     #[test]
     fn frequent_lines_in_a_long_input_start_no_run() {
-        let (few, many) = ("a\n".repeat(150), "a\n".repeat(199));
+        let few = "a\n".repeat(150);
+        let many = "a\n".repeat(199);
         assert!(unified(&few, &("b\n".to_owned() + &few)).starts_with("@@ -1,3 +1,4 @@\n+b\n"));
         let replaced = unified(&many, &("b\n".to_owned() + &many));
         assert!(replaced.starts_with("@@ -1,199 +1,200 @@\n-a\n"), "{replaced}");

@@ -20,7 +20,8 @@ pub(super) fn check_conditions(
     problems: &[(usize, &str)],
 ) {
     check_release(errors, of, path);
-    let (list, path) = (of.items("matchConditions"), path.child("matchConditions"));
+    let list = of.items("matchConditions");
+    let path = path.child("matchConditions");
     if list.len() > CONDITIONS_MAX {
         errors.push(Error::too_many(&path, list.len(), CONDITIONS_MAX));
     }
@@ -28,7 +29,8 @@ pub(super) fn check_conditions(
     let problems: BTreeMap<_, _> = problems.iter().copied().collect();
     for (index, condition) in list.iter().enumerate() {
         let path = path.index(index);
-        let (text, at) = (condition.text("expression").trim(), path.child("expression"));
+        let text = condition.text("expression").trim();
+        let at = path.child("expression");
         if text.is_empty() {
             errors.push(Error::required(&at, ""));
         } else if let Some(problem) = problems.get(&index) {

@@ -90,7 +90,8 @@ pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
 pub(super) fn validate_policy_binding(errors: &mut Errors, binding: &Value) {
     let (spec, path) = (binding.member("spec"), Path::new("spec"));
     check_binding(errors, spec, &path);
-    let (actions, path) = (spec.items("validationActions"), path.child("validationActions"));
+    let actions = spec.items("validationActions");
+    let path = path.child("validationActions");
     let mut seen = BTreeSet::new();
     for (index, action) in actions.iter().enumerate() {
         let known = ["Audit", "Deny", "Warn"];
@@ -131,7 +132,8 @@ fn check_common(errors: &mut Errors, spec: &Value, path: &Path) {
     if spec.has("paramKind") {
         check_param_kind(errors, spec.member("paramKind"), &path.child("paramKind"));
     }
-    let (matched, path) = (spec.member("matchConstraints"), path.child("matchConstraints"));
+    let matched = spec.member("matchConstraints");
+    let path = path.child("matchConstraints");
     if matched.is_null() {
         errors.push(Error::required(&path, ""));
         return;
@@ -229,7 +231,8 @@ fn check_variables(errors: &mut Errors, spec: &Value, path: &Path, problems: &Co
         } else if !is_identifier(name) {
             errors.push(Error::invalid(&name_path, name, "must be a valid CEL identifier"));
         }
-        let (text, path) = (variable.text("expression"), path.child("expression"));
+        let text = variable.text("expression");
+        let path = path.child("expression");
         if text.trim().is_empty() {
             errors.push(Error::required(&path, "expression is not specified"));
         } else {
@@ -248,19 +251,22 @@ fn check_validation(
     let blank = |field: &str| validation.text(field).trim().is_empty();
     let given = |field: &str| !validation.text(field).is_empty();
     let not_blank = "must be non-empty if specified";
-    let (text, at) = (validation.text("expression"), path.child("expression"));
+    let text = validation.text("expression");
+    let at = path.child("expression");
     if blank("expression") {
         errors.push(Error::required(&at, "expression is not specified"));
     } else {
         problems.check(errors, Part::Validation, index, &at, text);
     }
-    let (text, at) = (validation.text("messageExpression"), path.child("messageExpression"));
+    let text = validation.text("messageExpression");
+    let at = path.child("messageExpression");
     if !blank("messageExpression") {
         problems.check(errors, Part::Message, index, &at, text);
     } else if given("messageExpression") {
         errors.push(Error::invalid(&at, text, not_blank));
     }
-    let (text, at) = (validation.text("message"), path.child("message"));
+    let text = validation.text("message");
+    let at = path.child("message");
     if given("message") && blank("message") {
         errors.push(Error::invalid(&at, text, not_blank));
     } else if text.trim().contains(['\n', '\r']) {
@@ -289,7 +295,8 @@ fn check_annotations(
     let policy_name = policy.member("metadata").text("name");
     let mut seen = BTreeSet::new();
     for (index, annotation) in list.iter().enumerate() {
-        let (path, key) = (path.index(index), annotation.text("key"));
+        let path = path.index(index);
+        let key = annotation.text("key");
         if policy_name.is_empty() {
             let detail = "requires metadata.name be non-empty";
             errors.push(Error::invalid(&path.child("key"), key, detail));
@@ -298,7 +305,8 @@ fn check_annotations(
             let violations = format::qualified_name(&name);
             errors.push_invalid(&path.child("key"), &name, violations);
         }
-        let (text, at) = (annotation.text("valueExpression"), path.child("valueExpression"));
+        let text = annotation.text("valueExpression");
+        let at = path.child("valueExpression");
         if text.trim().is_empty() {
             errors.push(Error::required(&at, "valueExpression is not specified"));
         } else if text.trim().len() > ANNOTATION_BYTES_MAX {
@@ -328,7 +336,8 @@ fn check_mutation(
     };
     let patch_type = mutation.text("patchType");
     if mutation.has(own) {
-        let (text, at) = (mutation.member(own).text("expression").trim(), path.child(own));
+        let text = mutation.member(own).text("expression").trim();
+        let at = path.child(own);
         let at = at.child("expression");
         if text.is_empty() {
             errors.push(Error::required(&at, ""));
@@ -362,7 +371,8 @@ fn require_policy_name(errors: &mut Errors, spec: &Value) {
 
 fn check_param_ref(errors: &mut Errors, reference: &Value, path: &Path) {
     let exclusive = "name and selector are mutually exclusive";
-    let (name, has_selector) = (reference.text("name"), reference.has("selector"));
+    let name = reference.text("name");
+    let has_selector = reference.has("selector");
     if !name.is_empty() {
         let at = path.child("name");
         errors.push_invalid(&at, name, format::path_segment(name));

@@ -42,8 +42,8 @@ mod tests {
         for (name, count) in [("a.static.k8s.io", 1), ("static.k8s.io", 0)] {
             let object = json!({"metadata": {"name": name}});
             for kind in KINDS {
-                let (mut errors, mut warnings) =
-                    (Errors::new(Features::default()), Warnings::default());
+                let mut errors = Errors::new(Features::default());
+                let mut warnings = Warnings::default();
                 (kind.validate_new_name)(&mut errors, &object);
                 (kind.warnings)(&object, Some(&object), &mut warnings);
                 assert_eq!([errors.iter().count(), warnings.list.len()], [count; 2], "{name}");

@@ -15,7 +15,8 @@ pub(super) fn validate(errors: &mut Errors, policy: &Value, old: &Value) {
     let warnings = policy.member("status").member("typeChecking").items("expressionWarnings");
     let path = Path::new("status").child("typeChecking").child("expressionWarnings");
     for (index, warning) in warnings.iter().enumerate() {
-        let (text, path) = (warning.text("fieldRef").trim(), path.index(index).child("fieldRef"));
+        let text = warning.text("fieldRef").trim();
+        let path = path.index(index).child("fieldRef");
         if text.is_empty() && !warning.is_blank("fieldRef") {
             errors.push(Error::required(&path, ""));
         } else if let Err(why) = check_json_path(text) {

@@ -131,11 +131,14 @@ fn only_wildcard(errors: &mut Errors, rule: &Value, path: &Path, list: &str, wha
 /// Rejects resources that a wildcard in the list already covers. Upstream: `validateResources`.
 fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
     checks::required(errors, rule, path, "resources");
-    let (items, path) = (rule.items("resources"), path.child("resources"));
-    let (mut wildcard_resources, mut wildcard_subresources) = (BTreeSet::new(), BTreeSet::new());
+    let items = rule.items("resources");
+    let path = path.child("resources");
+    let mut wildcard_resources = BTreeSet::new();
+    let mut wildcard_subresources = BTreeSet::new();
     let mut has_plain = false;
     for (index, item) in items.iter().enumerate() {
-        let (text, path) = (item.as_str().unwrap_or_default(), path.index(index));
+        let text = item.as_str().unwrap_or_default();
+        let path = path.index(index);
         if text.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;

@@ -15,8 +15,8 @@ const POD: &str = "/spec/template/spec";
 
 /// `ready/desired` replicas.
 fn ready(object: &Value) -> Value {
-    let (ready, desired) =
-        (integer(object, "/status/readyReplicas"), integer(object, "/spec/replicas"));
+    let ready = integer(object, "/status/readyReplicas");
+    let desired = integer(object, "/spec/replicas");
     format!("{ready}/{desired}").into()
 }
 

@@ -63,7 +63,8 @@ pub(super) fn validate_deployment(errors: &mut Errors, object: &Value) {
 }
 
 fn deployment_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
-    let (rolling, rolling_path) = (strategy.member("rollingUpdate"), path.child("rollingUpdate"));
+    let rolling = strategy.member("rollingUpdate");
+    let rolling_path = path.child("rollingUpdate");
     match strategy.text("type") {
         "Recreate" if !rolling.is_null() => errors.push(Error::forbidden(
             &rolling_path,
@@ -71,8 +72,8 @@ fn deployment_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
         )),
         "Recreate" => {}
         "RollingUpdate" => {
-            let (unavailable, surge) =
-                (rolling.member("maxUnavailable"), rolling.member("maxSurge"));
+            let unavailable = rolling.member("maxUnavailable");
+            let surge = rolling.member("maxSurge");
             let path = rolling_path.child("maxUnavailable");
             checks::int_or_percent(errors, &path, unavailable);
             checks::int_or_percent(errors, &rolling_path.child("maxSurge"), surge);
@@ -134,7 +135,8 @@ fn stateful_set_spec(errors: &mut Errors, object: &Value, is_new: bool) {
 }
 
 fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
-    let (rolling, rolling_path) = (strategy.member("rollingUpdate"), path.child("rollingUpdate"));
+    let rolling = strategy.member("rollingUpdate");
+    let rolling_path = path.child("rollingUpdate");
     let name = match strategy.text("type") {
         "Recreate" if errors.features.on(Gate::StatefulSetRecreateStrategy) => "OnDelete",
         name => name,
@@ -149,8 +151,8 @@ fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
         "OnDelete" => {}
         "RollingUpdate" => {
             checks::not_negative(errors, rolling, &rolling_path, &["partition"]);
-            let (unavailable, path) =
-                (rolling.member("maxUnavailable"), rolling_path.child("maxUnavailable"));
+            let unavailable = rolling.member("maxUnavailable");
+            let path = rolling_path.child("maxUnavailable");
             if !unavailable.is_null() {
                 checks::int_or_percent(errors, &path, unavailable);
                 if !checks::is_some_amount(unavailable) {
@@ -188,8 +190,8 @@ pub(super) fn validate_daemon_set(errors: &mut Errors, object: &Value) {
 }
 
 fn daemon_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
-    let (rolling, path_of_rolling) =
-        (strategy.member("rollingUpdate"), path.child("rollingUpdate"));
+    let rolling = strategy.member("rollingUpdate");
+    let path_of_rolling = path.child("rollingUpdate");
     match strategy.text("type") {
         "OnDelete" => {}
         "RollingUpdate" if rolling.is_null() => errors.push(Error::required(&path_of_rolling, "")),
@@ -263,7 +265,8 @@ pub(super) fn validate_stateful_set_update(errors: &mut Errors, object: &Value, 
 }
 
 fn required_selector(errors: &mut Errors, spec: &Value, path: &Path, kind: &str) {
-    let (selected, path) = (spec.member("selector"), path.child("selector"));
+    let selected = spec.member("selector");
+    let path = path.child("selector");
     if selected.is_null() {
         errors.push(Error::required(&path, ""));
         return;
@@ -283,7 +286,8 @@ fn replicated_template(
     bad_selector_detail: &str,
     kind: &str,
 ) {
-    let (selected, template) = (spec.member("selector"), spec.member("template"));
+    let selected = spec.member("selector");
+    let template = spec.member("template");
     if selector::matches(selected, &Value::Null).is_none() {
         errors.push(Error::invalid(
             &path.child("selector"),

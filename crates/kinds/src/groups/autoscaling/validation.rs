@@ -27,7 +27,8 @@ const PERIOD_SECONDS_MAX: i64 = 1800;
 /// Expects the v2 form. Upstream: `ValidateHorizontalPodAutoscaler`.
 pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
-    let (min, max) = (spec.int("minReplicas"), spec.int("maxReplicas").unwrap_or(0));
+    let min = spec.int("minReplicas");
+    let max = spec.int("maxReplicas").unwrap_or(0);
     if min.is_some_and(|min| max < min) {
         let detail = "must be greater than or equal to `minReplicas`";
         errors.push(Error::invalid(&path.child("maxReplicas"), max, detail));
@@ -93,7 +94,8 @@ fn validate_reference(errors: &mut Errors, object: &Value, needs_group: bool, pa
 }
 
 fn validate_metric(errors: &mut Errors, metric: &Value, path: &Path) {
-    let (kind, type_path) = (metric.text("type"), path.child("type"));
+    let kind = metric.text("type");
+    let type_path = path.child("type");
     if kind.is_empty() {
         errors.push(Error::required(&type_path, "must specify a metric source type"));
     }
@@ -184,7 +186,8 @@ fn validate_source(errors: &mut Errors, kind: &str, source: &Value, path: &Path)
 }
 
 fn validate_target(errors: &mut Errors, target: &Value, path: &Path) {
-    let (kind, type_path) = (target.text("type"), path.child("type"));
+    let kind = target.text("type");
+    let type_path = path.child("type");
     if kind.is_empty() {
         errors.push(Error::required(&type_path, "must specify a metric target type"));
     }

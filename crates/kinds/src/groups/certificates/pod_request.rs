@@ -36,7 +36,8 @@ pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
     }
     let domain = spec.text("signerName").split('/').next().unwrap_or_default();
     let days = if domain == "kubernetes.io" || domain.ends_with(".kubernetes.io") { 1 } else { 91 };
-    let (seconds, max) = (spec.int("maxExpirationSeconds").unwrap_or(0), days * 24 * HOUR);
+    let seconds = spec.int("maxExpirationSeconds").unwrap_or(0);
+    let max = days * 24 * HOUR;
     if !(HOUR..=max).contains(&seconds) {
         let detail = format!("must be in the range [{HOUR}, {max}]");
         errors.push(Error::invalid(&path.child("maxExpirationSeconds"), seconds, detail));

@@ -139,10 +139,12 @@ pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
         let conditions = request.member("status").items("conditions").iter();
         conditions.map(|condition| condition.text("type").to_owned()).collect()
     };
-    let (now, before) = (conditions(request), conditions(old));
+    let now = conditions(request);
+    let before = conditions(old);
     let mut seen = BTreeSet::new();
     for (index, condition) in request.member("status").items("conditions").iter().enumerate() {
-        let (path, kind) = (path.index(index), condition.text("type"));
+        let path = path.index(index);
+        let kind = condition.text("type");
         if kind.is_empty() {
             errors.push(Error::required(&path.child("type"), ""));
         }
@@ -238,7 +240,8 @@ mod tests {
         let errors_of = |der: &[u8]| {
             let request = STANDARD.encode(pem::encode("CERTIFICATE REQUEST", der));
             let spec = json!({ "request": request, "usages": ["any"], "signerName": "a.b/c" });
-            let (object, mut errors) = (json!({ "spec": spec }), Errors::default());
+            let object = json!({ "spec": spec });
+            let mut errors = Errors::default();
             validate_signing_request_update(&mut errors, &object, &object);
             assert!(errors.is_empty());
             validate_signing_request(&mut errors, &object);

@@ -126,8 +126,8 @@ mod tests {
 
     #[test]
     fn a_bundle_holds_distinct_cas_and_nothing_else() {
-        let (mut params, key) =
-            (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().unwrap());
+        let mut params = rcgen::CertificateParams::default();
+        let key = rcgen::KeyPair::generate().unwrap();
         let leaf = params.self_signed(&key).unwrap().pem();
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         let ca = params.self_signed(&key).unwrap().pem();

@@ -56,7 +56,8 @@ fn validate_endpoints(errors: &mut Errors, endpoints: &Value) {
 }
 
 fn validate_endpoint(errors: &mut Errors, address: &Value, path: &Path) {
-    let (text, ip_path) = (address.text("ip"), path.child("ip"));
+    let text = address.text("ip");
+    let ip_path = path.child("ip");
     let read = checks::address(errors, &ip_path, text);
     if !address.is_blank("hostname") {
         checks::label(errors, &path.child("hostname"), address.text("hostname"));

@@ -58,7 +58,8 @@ fn validate_core_event(errors: &mut Errors, event: &Value) {
 
 /// Validates a new `events.k8s.io` Event. Upstream: `ValidateEventCreate`.
 pub(crate) fn validate_event(errors: &mut Errors, event: &Value) {
-    let (event, root) = (&to_core(event), Path::default());
+    let event = &to_core(event);
+    let root = Path::default();
     validate_core_event(errors, event);
     validate_series(errors, event);
     checks::required(errors, event, &root, "eventTime");
@@ -75,7 +76,8 @@ pub(crate) fn validate_event(errors: &mut Errors, event: &Value) {
 
 /// Only `series` is mutable in an `events.k8s.io` Event. Upstream: `ValidateEventUpdate`.
 pub(crate) fn validate_event_update(errors: &mut Errors, event: &Value, old: &Value) {
-    let (event, old) = (&to_core(event), &to_core(old));
+    let event = &to_core(event);
+    let old = &to_core(old);
     validate_core_event(errors, event);
     if event.member("series") != old.member("series") {
         validate_series(errors, event);

@@ -129,7 +129,8 @@ fn validate_order(errors: &mut Errors, item: &Value, name: &str, path: &Path) {
         if low.is_null() || high.is_null() || Quantity::of(low) <= Quantity::of(high) {
             continue;
         }
-        let (low, high) = (Quantity::of(low), Quantity::of(high));
+        let low = Quantity::of(low);
+        let high = Quantity::of(high);
         let detail = format!("{} {low} is greater than {} {high}", order.low.1, order.high.1);
         let shown = Quantity::of(item.member(order.shown).member(name)).to_string();
         errors.push(Error::invalid(&path.child(order.error_field).key(name), &shown, detail));

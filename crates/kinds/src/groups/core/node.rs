@@ -174,7 +174,8 @@ fn validate_taints(errors: &mut Errors, taints: &[Value], path: &Path) {
     let mut seen = BTreeSet::new();
     for (index, taint) in taints.iter().enumerate() {
         let path = path.index(index);
-        let (key, value) = (taint.text("key"), taint.text("value"));
+        let key = taint.text("key");
+        let value = taint.text("value");
         errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
         let wrong = format::label_value(value);
         if !wrong.is_empty() {

@@ -155,7 +155,8 @@ fn validate_volume(errors: &mut Errors, spec: &Value, path: &Path) {
         errors.push(Error::not_supported(&capacity_path, shown, &["storage"]));
     }
     for (name, value) in spec.entries("capacity") {
-        let (path, amount) = (capacity_path.key(name), Quantity::of(value));
+        let path = capacity_path.key(name);
+        let amount = Quantity::of(value);
         if amount.sign() == Ordering::Less {
             let shown = Shown::plain(amount.to_string());
             errors.push(Error::invalid(&path, shown, "must be a valid resource quantity"));
@@ -226,7 +227,8 @@ fn source(spec: &Value) -> Value {
 fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
     validate_volume_create(errors, object);
     let (spec, before) = (object.member("spec"), old.member("spec"));
-    let (mut now, was) = (source(spec), source(before));
+    let mut now = source(spec);
+    let was = source(before);
     // This secret may be added later, so that an old volume can be expanded.
     if let Some(csi) = now.present_mut("csi")
         && !was.member("csi").has("controllerExpandSecretRef")

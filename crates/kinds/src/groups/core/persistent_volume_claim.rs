@@ -114,7 +114,8 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
     }
     checks::one_of_if_any(errors, spec, path, "volumeMode", &VOLUME_MODES);
     for field in ["dataSource", "dataSourceRef"] {
-        let (source, path) = (spec.member(field), path.child(field));
+        let source = spec.member(field);
+        let path = path.child(field);
         if source.is_null() {
             continue;
         }

@@ -72,7 +72,8 @@ fn status(errors: &mut Errors, object: &Value, _: &Value) {
 fn validate_selector(errors: &mut Errors, spec: &Value, path: &Path) {
     let selector = spec.member("scopeSelector");
     for requirement in selector.items("matchExpressions") {
-        let (scope, operator) = (requirement.text("scopeName"), requirement.text("operator"));
+        let scope = requirement.text("scopeName");
+        let operator = requirement.text("operator");
         if scope_resources(scope).is_none() {
             errors.push(Error::invalid(&path.child("scopeName"), scope, "unsupported scope"));
         } else if operator != "Exists"
@@ -221,7 +222,8 @@ static RESOURCE_QUOTA: Table = Table::new(
 );
 
 fn resource_quota(object: &Value, now: Timestamp) -> Vec<Value> {
-    let (hard, used) = (map(object, "/status/hard"), map(object, "/status/used"));
+    let hard = map(object, "/status/hard");
+    let used = map(object, "/status/used");
     let mut names: Vec<_> = hard.into_iter().flatten().map(|(name, _)| name.as_str()).collect();
     names.sort_unstable();
     let (limits, requests): (Vec<_>, Vec<_>) =

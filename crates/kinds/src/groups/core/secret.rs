@@ -59,7 +59,8 @@ const SECRET_KEYS: [(&str, &[&str]); 3] = [
 
 /// Upstream: `ValidateSecret`.
 fn validate_secret(errors: &mut Errors, object: &Value) {
-    let (path, data) = (Path::new("data"), object.member("data"));
+    let path = Path::new("data");
+    let data = object.member("data");
     let mut bytes = 0;
     for (key, value) in object.entries("data") {
         errors.push_invalid(&path.key(key), key, checks::config_key(key));
@@ -80,7 +81,8 @@ fn validate_secret(errors: &mut Errors, object: &Value) {
     }
     match secret_type {
         "kubernetes.io/service-account-token" => {
-            let (key, path) = ("kubernetes.io/service-account.name", Path::new("metadata"));
+            let key = "kubernetes.io/service-account.name";
+            let path = Path::new("metadata");
             if object.member("metadata").member("annotations").is_blank(key) {
                 errors.push(Error::required(&path.child("annotations").key(key), ""));
             }
@@ -241,10 +243,8 @@ mod tests {
 
     #[test]
     fn malformed_tls_data_causes_a_warning() {
-        let (certificate, key) = (
-            rcgen::generate_simple_self_signed([]).unwrap().cert.pem(),
-            pem("RSA PRIVATE KEY", b"k"),
-        );
+        let certificate = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
+        let key = pem("RSA PRIVATE KEY", b"k");
         assert_eq!(warning(&certificate, &key), "");
         assert_eq!(warning("x", "y"), "tls: failed to find any PEM data in certificate input");
         assert!(warning(&key, &certificate).ends_with("PEM inputs may have been switched"));

@@ -13,7 +13,9 @@ pub(crate) fn of_ingress(errors: &mut Errors, object: &Value, old: &Value) {
     let known = checks::texts_of(old.member("status").member("loadBalancer"), "ingress", "ip");
     let entries = object.member("status").member("loadBalancer").items("ingress");
     for (index, entry) in entries.iter().enumerate() {
-        let (path, address, name) = (path().index(index), entry.text("ip"), entry.text("hostname"));
+        let path = path().index(index);
+        let address = entry.text("ip");
+        let name = entry.text("hostname");
         if !address.is_empty() && !known.contains(address) {
             checks::address(errors, &path.child("ip"), address);
         }

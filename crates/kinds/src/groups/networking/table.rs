@@ -65,7 +65,8 @@ pub(super) static INGRESS_CLASS: Table = Table::new(
 
 fn parameters(class: &Value) -> String {
     let Some(parameters) = present(class, "/spec/parameters") else { return NONE.to_owned() };
-    let (kind, name) = (string(parameters, "/kind"), string(parameters, "/name"));
+    let kind = string(parameters, "/kind");
+    let name = string(parameters, "/name");
     match optional(parameters, "/apiGroup") {
         Some(group) => format!("{kind}.{group}/{name}"),
         None => format!("{kind}/{name}"),

@@ -109,7 +109,8 @@ fn validate_wildcard(errors: &mut Errors, host: &str, path: &Path) {
 }
 
 fn validate_path(errors: &mut Errors, item: &Value, path: &Path) {
-    let (text, type_path) = (item.text("path"), path.child("pathType"));
+    let text = item.text("path");
+    let type_path = path.child("pathType");
     let absolute = text.starts_with('/');
     let relative = match item.text("pathType") {
         "" if !item.has("pathType") => {
@@ -165,7 +166,8 @@ fn validate_service(errors: &mut Errors, service: &Value, backend: &Path) {
         }
     }
     let (port, path) = (service.member("port"), path.child("port"));
-    let (name, number) = (port.text("name"), port.int("number").unwrap_or(0));
+    let name = port.text("name");
+    let number = port.int("number").unwrap_or(0);
     match (name.is_empty(), number) {
         (true, 0) => errors.push(Error::required(backend, "port name or number is required")),
         (true, number) => checks::port_number(errors, &path.child("number"), number),
@@ -296,7 +298,8 @@ fn validate_policy_types(errors: &mut Errors, spec: &Value, path: &Path) {
 
 fn validate_policy_port(errors: &mut Errors, port: &Value, path: &Path) {
     checks::one_of_if_any(errors, port, path, "protocol", &["TCP", "UDP", "SCTP"]);
-    let (first, last) = (port.member("port"), port.int("endPort"));
+    let first = port.member("port");
+    let last = port.int("endPort");
     let last_path = path.child("endPort");
     let without = |kind: &str| format!("may not be specified when `port` is {kind}");
     match (first, last) {
@@ -330,7 +333,8 @@ fn validate_peer(errors: &mut Errors, peer: &Value, path: &Path) {
     for field in fields {
         selector::validate(errors, peer.member(field), &path.child(field));
     }
-    let (block, block_path) = (peer.member("ipBlock"), path.child("ipBlock"));
+    let block = peer.member("ipBlock");
+    let block_path = path.child("ipBlock");
     if !block.is_blank("cidr") {
         validate_block(errors, block, &block_path);
     }

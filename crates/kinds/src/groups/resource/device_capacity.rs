@@ -15,8 +15,8 @@ use crate::common::Errors;
 const VALUES_MAX: usize = 10;
 
 pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, path: &Path) {
-    let (policy, total) =
-        (capacity.member("requestPolicy"), Quantity::of(capacity.member("value")));
+    let policy = capacity.member("requestPolicy");
+    let total = Quantity::of(capacity.member("value"));
     if !policy.is_null() && !device.flag("allowMultipleAllocations") {
         return errors.push(Error::forbidden(path, "allowMultipleAllocations must be true"));
     }
@@ -85,8 +85,10 @@ fn decimal(value: Quantity) -> String {
     match quantity_as_spelled(&text).ok().and_then(quantity_digits) {
         Some((digits, exponent @ -9..0)) => {
             let sign = if digits < 0 { "-" } else { "" };
-            let (digits, places) = (digits.unsigned_abs(), exponent.unsigned_abs());
-            let (unit, width) = (10_u64.pow(places), places as usize);
+            let digits = digits.unsigned_abs();
+            let places = exponent.unsigned_abs();
+            let unit = 10_u64.pow(places);
+            let width = places as usize;
             format!("{sign}{}.{:0width$}", digits / unit, digits % unit)
         }
         _ => text,
@@ -195,7 +197,8 @@ mod tests {
         let no_milli = Some("value cannot be represented as a milli value");
         let negative = Some("must be greater than or equal to 0");
         let huge = Some("must not be larger than 9223372036854775807");
-        let (one, kibi) = (Some(r#"Duplicate value: "1""#), Some(r#"Duplicate value: "1024""#));
+        let one = Some(r#"Duplicate value: "1""#);
+        let kibi = Some(r#"Duplicate value: "1024""#);
         for (policy, off, on) in [
             (range("2500m", "2", "2"), off_step, off_step),
             (range("3500m", "2", "2"), None, off_step),

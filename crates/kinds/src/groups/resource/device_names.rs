@@ -21,7 +21,8 @@ pub(super) fn pool(errors: &mut Errors, parent: &Value, path: &Path, field: &str
     if !checks::required(errors, parent, path, field) {
         return;
     }
-    let (name, path) = (parent.text(field), path.child(field));
+    let name = parent.text(field);
+    let path = path.child(field);
     if name.len() > POOL_BYTES_MAX {
         errors.push(Error::too_long(&path, POOL_BYTES_MAX));
     }
@@ -156,7 +157,8 @@ mod tests {
         for (release, length, expected) in [("1.34", 33, 33), ("1.34", 4000, 64), ("1.37", 33, 0)] {
             let release = Release::all().find(|each| each.to_string() == release).unwrap();
             let mut errors = Errors::new(Features::from_flag(release, []).unwrap());
-            let (parent, mut checked) = (json!({"selectors": vec![0; length]}), 0);
+            let parent = json!({"selectors": vec![0; length]});
+            let mut checked = 0;
             each(&mut errors, &parent, &Path::new("spec"), ("selectors", 32), |_, _, _| {
                 checked += 1;
             });

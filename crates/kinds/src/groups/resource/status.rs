@@ -65,7 +65,8 @@ fn validate_allocation(
     names: &BTreeSet<String>,
     path: &Path,
 ) {
-    let (allocated, at) = (allocation.member("devices"), path.child("devices"));
+    let allocated = allocation.member("devices");
+    let at = path.child("devices");
     each(
         errors,
         allocated,

@@ -100,7 +100,8 @@ fn validate_claim(errors: &mut Errors, claim: &Value, path: &Path) {
             let detail = "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set";
             return errors.push(Error::required(path, detail));
         };
-        let (name, path) = (constraint.text(field), path.child(field));
+        let name = constraint.text(field);
+        let path = path.child(field);
         qualified(errors, name, &path);
         if name.contains('/') {
             return;
@@ -188,7 +189,8 @@ fn validate_details(errors: &mut Errors, request: &Value, path: &Path) {
 /// Validates the `tolerations` of a device request or allocation result.
 pub(super) fn validate_tolerations(errors: &mut Errors, parent: &Value, path: &Path) {
     for (index, toleration) in parent.items("tolerations").iter().enumerate() {
-        let (path, value) = (path.child("tolerations").index(index), toleration.text("value"));
+        let path = path.child("tolerations").index(index);
+        let value = toleration.text("value");
         if !toleration.is_blank("key") {
             checks::qualified_name(errors, &path.child("key"), toleration.text("key"));
         }
@@ -253,7 +255,8 @@ pub(super) fn validate_class(errors: &mut Errors, class: &Value) {
 /// Upstream: `ValidateDeviceTaintRule`.
 pub(super) fn validate_taint_rule(errors: &mut Errors, rule: &Value) {
     let (spec, path) = (rule.member("spec"), Path::new("spec"));
-    let (selector, selector_path) = (spec.member("deviceSelector"), path.child("deviceSelector"));
+    let selector = spec.member("deviceSelector");
+    let selector_path = path.child("deviceSelector");
     if selector.has("driver") {
         volume_source::driver_name(errors, selector, &selector_path, "driver");
     }

@@ -72,7 +72,8 @@ pub(super) fn validate_driver(errors: &mut Errors, driver: &Value) {
 fn validate_tokens(errors: &mut Errors, spec: &Value, path: &Path) {
     let mut audiences = BTreeSet::new();
     for (index, request) in spec.items("tokenRequests").iter().enumerate() {
-        let (path, audience) = (path.index(index), request.text("audience"));
+        let path = path.index(index);
+        let audience = request.text("audience");
         if !audiences.insert(audience) {
             errors.push(Error::duplicate(&path.child("audience"), audience));
             continue;
@@ -104,7 +105,8 @@ pub(super) fn validate_node(errors: &mut Errors, node: &Value) {
         (node.member("spec").items("drivers"), Path::new("spec").child("drivers"));
     let mut seen = BTreeSet::new();
     for (index, driver) in drivers.iter().enumerate() {
-        let (path, name) = (path.index(index), driver.text("name"));
+        let path = path.index(index);
+        let name = driver.text("name");
         volume_source::driver_name(errors, driver, &path, "name");
         let id = driver.text("nodeID");
         if checks::required(errors, driver, &path, "nodeID") && id.len() > NODE_ID_BYTES_MAX {
@@ -196,7 +198,8 @@ pub(super) fn validate_attachment_create(errors: &mut Errors, attachment: &Value
     validate_attachment(errors, spec, &path);
     let name = "persistentVolumeName";
     if spec.member("source").has(name) {
-        let (text, path) = (spec.member("source").text(name), path.child("source").child(name));
+        let text = spec.member("source").text(name);
+        let path = path.child("source").child(name);
         errors.push_invalid(&path, text, format::dns_subdomain(text, Unit::Characters));
     }
     // Reported last: kube-apiserver checks this with validation tags, which run last.
@@ -313,7 +316,8 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
         let path = path.index(index).child("matchLabelExpressions");
         let mut keys = BTreeMap::new();
         for (index, requirement) in term.items("matchLabelExpressions").iter().enumerate() {
-            let (path, key) = (path.index(index), requirement.text("key"));
+            let path = path.index(index);
+            let key = requirement.text("key");
             let (mut values, values_path) = (BTreeSet::new(), path.child("values"));
             checks::required(errors, requirement, &path, "values");
             let given = requirement.items("values").iter().filter_map(Value::as_str).enumerate();

@@ -133,7 +133,8 @@ fn check_exemptions(exemptions: &PodSecurityExemptions) -> ErrorList {
     let root = FieldPath::new("exemptions");
     let mut errors = ErrorList::default();
     let mut check = |list: &[String], member: &str, problem: fn(&str) -> Option<String>| {
-        let (path, mut seen) = (root.child(member), BTreeSet::new());
+        let path = root.child(member);
+        let mut seen = BTreeSet::new();
         for (index, text) in list.iter().enumerate() {
             let path = path.index(index);
             if let Some(problem) = problem(text) {

@@ -110,8 +110,11 @@ fn check(
     features: Features,
     restrictions: &mut ErrorList,
 ) -> (Vec<Configured>, ErrorList) {
-    let (root, mut errors) = (FieldPath::new("authorizers"), ErrorList::default());
-    let (mut modes, mut types, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    let root = FieldPath::new("authorizers");
+    let mut errors = ErrorList::default();
+    let mut modes = Vec::new();
+    let mut types = BTreeSet::new();
+    let mut names = BTreeSet::new();
     if authorizers.is_empty() {
         let detail = "at least one authorization mode must be defined";
         errors.push(Error::required(&root, detail));
@@ -259,7 +262,8 @@ mod tests {
                 assert_eq!(expected, None, "{user} {condition}");
                 continue;
             };
-            let (sender, target) = (auth::User::default(), Target::NonResource { path: "/" });
+            let sender = auth::User::default();
+            let target = Target::NonResource { path: "/" };
             let attributes = Attributes { user: &sender, verb: "get", target };
             let verdict = Chain(vec![Link::Webhook(webhook.into())]).decide(&attributes).await;
             assert_eq!(Some(verdict.authorization.decision), expected, "{user} {condition}");

@@ -163,7 +163,8 @@ impl WebhookConfiguration {
             errors.push(Error::too_many(path, self.match_conditions.len(), CONDITIONS_MAX));
             return Vec::new();
         }
-        let (mut seen, mut compiled) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut compiled = Vec::new();
         for (index, WebhookMatchCondition { expression }) in
             self.match_conditions.iter().enumerate()
         {
@@ -195,7 +196,8 @@ impl WebhookConnectionInfo {
         if !one_of(&self.kind, &["KubeConfigFile"], &path.child("type"), errors) {
             return None;
         }
-        let (file, path) = (FilePath::new(&self.kube_config_file), path.child("kubeConfigFile"));
+        let file = FilePath::new(&self.kube_config_file);
+        let path = path.child("kubeConfigFile");
         let invalid = |why: String| Error::invalid(&path, &*self.kube_config_file, why);
         if !file.is_absolute() {
             errors.push(invalid("must be an absolute path".to_owned()));

@@ -14,7 +14,8 @@ const POD: &str = "target";
 
 async fn connect(variable: &str) -> Api<Pod> {
     let path = std::env::var(variable).expect("use e2e/clients/run PROGRAM connections");
-    let (file, options) = (Kubeconfig::read_from(path).unwrap(), KubeConfigOptions::default());
+    let file = Kubeconfig::read_from(path).unwrap();
+    let options = KubeConfigOptions::default();
     let config = Config::from_custom_kubeconfig(file, &options).await.unwrap();
     Api::namespaced(config.try_into().unwrap(), "connections")
 }
@@ -41,7 +42,9 @@ fn binary(size: u32) -> Vec<u8> {
 async fn exec(container: &str, command: &[&str], input: &[u8]) -> (Status, Vec<u8>, Vec<u8>) {
     let params = AttachParams::default().container(container).stdin(!input.is_empty());
     let mut process = pods().await.exec(POD, command.to_vec(), &params).await.unwrap();
-    let (stdin, stdout, stderr) = (process.stdin(), process.stdout(), process.stderr());
+    let stdin = process.stdin();
+    let stdout = process.stdout();
+    let stderr = process.stderr();
     let writing = async {
         if let Some(mut stdin) = stdin {
             stdin.write_all(input).await.unwrap();
@@ -105,7 +108,8 @@ async fn attach_reaches_the_containers_process() {
 
 #[tokio::test]
 async fn logs_are_read_and_followed() {
-    let (pods, container) = (pods().await, Some("ended".to_owned()));
+    let pods = pods().await;
+    let container = Some("ended".to_owned());
     let tail = LogParams { container, tail_lines: Some(2), ..LogParams::default() };
     assert_eq!(pods.logs(POD, &tail).await.unwrap(), "two\nthree\n");
     let follow = LogParams { follow: true, ..LogParams::default() };
@@ -118,7 +122,8 @@ async fn port_forward_carries_several_connections() {
     let echo = async || {
         let mut forwarder = pods().await.portforward(POD, &[7000]).await.unwrap();
         let (mut reader, mut writer) = tokio::io::split(forwarder.take_stream(7000).unwrap());
-        let (data, mut echoed) = (binary(1 << 20), vec![0; 1 << 20]);
+        let data = binary(1 << 20);
+        let mut echoed = vec![0; 1 << 20];
         tokio::try_join!(writer.write_all(&data), reader.read_exact(&mut echoed)).unwrap();
         assert!(echoed == data);
     };

@@ -61,7 +61,8 @@ pub(super) fn start(
     let kubelet = Arc::new(Kubelet { number, size, target, client });
     kubelet.send(Call::json("POST", "/api/v1/nodes", &kubelet.node()))?;
     for job in [Kubelet::renew_lease, Kubelet::run_pods] {
-        let (kubelet, failed) = (Arc::clone(&kubelet), failed.clone());
+        let kubelet = Arc::clone(&kubelet);
+        let failed = failed.clone();
         let thread = std::thread::Builder::new().spawn(move || {
             if let Err(why) = job(&kubelet) {
                 // Only the first failure of a run is reported.
@@ -252,7 +253,9 @@ impl Pod {
     fn of_event(event: &[u8]) -> Option<Self> {
         let metadata = field(object_of(field(event, &[2, 1])?)?, &[1])?;
         let text = |number| std::str::from_utf8(field(metadata, &[number])?).ok();
-        let (name, namespace, uid) = (text(1)?, text(3)?, text(5)?);
+        let name = text(1)?;
+        let namespace = text(3)?;
+        let uid = text(5)?;
         Some(Self {
             path: format!("/api/v1/namespaces/{namespace}/pods/{name}"),
             uid: uid.to_owned(),

@@ -75,7 +75,8 @@ impl Measured<'_> {
         let metrics = etcd.call(&Call::get("/metrics").sent_by(Sender::Anonymous))?;
         let metrics = metrics.text();
         let calls = [handled(&metrics, "Range")?, handled(&metrics, "Txn")?];
-        let (ranges, transactions) = (calls[0] - meter.calls[0], calls[1] - meter.calls[1]);
+        let ranges = calls[0] - meter.calls[0];
+        let transactions = calls[1] - meter.calls[1];
         let stopwatches = [Stopwatch::start([self.server])?, Stopwatch::start([self.etcd])?];
         *meter = Meter { stopwatches, calls };
         Ok(Phase { server: used.0, etcd: used.1, ranges, transactions })

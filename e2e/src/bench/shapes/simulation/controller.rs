@@ -155,7 +155,8 @@ impl<'a> Controller<'a> {
 
     fn list(&self) -> Result<(), Error> {
         while self.pause(LIST_INTERVAL) {
-            let (begin, list) = (now(), Call::get("/api/v1/pods").by(USER));
+            let begin = now();
+            let list = Call::get("/api/v1/pods").by(USER);
             let (head, mut body) = self.target.open(&list, TIMEOUTS)?;
             if head.status != 200 {
                 return Err(Error::Http(format!("{} for a list of pods", head.status)));

@@ -43,7 +43,9 @@ impl Shapes {
             let others = self.others.iter().map(|(name, path)| (*name, path));
             for (side, binary) in std::iter::once(("this server", &self.server)).chain(others) {
                 let workloads = Workloads::new(row, size);
-                let (name, pods, nodes) = (row.name, workloads.pods(), size.nodes);
+                let name = row.name;
+                let pods = workloads.pods();
+                let nodes = size.nodes;
                 if let Some(phases) = failures.note(name, side, measure(binary, nodes, &workloads))
                 {
                     let title = format!("{name}, {pods} pods on {nodes} nodes: {side}");
@@ -62,13 +64,16 @@ fn measure(binary: &Path, nodes: usize, workloads: &Workloads) -> Result<Vec<Vec
         .flag("--service-cluster-ip-range=10.0.0.0/16")
         .flag(format!("--simulate-nodes={nodes}"))
         .start()?;
-    let (target, pods) = (server.target(), workloads.pods() as f64);
+    let target = server.target();
+    let pods = workloads.pods() as f64;
     allow(target)?;
     workloads.prepare(target)?;
     let peak = || usage::kilobytes(server.pid(), "VmHWM").unwrap_or_default() as f64;
-    let (idle, controller) = (peak(), Controller::new(target));
+    let idle = peak();
+    let controller = Controller::new(target);
     let measure_phase = |phase: &Phase| {
-        let (begin, stopwatch) = (now(), Stopwatch::start([server.pid()])?);
+        let begin = now();
+        let stopwatch = Stopwatch::start([server.pid()])?;
         workloads.run(*phase, target)?;
         let cost = [
             begin.elapsed().as_secs_f64(),

@@ -201,7 +201,8 @@ impl Workloads {
             "name": "app", "image": "app:1", "env": Value::from_iter(variables),
             "resources": { "requests": { "cpu": "10m" } },
         });
-        let (selector, replicas) = (json!({ "matchLabels": { "app": name } }), self.replicas);
+        let selector = json!({ "matchLabels": { "app": name } });
+        let replicas = self.replicas;
         let mut pod = json!({ "containers": [container] });
         if self.row.variant == Variant::Affinity {
             let term =

@@ -108,7 +108,8 @@ fn check_item(
     identity: &Identity,
     keys: &[(String, Literal)],
 ) -> Result<(), String> {
-    let (given, wanted) = (keys.len(), identity.keys.len());
+    let given = keys.len();
+    let wanted = identity.keys.len();
     if given != wanted {
         return Err(format!(
             "number of arguments ({given}) does not match number of listMapKey fields ({wanted})"

@@ -55,7 +55,8 @@ impl<'a> Site<'a> {
             None => return Err(prefixed(RuleError::Unknown.to_string())),
         };
         if !scopes.contains(&self.scope) {
-            let (name, scope) = (tag.full_name(), self.scope.plural());
+            let name = tag.full_name();
+            let scope = self.scope.plural();
             return Err(format!("tag \"{name}\" cannot be specified on {scope}"));
         }
         self.applies(tag).map_err(prefixed)?;

@@ -19,7 +19,8 @@ const API_SOURCES: [(&str, &str); 7] = [
 ];
 
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
-    let (quoted, pod) = (go_quote(node), write.object);
+    let quoted = go_quote(node);
+    let pod = write.object;
     if pod["metadata"]["annotations"][MIRROR].is_null() {
         let why = format!(
             "pod does not have {} annotation, node {quoted} can only create mirror pods",
@@ -94,7 +95,8 @@ fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let found = lookup.find("", "nodes", "", node);
     let found = found.ok_or_else(|| Refusal::NotFound("node", node.to_owned()))?;
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (claimed, actual) = (text(&owner["uid"]), text(&found["metadata"]["uid"]));
+    let claimed = text(&owner["uid"]);
+    let actual = text(&found["metadata"]["uid"]);
     if claimed != actual {
         let why = format!("node {node} UID mismatch: expected {claimed} got {actual}");
         return Err(why.into());

@@ -159,7 +159,9 @@ fn pod(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal
 }
 
 fn pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
-    let (quoted, old, new) = (go_quote(node), write.old, write.object);
+    let quoted = go_quote(node);
+    let old = write.old;
+    let new = write.object;
     if old["spec"]["nodeName"] != node {
         let why = "can only update pod status for pods with spec.nodeName set to itself";
         return Err(format!("node {quoted} {why}").into());
@@ -186,7 +188,8 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         let other = go_quote(write.name);
         return Err(format!("node {quoted} is not allowed to modify node {other}").into());
     }
-    let (old, new) = (write.old, write.object);
+    let old = write.old;
+    let new = write.object;
     let forbidden = || -> Vec<String> {
         let modified = modified_labels(old, new);
         modified.into_iter().filter(|label| is_forbidden(label)).collect()
@@ -242,7 +245,8 @@ fn labels(object: &Value) -> BTreeMap<&str, &Value> {
 }
 
 fn modified_labels(old: &Value, new: &Value) -> BTreeSet<String> {
-    let (old, new) = (labels(old), labels(new));
+    let old = labels(old);
+    let new = labels(new);
     let modified = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
     modified.map(|key| (*key).to_owned()).collect()
 }

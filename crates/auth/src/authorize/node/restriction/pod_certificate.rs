@@ -16,7 +16,8 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         Operation::Update => return Err("unexpected operation UPDATE".to_owned()),
         Operation::Delete => return Err("unexpected operation DELETE".to_owned()),
     }
-    let (namespace, spec) = (write.namespace, &write.object["spec"]);
+    let namespace = write.namespace;
+    let spec = &write.object["spec"];
     let quoted = go_quote(node);
     if spec["nodeName"] != node {
         let named = go_quote(text(&spec["nodeName"]));

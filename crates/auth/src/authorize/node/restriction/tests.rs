@@ -48,7 +48,9 @@ fn ask(
 ) -> Result<(), String> {
     let mut parts = resource.split('/');
     let mut part = || parts.next().unwrap_or_default();
-    let (group, plural, subresource) = (part(), part(), part());
+    let group = part();
+    let plural = part();
+    let subresource = part();
     let user = User::new(format!("{NODE_PREFIX}{node}")).with_groups([NODES_GROUP]);
     let write = Write {
         resource: (group, plural),
@@ -131,7 +133,8 @@ fn kubelets_create_only_mirror_pods() {
 
 #[test]
 fn kubelets_write_only_their_own_pods() {
-    let (here, there) = (json!({ "spec": { "nodeName": "n1" } }), json!({ "spec": {} }));
+    let here = json!({ "spec": { "nodeName": "n1" } });
+    let there = json!({ "spec": {} });
     for (resource, operation) in [
         ("/pods", Operation::Delete),
         ("/pods/status", Operation::Update),

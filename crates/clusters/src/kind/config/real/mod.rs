@@ -76,7 +76,8 @@ fn add_server(
     let image = &nodes[first].image;
     addition::remove_marked(&mut file["nodes"][first]);
 
-    let (mut additions, mut unreadable) = (Vec::new(), Vec::new());
+    let mut additions = Vec::new();
+    let mut unreadable = Vec::new();
     for format in formats(image) {
         match Server::read(file, first, format) {
             Ok(server) => additions.push((*format, Addition::new(server, image, binary, flags)?)),

@@ -47,7 +47,8 @@ pub(super) fn ports(pod: Pod<'_>) -> Option<Finding> {
     // Sorted as strings, so 80 comes after 443.
     let ports: BTreeSet<String> = pod.containers().flat_map(host_ports).collect();
     container_finding(&names, "hostPort", |containers| {
-        let (verb, noun) = (uses(names.len()), plural("hostPort", ports.len()));
+        let verb = uses(names.len());
+        let noun = plural("hostPort", ports.len());
         let ports: Vec<String> = ports.into_iter().collect();
         format!("{containers} {verb} {noun} {}", ports.join(", "))
     })
@@ -59,7 +60,8 @@ pub(super) fn probes(pod: Pod<'_>) -> Option<Finding> {
     names.dedup();
     let hosts: BTreeSet<&str> = pod.containers().flat_map(hosts).collect();
     container_finding(&names, "probe or lifecycle host", |containers| {
-        let (verb, noun) = (uses(names.len()), plural("probe or lifecycle host", hosts.len()));
+        let verb = uses(names.len());
+        let noun = plural("probe or lifecycle host", hosts.len());
         format!("{containers} {verb} {noun} {}", quoted(hosts))
     })
 }

@@ -45,7 +45,8 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Option<Finding> {
     let mut values: Vec<&str> = types.into_iter().collect();
     values.extend(annotations.iter().map(String::as_str));
     let reason = plural("forbidden AppArmor profile", values.len());
-    let (subject, values) = (setters.and(annotation_noun), quoted(values));
+    let subject = setters.and(annotation_noun);
+    let values = quoted(values);
     Some(Finding::new(reason, format!("{subject} must not set AppArmor profile type to {values}")))
 }
 
@@ -79,7 +80,8 @@ fn se_linux_with(pod: Pod<'_>, is_allowed: fn(&str) -> bool) -> Option<Finding> 
     let others = ["user", "role"].into_iter();
     let others = others.filter(|name| pod.in_contexts(FIELD).any(|each| !each.is_blank(name)));
     set.extend(others.map(|name| format!("{name} may not be set")));
-    let (subject, set) = (setters.and(None), set.join("; "));
+    let subject = setters.and(None);
+    let set = set.join("; ");
     let detail = format!("{subject} set forbidden securityContext.seLinuxOptions: {set}");
     Some(Finding::new("seLinuxOptions", detail))
 }
@@ -111,8 +113,8 @@ pub(super) fn seccomp(pod: Pod<'_>) -> Option<Finding> {
     if setters.is_empty() {
         return None;
     }
-    let (subject, types) =
-        (setters.and(None), quoted(forbidden_values(types(pod, FIELD), confines)));
+    let subject = setters.and(None);
+    let types = quoted(forbidden_values(types(pod, FIELD), confines));
     let detail = format!("{subject} must not set securityContext.seccompProfile.type to {types}");
     Some(Finding::new("seccompProfile", detail))
 }

@@ -71,7 +71,8 @@ pub(super) fn restricted(pod: Pod<'_>) -> Option<Finding> {
     };
     let sources: BTreeSet<&str> = volumes.iter().map(source).collect();
     let noun = plural("restricted volume type", sources.len());
-    let (subject, verb) = (names(&volumes), uses(volumes.len()));
+    let subject = names(&volumes);
+    let verb = uses(volumes.len());
     let detail = format!("{subject} {verb} {noun} {}", quoted(sources));
     Some(Finding::new("restricted volume types", detail))
 }

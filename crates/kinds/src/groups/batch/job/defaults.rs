@@ -50,7 +50,8 @@ pub(super) fn prepare_create_job(job: &mut Value) {
         drop_zero_deletion_time(template);
     }
     let metadata = job.member("metadata");
-    let (uid, name) = (metadata.text("uid").to_owned(), metadata.text("name").to_owned());
+    let uid = metadata.text("uid").to_owned();
+    let name = metadata.text("name").to_owned();
     if job.member("spec").flag("manualSelector") {
         return;
     }

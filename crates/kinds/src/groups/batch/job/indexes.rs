@@ -65,7 +65,8 @@ pub(super) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
 
 /// Requires the longest pod hostname, `<job name>-<last index>`, to be a DNS label.
 pub(super) fn validate_host_names(errors: &mut Errors, job: &Value) {
-    let (spec, name) = (job.member("spec"), job.member("metadata").text("name"));
+    let spec = job.member("spec");
+    let name = job.member("metadata").text("name");
     let completions = spec.int("completions").unwrap_or(0);
     if spec.text("completionMode") != "Indexed" || completions <= 0 {
         return;

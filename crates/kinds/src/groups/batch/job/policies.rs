@@ -22,7 +22,8 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
     if spec.has("podFailurePolicy") {
         validate_failure(errors, spec, &path.child("podFailurePolicy").child("rules"));
     }
-    let (success, path) = (spec.member("successPolicy"), path.child("successPolicy"));
+    let success = spec.member("successPolicy");
+    let path = path.child("successPolicy");
     if success.is_null() {
         return;
     }
@@ -56,7 +57,8 @@ fn validate_failure_rule(errors: &mut Errors, rule: &Value, spec: &Value, path: 
         let detail = "requires the backoffLimitPerIndex to be set";
         errors.push(Error::invalid(&path.child("action"), "FailIndex", detail));
     }
-    let (codes, conditions) = (rule.member("onExitCodes"), rule.items("onPodConditions"));
+    let codes = rule.member("onExitCodes");
+    let conditions = rule.items("onPodConditions");
     if !codes.is_null() {
         validate_codes(errors, codes, spec, &path.child("onExitCodes"));
     }
@@ -65,7 +67,8 @@ fn validate_failure_rule(errors: &mut Errors, rule: &Value, spec: &Value, path: 
         errors.push(Error::too_many(&conditions_path, conditions.len(), PATTERNS_MAX));
     }
     for (index, pattern) in conditions.iter().enumerate() {
-        let (path, kind) = (conditions_path.index(index), pattern.text("type"));
+        let path = conditions_path.index(index);
+        let kind = pattern.text("type");
         errors.push_invalid(&path.child("type"), kind, format::qualified_name(kind));
         required_one_of(errors, pattern, &path, "status", &STATUSES);
     }

@@ -12,7 +12,8 @@ use crate::common::checks;
 
 /// Tolerates inconsistencies that the old status already had. Upstream: `ValidateJobUpdateStatus`.
 pub(super) fn validate_job_status_update(errors: &mut Errors, job: &Value, old: &Value) {
-    let (status, before) = (Status::of(job), Status::of(old));
+    let status = Status::of(job);
+    let before = Status::of(old);
     let counts = ["active", "succeeded", "failed", "ready", "terminating"];
     checks::not_negative(errors, status.value, &Path::new("status"), &counts);
     let tolerated: BTreeSet<_> = before.contradictions().map(|error| error.to_string()).collect();

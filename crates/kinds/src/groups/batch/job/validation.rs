@@ -20,7 +20,8 @@ pub(super) fn validate_job(errors: &mut Errors, job: &Value) {
     validate_generated_selector(errors, job);
     let (spec, path) = (job.member("spec"), Path::new("spec"));
     validate_spec(errors, spec, &path);
-    let (selected, template) = (spec.member("selector"), spec.member("template"));
+    let selected = spec.member("selector");
+    let template = spec.member("template");
     if selected.is_null() {
         errors.push(Error::required(&path.child("selector"), ""));
     } else {
@@ -38,17 +39,20 @@ pub(super) fn validate_job(errors: &mut Errors, job: &Value) {
 /// Checks the labels and selector unless `manualSelector` is set.
 /// Upstream: `validateGeneratedSelector`.
 fn validate_generated_selector(errors: &mut Errors, job: &Value) {
-    let (spec, metadata) = (job.member("spec"), job.member("metadata"));
+    let spec = job.member("spec");
+    let metadata = job.member("metadata");
     if spec.flag("manualSelector") || !spec.has("selector") {
         return;
     }
-    let (uid, name) = (metadata.text("uid"), metadata.text("name"));
+    let uid = metadata.text("uid");
+    let name = metadata.text("name");
     let labels = spec.member("template").member("metadata").member("labels");
     let path = Path::new("spec").child("template").child("metadata").child("labels");
     let [old_uid, old_name] = OLD_LABELS;
     let expected = [(old_uid, uid), (old_name, name), (CONTROLLER_UID, uid), (JOB_NAME, name)];
     for (label, value) in expected {
-        let (path, detail) = (path.key(label), format!("must be '{value}'"));
+        let path = path.key(label);
+        let detail = format!("must be '{value}'");
         if !labels.has(label) {
             errors.push(Error::required(&path, detail));
         } else if labels.text(label) != value {
@@ -83,7 +87,8 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
     }
     validate_disruption_mode(errors, spec, path);
     if spec.has("managedBy") {
-        let (manager, path) = (spec.text("managedBy"), path.child("managedBy"));
+        let manager = spec.text("managedBy");
+        let path = path.child("managedBy");
         networking::validation::domain_prefixed(errors, manager, &path);
         if manager.len() > MANAGER_BYTES_MAX {
             errors.push(Error::too_long(&path, MANAGER_BYTES_MAX));
@@ -192,7 +197,8 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
                 field,
             );
         }
-        let (pod, before) = (template.ensure("spec"), before.member("spec"));
+        let pod = template.ensure("spec");
+        let before = before.member("spec");
         for field in ["nodeSelector", "tolerations", "schedulingGates"] {
             pod::validation::put_back(pod, before, field);
         }
@@ -202,8 +208,8 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
         && is_idle
         && errors.features.on(Gate::MutablePodResourcesForSuspendedJobs)
     {
-        let (pod, before) =
-            (spec.ensure("template").ensure("spec"), before.member("template").member("spec"));
+        let pod = spec.ensure("template").ensure("spec");
+        let before = before.member("template").member("spec");
         for list in ["containers", "initContainers"] {
             for (container, before) in pod.items_mut(list).zip(before.items(list)) {
                 pod::validation::put_back(container, before, "resources");

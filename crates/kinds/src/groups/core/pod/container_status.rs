@@ -94,7 +94,8 @@ fn validate_devices(errors: &mut Errors, status: &Value, container: Option<&Valu
     };
     let claims: BTreeSet<_> = resources.items("claims").iter().map(claim_name).collect();
     for (index, allocated) in status.items("allocatedResourcesStatus").iter().enumerate() {
-        let (path, name) = (path.index(index), allocated.text("name"));
+        let path = path.index(index);
+        let name = allocated.text("name");
         let (is_known, detail) = if name.starts_with("claim:") {
             let detail = "must match one of the container's resource claims in a format \
                 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
@@ -110,7 +111,8 @@ fn validate_devices(errors: &mut Errors, status: &Value, container: Option<&Valu
         }
         let mut seen = BTreeSet::new();
         for (index, device) in allocated.items("resources").iter().enumerate() {
-            let (path, health) = (path.child("resources").index(index), device.text("health"));
+            let path = path.child("resources").index(index);
+            let health = device.text("health");
             if !HEALTHS.contains(&health) {
                 errors.push(Error::not_supported(
                     &path.child("health"),
@@ -142,7 +144,8 @@ fn validate_extended_claim(errors: &mut Errors, spec: &Value, claim: &Value, pat
     }
     let mut seen = BTreeSet::new();
     for (index, mapping) in claim.items("requestMappings").iter().enumerate() {
-        let (name, resource) = (mapping.text("containerName"), mapping.text("resourceName"));
+        let name = mapping.text("containerName");
+        let resource = mapping.text("resourceName");
         let [name_path, resource_path] =
             ["containerName", "resourceName"].map(|field| list.index(index).child(field));
         match containers.get(name) {

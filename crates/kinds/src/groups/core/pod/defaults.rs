@@ -218,7 +218,8 @@ fn qos_class(spec: &Value) -> &'static str {
         let containers = ["containers", "initContainers"].into_iter();
         containers.flat_map(|list| spec.items(list)).map(|each| each.member("resources")).collect()
     };
-    let (mut requests, mut limits) = (Quantities::default(), Quantities::default());
+    let mut requests = Quantities::default();
+    let mut limits = Quantities::default();
     let mut all_limited = true;
     for resources in parts {
         requests.add(resources, "requests");

@@ -20,7 +20,8 @@ pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: 
         pod_annotations::validate_update(errors, pod, old, &path);
         pod_annotations::validate(errors, pod, &path);
     }
-    let (spec, path) = (pod.member("spec"), Path::new("status"));
+    let spec = pod.member("spec");
+    let path = Path::new("status");
     let (status, before) = (pod.member("status"), old.member("status"));
     for (index, condition) in status.items("conditions").iter().enumerate() {
         let name = condition.text("type");
@@ -82,7 +83,8 @@ fn validate_addresses(errors: &mut Errors, status: &Value, list: &str, path: &Pa
 }
 
 fn validate_claims(errors: &mut Errors, spec: &Value, status: &Value, path: &Path) {
-    let (known, mut seen) = (checks::texts_of(spec, "resourceClaims", "name"), BTreeSet::new());
+    let known = checks::texts_of(spec, "resourceClaims", "name");
+    let mut seen = BTreeSet::new();
     for (index, claim) in status.items("resourceClaimStatuses").iter().enumerate() {
         let path = path.child("resourceClaimStatuses").index(index).child("name");
         let name = claim.text("name");

@@ -152,7 +152,8 @@ fn forbid_token_projections(errors: &mut Errors, spec: &Value, path: &Path) {
 /// `activeDeadlineSeconds` can be set or lowered, but not raised or removed.
 fn validate_deadline_update(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
     let path = path.child("activeDeadlineSeconds");
-    let (new, old) = (spec.int("activeDeadlineSeconds"), old.int("activeDeadlineSeconds"));
+    let new = spec.int("activeDeadlineSeconds");
+    let old = old.int("activeDeadlineSeconds");
     match (new, old) {
         (Some(new), _) if !(0..=i64::from(i32::MAX)).contains(&new) => {
             let detail = "must be between 0 and 2147483647, inclusive";

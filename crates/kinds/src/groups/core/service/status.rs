@@ -10,7 +10,8 @@ use crate::groups::networking::status::of_ingress;
 
 /// Upstream: `ValidateServiceStatusUpdate`.
 pub(super) fn of_service(errors: &mut Errors, service: &Value, old: &Value) {
-    let (balancer, path) = (service.member("status").member("loadBalancer"), path());
+    let balancer = service.member("status").member("loadBalancer");
+    let path = path();
     if !balancer.is_blank("ingress") && service.member("spec").text("type") != "LoadBalancer" {
         let detail = "may only be used when `spec.type` is 'LoadBalancer'";
         return errors.push(Error::forbidden(&path, detail));

@@ -48,7 +48,8 @@ fn external_ip(service: &Value) -> String {
 }
 
 fn port(port: &Value) -> String {
-    let (number, protocol) = (integer(port, "/port"), string(port, "/protocol"));
+    let number = integer(port, "/port");
+    let protocol = string(port, "/protocol");
     match integer(port, "/nodePort") {
         node_port @ 1.. => format!("{number}:{node_port}/{protocol}"),
         _ => format!("{number}/{protocol}"),

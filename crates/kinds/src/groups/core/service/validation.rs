@@ -76,7 +76,8 @@ pub(crate) fn is_headless(spec: &Value) -> bool {
 }
 
 fn validate(errors: &mut Errors, spec: &Value, annotations: &Value, path: &Path) {
-    let (kind, headless) = (spec.text("type"), is_headless(spec));
+    let kind = spec.text("type");
+    let headless = is_headless(spec);
     if spec.is_blank("ports") && !headless && kind != "ExternalName" {
         errors.push(Error::required(&path.child("ports"), ""));
     }
@@ -168,7 +169,8 @@ fn validate_ports(errors: &mut Errors, spec: &Value, path: &Path) {
     let ports = spec.items("ports");
     let mut names = BTreeSet::new();
     for (index, port) in ports.iter().enumerate() {
-        let (path, name) = (path.index(index), port.text("name"));
+        let path = path.index(index);
+        let name = port.text("name");
         if name.is_empty() {
             if ports.len() > 1 {
                 errors.push(Error::required(&path.child("name"), ""));
@@ -187,8 +189,8 @@ fn validate_ports(errors: &mut Errors, spec: &Value, path: &Path) {
 
 fn validate_affinity(errors: &mut Errors, spec: &Value, path: &Path) {
     checks::one_of(errors, spec, path, "sessionAffinity", &["ClientIP", "None"]);
-    let (config, path) =
-        (spec.member("sessionAffinityConfig"), path.child("sessionAffinityConfig"));
+    let config = spec.member("sessionAffinityConfig");
+    let path = path.child("sessionAffinityConfig");
     match spec.text("sessionAffinity") {
         "ClientIP" => {
             let path = path.child("clientIP").child("timeoutSeconds");
@@ -221,7 +223,8 @@ pub(crate) fn addresses(spec: &Value) -> validation::field::ErrorList {
 }
 
 fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
-    let (addresses, first) = (spec.items("clusterIPs"), spec.text("clusterIP"));
+    let addresses = spec.items("clusterIPs");
+    let first = spec.text("clusterIP");
     let list = path.child("clusterIPs");
     let of_list = |detail: &str| Error::invalid(&list, Shown::json(&addresses), detail);
     match (first, addresses.first()) {
@@ -291,11 +294,13 @@ fn validate_families(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 fn validate_node_ports(errors: &mut Errors, spec: &Value, path: &Path) {
-    let (mut node_ports, mut ports) = (BTreeSet::new(), BTreeSet::new());
+    let mut node_ports = BTreeSet::new();
+    let mut ports = BTreeSet::new();
     let internal = spec.text("type") == "ClusterIP";
     for (index, port) in spec.items("ports").iter().enumerate() {
         let path = path.child("ports").index(index);
-        let (protocol, node_port) = (port.text("protocol"), port.int("nodePort").unwrap_or(0));
+        let protocol = port.text("protocol");
+        let node_port = port.int("nodePort").unwrap_or(0);
         if node_port != 0 {
             if internal {
                 let detail = "may not be used when `type` is 'ClusterIP'";

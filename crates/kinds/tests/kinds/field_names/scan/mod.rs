@@ -275,11 +275,13 @@ impl<'s> Scan<'s> {
             // In the table of a macro, `"name" ["alias"]` parses as an index but is none.
             Expr::Index(index) if matches!(*index.expr, Expr::Lit(_)) => UNKNOWN,
             Expr::Index(index) => {
-                let (object, name) = (self.eval(&index.expr), self.eval(&index.index));
+                let object = self.eval(&index.expr);
+                let name = self.eval(&index.index);
                 self.read(object, name)
             }
             Expr::Call(call) => {
-                let (callee, arguments) = (self.eval(&call.func), self.eval_all(&call.args));
+                let callee = self.eval(&call.func);
+                let arguments = self.eval_all(&call.args);
                 self.call(&callee, arguments)
             }
             Expr::Closure(closure) => {
@@ -344,7 +346,8 @@ impl<'s> Scan<'s> {
 
     fn method(&mut self, call: &ExprMethodCall) -> Known {
         let method = call.method.to_string();
-        let (receiver, arguments) = (self.eval(&call.receiver), self.eval_all(&call.args));
+        let receiver = self.eval(&call.receiver);
+        let arguments = self.eval_all(&call.args);
         let is = |methods| is_among(methods, &method);
         if let Some(callee) = arguments.last().filter(|_| is(MAPPING) || is(VISITING)) {
             let items = receiver.clone().each().into_iter();
@@ -395,7 +398,8 @@ impl<'s> Scan<'s> {
     }
 
     fn read(&mut self, objects: Known, names: Known) -> Known {
-        let (mut fields, names) = (BTreeSet::new(), names.each());
+        let mut fields = BTreeSet::new();
+        let names = names.each();
         for object in objects.each() {
             for name in &names {
                 fields.insert(match name {

@@ -185,7 +185,8 @@ fn without_a_tag_the_release_comes_from_the_node() {
 
 #[test]
 fn a_named_release_wins_and_one_that_is_not_served_needs_it() {
-    let (folder, old) = (Folder::new(), "nodes: [{image: 'kindest/node:v1.25.3'}]");
+    let folder = Folder::new();
+    let old = "nodes: [{image: 'kindest/node:v1.25.3'}]";
     folder.fails(old, "", "\"kindest/node:v1.25.3\" names no release from 1.33");
     folder.fails("", "--emulated-version=1.25", "emulation version 1.25 is not between");
     let in_file = with_server("extraArgs: {emulated-version: \"1.33\"}");
@@ -256,8 +257,8 @@ nodes:
 
 #[test]
 fn a_list_of_flags_is_not_replaced_in_the_format_that_needs_a_map() {
-    let (folder, body) =
-        (Folder::new(), with_server("extraArgs: [{name: profiling, value: \"false\"}]"));
+    let folder = Folder::new();
+    let body = with_server("extraArgs: [{name: profiling, value: \"false\"}]");
     let printed = folder.printed(&body, "--watch-lag=1s");
     assert_eq!(pod(&printed, V1BETA4).0, "profiling=false watch-lag=1s");
     assert!(Server::read(&value(&printed), 0, V1BETA3).is_err());
@@ -363,7 +364,8 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
 
 #[test]
 fn the_file_of_egress_selectors_is_read_through_the_mounts() {
-    let (folder, flag) = (Folder::new(), "--egress-selector-config-file=@egress");
+    let folder = Folder::new();
+    let flag = "--egress-selector-config-file=@egress";
     let file = "{kind: EgressSelectorConfiguration, egressSelections: [{connection: {proxyProtocol: Direct}}]}";
     folder.write("egress", file, 0o600);
     folder.printed("", flag);

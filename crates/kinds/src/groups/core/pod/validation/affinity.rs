@@ -18,7 +18,8 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 pub(super) fn validate(errors: &mut Errors, affinity: &Value, path: &Path) {
     validate_nodes(errors, affinity.member("nodeAffinity"), &path.child("nodeAffinity"));
     for kind in ["podAffinity", "podAntiAffinity"] {
-        let (affinity, path) = (affinity.member(kind), path.child(kind));
+        let affinity = affinity.member(kind);
+        let path = path.child(kind);
         for (index, term) in affinity.items(REQUIRED).iter().enumerate() {
             validate_term(errors, term, &path.child(REQUIRED).index(index));
         }
@@ -94,7 +95,8 @@ fn validate_node_term(errors: &mut Errors, term: &Value, path: &Path) {
 
 /// Upstream: `ValidateNodeFieldSelectorRequirement`.
 fn validate_field_requirement(errors: &mut Errors, requirement: &Value, path: &Path) {
-    let (operator, values) = (requirement.text("operator"), requirement.items("values"));
+    let operator = requirement.text("operator");
+    let values = requirement.items("values");
     if !matches!(operator, "In" | "NotIn") {
         let detail = "not a valid selector operator";
         errors.push(Error::invalid(&path.child("operator"), Shown::json(&operator), detail));
@@ -134,7 +136,8 @@ fn validate_term(errors: &mut Errors, term: &Value, path: &Path) {
         checks::label(errors, &path.child("namespace"), name);
     }
     validate_label_keys(errors, term, path, &["matchLabelKeys", "mismatchLabelKeys"]);
-    let (key, path) = (term.text("topologyKey"), path.child("topologyKey"));
+    let key = term.text("topologyKey");
+    let path = path.child("topologyKey");
     if key.is_empty() {
         errors.push(Error::required(&path, "can not be empty"));
     }
@@ -152,7 +155,8 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
             continue;
         }
         for (index, key) in parent.items(field).iter().enumerate() {
-            let (text, path) = (key.as_str().unwrap_or_default(), path.index(index));
+            let text = key.as_str().unwrap_or_default();
+            let path = path.index(index);
             errors.push_invalid(&path, text, format::qualified_name(text));
         }
     }

@@ -88,7 +88,8 @@ pub(super) fn validate_env_from(errors: &mut Errors, container: &Value, path: &P
         variable_name(errors, source.text("prefix"), &item.child("prefix"));
         let fields = ["configMapRef", "secretRef"];
         for field in fields.into_iter().filter(|field| source.has(field)) {
-            let (source, path) = (source.member(field), item.child(field));
+            let source = source.member(field);
+            let path = item.child(field);
             if checks::required(errors, source, &path, "name") {
                 // kube-apiserver checks it as a `generateName`, which may end with a dash.
                 let name = source.text("name");
@@ -169,7 +170,8 @@ pub(super) fn validate_field(errors: &mut Errors, field: &Value, supported: &[&s
         return;
     }
     let text = field.text("fieldPath");
-    let (parent, path) = (path, path.child("fieldPath"));
+    let parent = path;
+    let path = path.child("fieldPath");
     let version = field.text("apiVersion");
     if version != "v1" {
         let detail = format!("error converting fieldPath: unsupported pod version: {version}");

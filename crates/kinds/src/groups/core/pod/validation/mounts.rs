@@ -87,11 +87,13 @@ pub(super) fn validate_devices(
 ) {
     let [mount_names, mount_paths] =
         ["name", "mountPath"].map(|field| checks::texts_of(container, "volumeMounts", field));
-    let (mut names, mut targets) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut targets = BTreeSet::new();
     for (index, device) in container.items("volumeDevices").iter().enumerate() {
         let path = path.index(index);
         let (name, name_path) = (device.text("name"), path.child("name"));
-        let (target, target_path) = (device.text("devicePath"), path.child("devicePath"));
+        let target = device.text("devicePath");
+        let target_path = path.child("devicePath");
         checks::required(errors, device, &path, "name");
         if names.contains(name) {
             errors.push(Error::invalid(&name_path, name, "must be unique"));

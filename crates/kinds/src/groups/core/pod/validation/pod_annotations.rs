@@ -74,7 +74,8 @@ fn validate_seccomp(errors: &mut Errors, profile: &str, path: &Path) {
 /// The mirror pod and AppArmor annotations are immutable.
 /// Upstream: `ValidatePodSpecificAnnotationUpdates`.
 pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value, path: &Path) {
-    let (now, before) = (pod.member("metadata"), old.member("metadata"));
+    let now = pod.member("metadata");
+    let before = old.member("metadata");
     let immutable = |key: &str| match key {
         MIRROR => Some("mirror pod annotation"),
         _ => key.starts_with(APP_ARMOR_PREFIX).then_some("AppArmor annotations"),

@@ -102,7 +102,8 @@ fn validate_host_process(errors: &mut Errors, spec: &Value, path: &Path) {
     if of_pod.is_none() && all.all(|container| host_process(container).is_none()) {
         return;
     }
-    let (mut on_host, mut others) = (0, 0);
+    let mut on_host = 0;
+    let mut others = 0;
     for (container, path) in container::all(spec, path) {
         let own = host_process(container);
         if let Some((own, of_pod)) = own.zip(of_pod).filter(|(own, of_pod)| own != of_pod) {

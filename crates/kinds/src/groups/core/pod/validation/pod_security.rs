@@ -17,7 +17,8 @@ const SYSCTL_NAME_RULE: &str = "must have at most 253 characters and match regex
 
 /// Upstream: `validatePodSpecSecurityContext`.
 pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
-    let (context, path) = (spec.member("securityContext"), path.child("securityContext"));
+    let context = spec.member("securityContext");
+    let path = path.child("securityContext");
     if spec.flag("shareProcessNamespace") && spec.flag("hostPID") {
         let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
         errors.push(Error::invalid(&path.child("shareProcessNamespace"), true, detail));
@@ -94,18 +95,21 @@ pub(super) fn validate_user_namespace(errors: &mut Errors, spec: &Value, path: &
 /// Validates the Windows options and the seccomp and AppArmor profiles of a pod or container.
 fn validate_profiles(errors: &mut Errors, context: &Value, path: &Path) {
     pod_os::validate_windows_options(errors, context, path);
-    let (profile, seccomp) = (context.member("seccompProfile"), path.child("seccompProfile"));
+    let profile = context.member("seccompProfile");
+    let seccomp = path.child("seccompProfile");
     if !profile.is_null() {
         validate_seccomp(errors, profile, &seccomp);
     }
-    let (profile, app_armor) = (context.member("appArmorProfile"), path.child("appArmorProfile"));
+    let profile = context.member("appArmorProfile");
+    let app_armor = path.child("appArmorProfile");
     if !profile.is_null() {
         validate_app_armor(errors, profile, &app_armor);
     }
 }
 
 fn validate_type(errors: &mut Errors, profile: &Value, path: &Path, parent: &str) {
-    let (kind, path) = (profile.text("type"), path.child("type"));
+    let kind = profile.text("type");
+    let path = path.child("type");
     if kind.is_empty() {
         errors.push(Error::required(&path, format!("type is required when {parent} is set")));
     } else if !PROFILES.contains(&kind) {
@@ -123,7 +127,8 @@ fn validate_seccomp(errors: &mut Errors, profile: &Value, path: &Path) {
         let error = Error::invalid(&path.child("oci"), Shown::json(profile.member("oci")), detail);
         errors.push(error.with_origin("union"));
     }
-    let (text, at) = (profile.text("localhostProfile"), path.child("localhostProfile"));
+    let text = profile.text("localhostProfile");
+    let at = path.child("localhostProfile");
     match (profile.text("type") == "Localhost", profile.has("localhostProfile")) {
         (true, false) => {
             let detail = "must be set when seccomp type is Localhost";
@@ -141,7 +146,8 @@ fn validate_seccomp(errors: &mut Errors, profile: &Value, path: &Path) {
 }
 
 fn validate_app_armor(errors: &mut Errors, profile: &Value, path: &Path) {
-    let (text, at) = (profile.text("localhostProfile"), path.child("localhostProfile"));
+    let text = profile.text("localhostProfile");
+    let at = path.child("localhostProfile");
     match profile.text("type") {
         "Localhost" if text.is_empty() => {
             errors.push(Error::required(&at, "must be set when AppArmor type is Localhost"));
@@ -164,7 +170,8 @@ fn validate_app_armor(errors: &mut Errors, profile: &Value, path: &Path) {
 fn validate_sysctls(errors: &mut Errors, spec: &Value, path: &Path) {
     let mut seen = std::collections::BTreeSet::new();
     for (index, sysctl) in spec.member("securityContext").items("sysctls").iter().enumerate() {
-        let (path, name) = (path.index(index).child("name"), sysctl.text("name"));
+        let path = path.index(index).child("name");
+        let name = sysctl.text("name");
         let new = seen.insert(name);
         if name.is_empty() {
             errors.push(Error::required(&path, ""));

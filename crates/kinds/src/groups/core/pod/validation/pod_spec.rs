@@ -118,7 +118,8 @@ fn validate_scheduling_group(errors: &mut Errors, spec: &Value, path: &Path) {
 fn validate_claims(errors: &mut Errors, spec: &Value, path: &Path) {
     let mut names = BTreeSet::new();
     for (index, claim) in spec.items("resourceClaims").iter().enumerate() {
-        let (path, name) = (path.index(index), claim.text("name"));
+        let path = path.index(index);
+        let name = claim.text("name");
         if !name.is_empty() && names.contains(name) {
             errors.push(Error::duplicate(&path.child("name"), name));
         } else {
@@ -223,7 +224,8 @@ fn validate_host_name(errors: &mut Errors, spec: &Value, path: &Path) {
     if !spec.has("hostnameOverride") {
         return;
     }
-    let (name, path) = (spec.text("hostnameOverride"), path.child("hostnameOverride"));
+    let name = spec.text("hostnameOverride");
+    let path = path.child("hostnameOverride");
     for field in ["setHostnameAsFQDN", "hostNetwork"].into_iter().filter(|field| spec.flag(field)) {
         errors.push(Error::forbidden(&path, format!("may not be specified when {field} is true")));
     }
@@ -236,7 +238,8 @@ fn validate_host_name(errors: &mut Errors, spec: &Value, path: &Path) {
 fn validate_gates(errors: &mut Errors, spec: &Value, path: &Path) {
     let mut seen = BTreeSet::new();
     for (index, gate) in spec.items("schedulingGates").iter().enumerate() {
-        let (path, name) = (path.index(index), gate.text("name"));
+        let path = path.index(index);
+        let name = gate.text("name");
         errors.push_invalid(&path, name, format::qualified_name(name));
         if !seen.insert(name) {
             errors.push(Error::duplicate(&path, name));
@@ -252,7 +255,8 @@ pub(crate) fn validate_tolerations(errors: &mut Errors, spec: &Value, path: &Pat
 }
 
 fn validate_toleration(errors: &mut Errors, toleration: &Value, path: &Path) {
-    let (key, value) = (toleration.text("key"), toleration.text("value"));
+    let key = toleration.text("key");
+    let value = toleration.text("value");
     let operator = toleration.text("operator");
     let effect = toleration.text("effect");
     let operator_path = path.child("operator");
@@ -282,7 +286,8 @@ fn validate_toleration(errors: &mut Errors, toleration: &Value, path: &Path) {
         }
         "Exists" => {}
         "Lt" | "Gt" if errors.features.on(Gate::TaintTolerationComparisonOperators) => {
-            let (number, path) = (api::strconv::parse_int(value), path.child("value"));
+            let number = api::strconv::parse_int(value);
+            let path = path.child("value");
             if !number.as_ref().is_ok_and(|number| number.to_string() == value) {
                 errors.push(Error::invalid(
                     &path,

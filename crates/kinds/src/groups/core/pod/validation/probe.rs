@@ -83,7 +83,8 @@ fn validate_probe(errors: &mut Errors, probe: &Value, path: &Path) {
 fn validate_handler(errors: &mut Errors, handler: &Value, path: &Path, actions: &[&str]) {
     let mut first = true;
     for action in actions {
-        let (details, path) = (handler.member(action), path.child(action));
+        let details = handler.member(action);
+        let path = path.child(action);
         if details.is_null() {
             continue;
         }

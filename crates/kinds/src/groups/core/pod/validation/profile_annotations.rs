@@ -9,7 +9,8 @@ use crate::common::annotations::{APP_ARMOR_PREFIX, SECCOMP_OF_POD, SECCOMP_PREFI
 
 /// Validates a new pod or a template. `path` is the path of its spec.
 pub(super) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
-    let (annotations, spec) = (pod.member("metadata").member("annotations"), pod.member("spec"));
+    let annotations = pod.member("metadata").member("annotations");
+    let spec = pod.member("spec");
     let names_profile = |key: &str| {
         [SECCOMP_OF_POD, SECCOMP_PREFIX, APP_ARMOR_PREFIX].iter().any(|name| key.starts_with(name))
     };
@@ -22,7 +23,8 @@ pub(super) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
     compare(errors, "seccomp", of_pod.member("seccompProfile"), annotation, &at);
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         for (index, container) in spec.items(list).iter().enumerate() {
-            let (own, name) = (container.member("securityContext"), container.text("name"));
+            let own = container.member("securityContext");
+            let name = container.text("name");
             let path = path.child(list).index(index).child("securityContext");
             let annotation = annotations.member(&format!("{SECCOMP_PREFIX}{name}"));
             let at = path.child("seccompProfile");

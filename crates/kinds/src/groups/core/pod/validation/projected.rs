@@ -56,7 +56,8 @@ fn validate_source<'a>(
     used: &mut UsedPaths<'a>,
 ) {
     for field in ["secret", "configMap"] {
-        let (files, path) = (source.member(field), path.child(field));
+        let files = source.member(field);
+        let path = path.child(field);
         if !files.is_null() {
             checks::required(errors, files, &path, "name");
             volume::validate_items(errors, files, &path);
@@ -116,7 +117,8 @@ pub(super) fn downward(errors: &mut Errors, source: &Value, path: &Path) {
 fn downward_file(errors: &mut Errors, file: &Value, path: &Path) {
     checks::required(errors, file, path, "path");
     volume::not_reserved(errors, &path.child("path"), file.text("path"));
-    let (field, resource) = (file.member("fieldRef"), file.member("resourceFieldRef"));
+    let field = file.member("fieldRef");
+    let resource = file.member("resourceFieldRef");
     if !field.is_null() {
         env::validate_field(errors, field, &FIELDS, &path.child("fieldRef"));
         if !resource.is_null() {

@@ -75,7 +75,8 @@ fn unsupported_reason(pod: &Value) -> Option<&'static str> {
 
 /// Upstream: `validatePodLevelResourcesResize`.
 fn validate_pod_level(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
-    let (now, before) = (spec.member("resources"), old.member("resources"));
+    let now = spec.member("resources");
+    let before = old.member("resources");
     let path = path.child("resources");
     if !before.is_null() && now.is_null() {
         errors.push(Error::forbidden(&path, "pod-level resources cannot be removed"));
@@ -97,7 +98,9 @@ fn validate_pod_level(errors: &mut Errors, spec: &Value, old: &Value, path: &Pat
 fn validate_order(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) -> bool {
     let before = errors.iter().count();
     for list in ["containers", "initContainers"] {
-        let (now, had, path) = (spec.items(list), old.items(list), path.child(list));
+        let now = spec.items(list);
+        let had = old.items(list);
+        let path = path.child(list);
         if now.len() != had.len() {
             let why = format!("{list} may not be added or removed on resize");
             errors.push(Error::forbidden(&path, why));
@@ -123,7 +126,8 @@ fn forbid_removals(errors: &mut Errors, spec: &Value, old: &Value, list: &str, p
         if !errors.features.has(Change::MemoryLimitDecrease) {
             forbid_lower_memory_limit(errors, now, had, &path);
         }
-        let (now, had) = (now.member("resources"), had.member("resources"));
+        let now = now.member("resources");
+        let had = had.member("resources");
         for kind in ["requests", "limits"] {
             if is_removed(now.member(kind), had.member(kind)) {
                 let why = format!("resource {kind} cannot be removed");

@@ -66,7 +66,8 @@ pub(super) fn validate_of_pod(errors: &mut Errors, spec: &Value, path: &Path) {
 /// Returns whether the resource name is valid. Upstream: `validateResourceName`.
 pub(crate) fn any_resource(errors: &mut Errors, name: &str, path: &Path) -> bool {
     let wrong = format::qualified_name(name);
-    let (is_qualified, is_known) = (wrong.is_empty(), name.contains('/') || is_standard(name));
+    let is_qualified = wrong.is_empty();
+    let is_known = name.contains('/') || is_standard(name);
     errors.push_invalid(path, name, wrong);
     if is_qualified && !is_known {
         let detail = "must be a standard resource type or fully qualified";
@@ -125,7 +126,8 @@ fn validate_quantities(
 }
 
 fn within_limit(errors: &mut Errors, name: &str, value: &Value, limit: &Value, path: &Path) {
-    let (request, limit) = (Quantity::of(value), Quantity::of(limit));
+    let request = Quantity::of(value);
+    let limit = Quantity::of(limit);
     if !request.equals(limit) && !may_overcommit(name) {
         let detail = format!("must be equal to {name} limit of {limit}");
         errors.push(Error::invalid(path, &request.to_string(), detail));
@@ -166,13 +168,15 @@ pub(super) fn validate_claims(
     known: &BTreeSet<&str>,
     path: &Path,
 ) {
-    let (mut seen, mut names) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut names = BTreeSet::new();
     for (index, claim) in resources.items("claims").iter().enumerate() {
         // Each error repeats all known names.
         if errors.is_truncated() {
             break;
         }
-        let (path, name) = (path.index(index), claim.text("name"));
+        let path = path.index(index);
+        let name = claim.text("name");
         if name.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;

@@ -25,7 +25,8 @@ pub(super) fn validate_resizing(
 ) {
     let mut seen = BTreeSet::new();
     for (index, policy) in container.items("resizePolicy").iter().enumerate() {
-        let (resource, restart) = (policy.text("resourceName"), policy.text("restartPolicy"));
+        let resource = policy.text("resourceName");
+        let restart = policy.text("restartPolicy");
         if !seen.insert(resource) {
             errors.push(Error::duplicate(&path.index(index), resource));
         }
@@ -87,7 +88,8 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, regu
         errors.push(Error::too_many(&path, rules.len(), RULES_MAX));
     }
     for (index, rule) in rules.iter().enumerate() {
-        let (path, action) = (path.index(index), rule.text("action"));
+        let path = path.index(index);
+        let action = rule.text("action");
         if !actions.contains(&action) {
             let shown = Shown::json(&action);
             errors.push(Error::not_supported(&path.child("action"), shown, actions));

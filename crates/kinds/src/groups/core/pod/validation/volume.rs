@@ -42,8 +42,8 @@ pub(super) fn validate<'a>(errors: &mut Errors, spec: &'a Value, path: &Path) ->
 
 /// The claim name `<pod>-<volume>` of an ephemeral volume must be valid and not used by another.
 pub(super) fn validate_generated_claims(errors: &mut Errors, pod: &Value, path: &Path) {
-    let (name, volumes) =
-        (pod.member("metadata").text("name"), pod.member("spec").items("volumes"));
+    let name = pod.member("metadata").text("name");
+    let volumes = pod.member("spec").items("volumes");
     let mut generated = BTreeSet::new();
     for (index, volume) in volumes.iter().enumerate() {
         // Each error repeats the pod's name.

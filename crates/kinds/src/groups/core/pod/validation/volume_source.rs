@@ -326,7 +326,8 @@ fn validate_endpoints_namespace(errors: &mut Errors, source: &Value, path: &Path
     if !source.has("endpointsNamespace") {
         return;
     }
-    let (name, path) = (source.text("endpointsNamespace"), path.child("endpointsNamespace"));
+    let name = source.text("endpointsNamespace");
+    let path = path.child("endpointsNamespace");
     if name.is_empty() {
         let detail = "if the endpointnamespace is set, it must be a valid namespace name";
         errors.push(Error::invalid(&path, name, detail));
@@ -444,7 +445,8 @@ fn validate_azure_disk(errors: &mut Errors, source: &Value, path: &Path) {
 
 /// A `secretRef` needs a name and, in a PersistentVolume, a namespace.
 fn secret_reference(errors: &mut Errors, source: &Value, path: &Path, holder: Holder) {
-    let (reference, path) = (source.member("secretRef"), path.child("secretRef"));
+    let reference = source.member("secretRef");
+    let path = path.child("secretRef");
     if reference.is_null() {
         return;
     }
@@ -461,7 +463,8 @@ pub(crate) fn driver_name(errors: &mut Errors, holder: &Value, path: &Path, fiel
     {
         return;
     }
-    let (name, path) = (holder.text(field), path.child(field));
+    let name = holder.text(field);
+    let path = path.child(field);
     if name.len() > 63 {
         errors.push(Error::too_long(&path, 63));
     }
@@ -480,7 +483,8 @@ fn validate_csi(errors: &mut Errors, source: &Value, path: &Path, holder: Holder
             "nodeExpandSecretRef",
         ];
         for field in references.into_iter().filter(|field| source.has(field)) {
-            let (reference, path) = (source.member(field), path.child(field));
+            let reference = source.member(field);
+            let path = path.child(field);
             if checks::required(errors, reference, &path, "name") {
                 checks::subdomain(errors, &path.child("name"), reference.text("name"));
             }
@@ -495,8 +499,8 @@ fn validate_csi(errors: &mut Errors, source: &Value, path: &Path, holder: Holder
 }
 
 fn validate_ephemeral(errors: &mut Errors, source: &Value, path: &Path) {
-    let (template, path) =
-        (source.member("volumeClaimTemplate"), path.child("volumeClaimTemplate"));
+    let template = source.member("volumeClaimTemplate");
+    let path = path.child("volumeClaimTemplate");
     if template.is_null() {
         errors.push(Error::required(&path, ""));
         return;

@@ -82,7 +82,8 @@ impl<'v> Ports<'v> {
     }
 
     fn add(&mut self, port: &'v Value, path: Path) {
-        let (number, ip) = (host_port(port), port.text("hostIP"));
+        let number = host_port(port);
+        let ip = port.text("hostIP");
         for subset in [Subset::All, Subset::HostPort(number), Subset::HostAddress(number, ip)] {
             self.indexes.entry(Self::key(port, subset)).or_default().push(self.all.len());
         }
@@ -160,7 +161,8 @@ fn host_port(port: &Value) -> i64 {
 
 /// The kind of conflict between two ports with the same `containerPort` and protocol, if any.
 fn conflict(port: &Value, other: &Value) -> Option<&'static str> {
-    let (here, there) = (port.text("hostIP"), other.text("hostIP"));
+    let here = port.text("hostIP");
+    let there = other.text("hostIP");
     let same_number = host_port(port) == host_port(other);
     if here == there && same_number {
         Some("duplicate")
