@@ -155,6 +155,7 @@ fn bench_cancel_with_ten_thousand_waiting(criterion: &mut Criterion) {
         .build()
         .expect("a runtime can be made");
     let _inside = runtime.enter();
+
     let controller = FlowController::new(Options::default(), &SystemClock);
     let mut levels = default_levels();
     for level in &mut levels {
@@ -166,11 +167,13 @@ fn bench_cancel_with_ten_thousand_waiting(criterion: &mut Criterion) {
         }
     }
     drop(controller.digest(flow_schemas(11), levels));
+
     let clients: Vec<Client> = (0..1000)
         .map(|number| Client::new(Box::leak(format!("user-{number}").into_boxed_str())))
         .collect();
     let requests: Vec<Request<'_>> =
         (0..2 * WAITING).map(|number| clients[number % clients.len()].request()).collect();
+
     let mut executing = std::collections::VecDeque::new();
     let mut waiting = std::collections::VecDeque::new();
     for request in &requests {
@@ -183,6 +186,7 @@ fn bench_cancel_with_ten_thousand_waiting(criterion: &mut Criterion) {
         }
     }
     assert_eq!(waiting.len(), WAITING);
+
     let newcomer = Client::new("newcomer");
     let mut group = criterion.benchmark_group("10000 waiting");
     group.bench_function("come and give up", |bencher| {
@@ -190,6 +194,7 @@ fn bench_cancel_with_ten_thousand_waiting(criterion: &mut Criterion) {
         bencher.iter(|| admit_and_drop(&controller, &request));
     });
     group.finish();
+
     drop((executing, waiting));
 }
 
@@ -201,6 +206,7 @@ fn queue_set_with_ten_thousand_waiting(criterion: &mut Criterion) {
     let dealer = Dealer::new(128, 6).expect("the sizes of the default levels");
     let intake = Intake::Queue { dealer, queue_length_limit: WAITING };
     let mut set = QueueSet::new(start, Configuration { intake, concurrency_limit: 56 });
+
     let mut effects = Effects::new();
     let mut number = 0;
     let mut now = start;
@@ -210,9 +216,11 @@ fn queue_set_with_ten_thousand_waiting(criterion: &mut Criterion) {
         let arrival = Arrival { work: WorkEstimate::ONE_SEAT, hash, data: () };
         assert!(!matches!(set.arrive(now, arrival, effects), Arrived::Rejected(..)));
     };
+
     while set.totals().waiting < WAITING {
         arrive(&mut set, now, &mut effects);
     }
+
     let mut executing = std::collections::VecDeque::new();
     criterion.bench_function("10000 waiting, one ends, one is dispatched, one comes", |bencher| {
         bencher.iter(|| {
@@ -227,6 +235,7 @@ fn queue_set_with_ten_thousand_waiting(criterion: &mut Criterion) {
             arrive(&mut set, now, &mut effects);
         });
     });
+
     assert_eq!(set.totals().waiting, WAITING);
 }
 

@@ -45,6 +45,7 @@ async fn flow_control(
         wait_limit: QueueWaitLimit::without_deadline(Duration::from_secs(15)),
         details: Arc::new(RequestDescription::default()),
     };
+
     match controller.admit(&seat_request).await {
         Ok(admitted) => {
             let response = next.run(request).await;

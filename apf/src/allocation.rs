@@ -63,6 +63,7 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
     for (index, item) in items.iter().enumerate() {
         item.check_bounds(index)?;
     }
+
     let sum_of = |part: fn(&Item) -> f64| items.iter().map(part).fold(0.0, |sum, p| sum + p);
     let lower_sum = sum_of(|item| item.lower);
     let upper_sum = sum_of(|item| item.upper);
@@ -72,6 +73,7 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
     if required_sum - upper_sum > EPSILON {
         return Err(AllocationError::SumTooHigh(upper_sum, required_sum));
     }
+
     if required_sum == 0.0 {
         return Ok(Allocation { parts: vec![0.0; items.len()], fair_prop: 0.0 });
     }
@@ -89,6 +91,7 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
             fair_prop: max_over_items(items, Item::factor_at_upper_bound),
         });
     }
+
     let unbounded = required_sum / sum_of(Item::effective_target);
     let no_bound_matters = max_over_items(items, Item::factor_at_lower_bound) <= unbounded
         && unbounded <= min_over_items(items, Item::factor_at_upper_bound);
@@ -200,6 +203,7 @@ mod tests {
                     upper: number(item, "upper"),
                 })
                 .collect();
+
             let name = &case["name"];
             match allocate(number(case, "requiredSum"), &items) {
                 Err(error) => assert_eq!(error.to_string(), case["error"], "{name}"),
@@ -212,6 +216,7 @@ mod tests {
                             "{name}: {part} for {expected}"
                         );
                     }
+
                     let rounded: Vec<f64> =
                         allocation.parts.iter().map(|part| part.round()).collect();
                     assert_eq!(rounded, numbers(&case["rounded"]), "{name}");

@@ -227,6 +227,7 @@ impl Backend for Transformed {
         let too_slow = Arc::new(AtomicBool::new(false));
         let reader = Arc::clone(&self.reader);
         let ended_slow = Arc::clone(&too_slow);
+
         tokio::spawn(async move {
             let forward = async {
                 let mut bytes_in_a_row = 0;
@@ -251,6 +252,7 @@ impl Backend for Transformed {
                 () = events.closed() => {}
             }
         });
+
         Ok(Watch::new(Vec::new(), live, too_slow))
     }
 

@@ -46,6 +46,7 @@ fn flow_schema(precedence: i32) -> Value {
         }],
         "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["/healthz", "/metrics/*"]}],
     });
+
     let object = json!({
         "metadata": metadata(precedence),
         "spec": {
@@ -54,6 +55,7 @@ fn flow_schema(precedence: i32) -> Value {
             "rules": vec![rule; RULES],
         },
     });
+
     let type_def = FlowSchema::type_def();
     let decoded = type_def.and_then(|type_def| decode(type_def, Tree::from(object)).ok());
     decoded.map(|decoded| decoded.value).unwrap_or_default()

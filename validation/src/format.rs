@@ -114,6 +114,7 @@ pub fn qualified_name(text: &str) -> Vec<String> {
             )];
         }
     };
+
     if name.is_empty() {
         messages.push("name part must be non-empty".to_owned());
     } else {

@@ -74,6 +74,7 @@ impl TargetIndex {
             self.wide.remove(rule);
             return;
         }
+
         self.of_any_resource.remove(rule);
         for (field, keys) in rule.spec().resource_rules.iter().flat_map(keys_by_field) {
             let values = &mut self.by_field[field as usize];
@@ -86,6 +87,7 @@ impl TargetIndex {
                 }
             }
         }
+
         for key in path_keys(rule.spec()) {
             let Some(rules) = self.by_path.get_mut(key) else { continue };
             rules.remove(rule);

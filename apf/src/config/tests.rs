@@ -47,9 +47,11 @@ fn active_configurations_match_kube_apiserver() {
             digest(schemas, levels(&case["priorityLevelConfigurations"]), &BTreeMap::new(), |_| {
                 unreachable!("nothing was in use before")
             });
+
         assert_eq!(names(&digested.flow_schemas), strings(&case["flowSchemaOrder"]));
         let in_use: Vec<_> = digested.levels.keys().cloned().collect();
         assert_eq!(in_use, strings(&case["levelsInUse"]));
+
         let mut updates: Vec<String> = digested
             .condition_updates
             .iter()

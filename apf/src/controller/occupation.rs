@@ -56,6 +56,7 @@ impl FlowController {
             }
             Arc::clone(&state.gate)
         };
+
         let [flow, level] = [flow, level].map(|name| NameAndUid::new(name, ""));
         let attributes = RequestAttributes {
             flow: Arc::new(SchemaAndLevel::new(flow, level, Arc::clone(&self.options.observer))),
@@ -64,6 +65,7 @@ impl FlowController {
             execution: ExecutionType::of_verb("get"),
             details,
         };
+
         let initial_seats = u64::from(self.options.server_concurrency_limit).max(1);
         let work =
             WorkEstimate { initial_seats, final_seats: 0, additional_latency: Duration::ZERO };

@@ -75,6 +75,7 @@ fn a_cached_classification_never_changes_the_result() {
         RequestInfo::read(case["method"].as_str().unwrap(), case["url"].as_str().unwrap())
     };
     let infos: Vec<_> = cases.iter().map(read).collect();
+
     for case in cases {
         let user_name = case["user"].as_str().unwrap();
         let groups = &strings(&case["groups"]);
@@ -82,12 +83,14 @@ fn a_cached_classification_never_changes_the_result() {
             || infos.iter().map(|info| RequestDigest { user_name, groups, target: info.target() });
         let alone: Vec<_> =
             digests().map(|digest| classify_with_cache(&controller, &digest, None)).collect();
+
         let mut distinct = Vec::new();
         for precedent in &alone {
             if !distinct.contains(precedent) {
                 distinct.push(*precedent);
             }
         }
+
         for (digest, expected) in digests().zip(&alone) {
             for earlier in &distinct {
                 assert_eq!(
@@ -146,6 +149,7 @@ async fn levels_borrow_according_to_demand() {
         Arc::new(level)
     };
     drop(harness.controller.digest(schemas, vec![lender("busy"), lender("lazy")]));
+
     let before = harness.controller.limits()["busy"].current;
     let input = TestRequest::by("a");
     let mut admissions: Vec<_> = (0..40).map(|_| Box::pin(harness.admit(&input))).collect();
@@ -158,11 +162,13 @@ async fn levels_borrow_according_to_demand() {
         }
     }
     assert_eq!(admitted.len() as u64, before);
+
     tokio::time::advance(ADJUSTMENT_PERIOD).await;
     harness.controller.adjust();
     let after = harness.controller.limits()["busy"].current;
     assert!(after > before, "{after} after {before}");
     assert_eq!(harness.observer.metric_value("executing_seats").unsigned_abs(), after);
+
     drop((admissions, admitted));
     harness.assert_no_leaks();
 }
@@ -318,6 +324,7 @@ async fn a_heavy_flow_delays_a_light_flow_by_only_about_one_request() {
     let schemas = vec![schema_for_user("elephant", "shared"), schema_for_user("mouse", "shared")];
     drop(harness.controller.digest(schemas, vec![queue_level("shared", 5, (64, 6, 50))]));
     assert_eq!(harness.controller.limits()["shared"].current, 4);
+
     let herd: Vec<_> = (0..200)
         .map(|_| {
             let harness = Arc::clone(&harness);
@@ -333,11 +340,13 @@ async fn a_heavy_flow_delays_a_light_flow_by_only_about_one_request() {
         })
         .collect();
     tokio::time::sleep(SERVICE * 10).await;
+
     for _ in 0..50 {
         let admitted = harness.admit(&TestRequest::by("mouse")).await.unwrap();
         assert!(admitted.waited <= SERVICE * 2, "{:?}", admitted.waited);
         tokio::time::sleep(SERVICE).await;
     }
+
     for task in herd {
         task.abort();
         assert!(task.await.unwrap_err().is_cancelled());
@@ -350,6 +359,7 @@ async fn a_heavy_flow_delays_a_light_flow_by_only_about_one_request() {
 async fn no_request_is_lost_during_configuration_changes() {
     const USERS: [&str; 3] = ["a", "b", "c"];
     let harness = Arc::new(ControllerHarness::new(8));
+
     let editor = tokio::spawn({
         let harness = Arc::clone(&harness);
         async move {
@@ -371,6 +381,7 @@ async fn no_request_is_lost_during_configuration_changes() {
             drop(harness.controller.digest(schemas, vec![queue_level("moving", 30, (16, 3, 50))]));
         }
     });
+
     let clients = (0..64_usize).map(|client| {
         let harness = Arc::clone(&harness);
         tokio::spawn(async move {
@@ -386,9 +397,11 @@ async fn no_request_is_lost_during_configuration_changes() {
             served
         })
     });
+
     let served: i64 = join_all(clients).await.into_iter().map(Result::unwrap).sum();
     editor.await.unwrap();
     harness.assert_no_leaks();
+
     let observer = &harness.observer;
     assert_eq!(observer.metric_value("dispatched"), served);
     assert_eq!(observer.metric_value("dispatched") + observer.metric_value("rejected"), 64 * 200);

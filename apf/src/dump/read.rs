@@ -189,14 +189,17 @@ fn parse_rows<const N: usize, T>(
     let first = lines.next().unwrap_or_default();
     let header: Vec<&str> = first.split(',').map(str::trim).collect();
     let position = |name: &str| header.iter().position(|column| *column == name);
+
     let mut wanted = [0; N];
     for (at, name) in wanted.iter_mut().zip(names) {
         *at = position(name).ok_or(NoDump(name))?;
     }
+
     let free = position(DISTINGUISHER).unwrap_or(header.len() - 1);
     let padding = first.split(',').skip(1).map(|next| next.len() - next.trim_start().len());
     let widths: Vec<_> =
         header.iter().zip(padding).map(|(name, padding)| name.len() + 1 + padding).collect();
+
     let read = |line: &str| {
         if let Some(cells) = split_at_column_widths(line, &widths) {
             return row(wanted.map(|at| cells[at]));

@@ -38,6 +38,7 @@ impl Estimator<'_> {
         let Ok(query) = ListQuery::decode(query) else {
             return WorkEstimate::with_initial_seats(cap);
         };
+
         let is_watch = target.verb == "watch";
         let is_charged = query.send_initial_events
             || (release.has(Change::LegacyWatchesCostAsLists)
@@ -45,6 +46,7 @@ impl Estimator<'_> {
         if is_watch && !is_charged {
             return WorkEstimate::ONE_SEAT;
         }
+
         let (count, average_bytes) =
             match self.objects.object_statistics(target.api_group, target.resource) {
                 ObjectStatistics::Unknown => return WorkEstimate::ONE_SEAT,
@@ -54,6 +56,7 @@ impl Estimator<'_> {
                 }
                 ObjectStatistics::Known { count, average_bytes } => (count, average_bytes),
             };
+
         let cost = ListCost {
             count,
             average_bytes,
@@ -62,6 +65,7 @@ impl Estimator<'_> {
             from_cache: is_watch || !is_served_from_storage(&query, self.config),
             selects: query.selects,
         };
+
         let seats = if by_size { cost.seats_by_size() } else { cost.seats_by_count() };
         WorkEstimate::with_initial_seats(seats.clamp(1, cap))
     }

@@ -123,6 +123,7 @@ impl LevelGate {
         if state.stage == RemovalStage::Retired {
             return Err(LevelRetired);
         }
+
         let data = TrackedRequest { attributes, arrived: now, dispatched: None };
         let level = &mut state.level;
         let effects = &mut Effects::new();
@@ -147,6 +148,7 @@ impl LevelGate {
                 SubmitOutcome::Rejected(reason, level.note_rejection(now))
             }
         };
+
         self.report_and_unlock(state, now, effects);
         Ok(entered)
     }
@@ -300,6 +302,7 @@ impl LevelGate {
         let observer = request.attributes.flow.observer();
         let in_flight = &self.listeners.in_flight;
         let kind = request.attributes.kind;
+
         match (seats_waited_for, request.dispatched.take()) {
             // The request has waited, and now moves from the waiting to the executing phase.
             (Some(queued_seats), Some(sender)) => {
@@ -313,6 +316,7 @@ impl LevelGate {
             (Some(_), None) => in_flight.record_immediate_dispatch(now, kind),
             (None, _) => in_flight.increment(now, Phase::Executing, kind),
         }
+
         if !exempt {
             observer.waited(now.since(request.arrived), true);
         }

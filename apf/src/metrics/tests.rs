@@ -26,6 +26,7 @@ fn metric_definitions_match_kube_apiserver() {
     let recorded = load_test_vectors("metrics");
     let recorded_metrics = recorded["metrics"].as_array().unwrap();
     assert_eq!(METRICS.len(), recorded_metrics.len());
+
     for expected in recorded_metrics {
         let name = expected["name"].as_str().unwrap();
         let metric = METRICS.iter().find(|metric| metric.name == name).unwrap();
@@ -33,11 +34,13 @@ fn metric_definitions_match_kube_apiserver() {
         assert_eq!(metric.stability.as_str(), expected["stability"], "{name}");
         assert_eq!(metric.labels, strings(&expected["labels"]), "{name}");
         assert_eq!(floats(&bucket_bounds(metric.kind)), floats(&expected["buckets"]), "{name}");
+
         let const_labels = expected["constLabels"].as_object();
         assert_eq!(metric.const_labels.len(), const_labels.map_or(0, serde_json::Map::len));
         for (label, value) in metric.const_labels {
             assert_eq!(expected["constLabels"][label], *value);
         }
+
         let prefix = &recorded["helpPrefix"][match metric.kind {
             Kind::TimingHistogram(_) => "timing_histogram",
             Kind::Counter | Kind::Gauge | Kind::Histogram(_) => "ordinary",
@@ -45,6 +48,7 @@ fn metric_definitions_match_kube_apiserver() {
         let prefix = prefix.as_str().unwrap().replace("STABILITY", metric.stability.as_str());
         assert!(metric.help().starts_with(&prefix), "{}", metric.help());
     }
+
     for gone in strings(&recorded["notPresentIn137"]) {
         assert!(METRICS.iter().all(|metric| !metric.name.starts_with(&gone)), "{gone}");
     }
@@ -56,6 +60,7 @@ fn label_values_match_kube_apiserver() {
     use crate::observe::ExecutionType;
     use crate::queueset::RejectReason;
     use crate::ratios::Phase;
+
     let ours = |label: &str| match label {
         "reason" => {
             let all =
@@ -70,6 +75,7 @@ fn label_values_match_kube_apiserver() {
         "request_kind" => Some(RequestKind::ALL.map(RequestKind::as_str).to_vec()),
         _ => None,
     };
+
     let mut compared = 0;
     for metric in load_test_vectors("metrics")["metrics"].as_array().unwrap() {
         for (label, values) in metric["labelValues"].as_object().into_iter().flatten() {

@@ -93,6 +93,7 @@ impl<T> QueueSet<T> {
         let phase = RequestPhase::Executing { started: now };
         let progress = self.progress;
         let id = self.insert(now, arrival, total_work, QueueRef::Queue(index), phase);
+
         self.order = self.change_queue(index, |queue| {
             let chosen =
                 if queue.is_active() { queue.next_dispatch.max(progress) } else { progress };
@@ -102,6 +103,7 @@ impl<T> QueueSet<T> {
             queue.record_dispatch(seats, total_work);
             DispatchOrder { progress, chosen, starts, discounted_starts }
         });
+
         self.robin_index = index.cast_signed();
         self.record_dispatch(seats);
         effects.push(Effect::Enqueued { id, queue_length: 1 });
@@ -127,8 +129,10 @@ impl<T> QueueSet<T> {
             effects.push(Effect::Enqueued { id, queue_length: queue_length + 1 });
             Ok(id)
         };
+
         self.clamp_virtual_start_time(index);
         self.dispatch(now, effects);
+
         match outcome {
             Err(data) => Arrived::Rejected(RejectReason::QueueFull, data),
             Ok(id) if self.is_waiting(id) => Arrived::Queued(id),
@@ -237,21 +241,25 @@ mod tests {
             let configuration = Configuration { intake, concurrency_limit: 7 };
             let mut now = Moment::now();
             let [mut short, mut long] = [(); 2].map(|()| QueueSet::new(now, configuration));
+
             let mut fast_effects = Effects::new();
             let mut slow_effects = Effects::new();
             let mut executing = Vec::new();
+
             for (micros, hash, initial_seats, final_seats, ending) in steps {
                 now += Duration::from_micros(micros);
                 for id in executing.drain(..ending.min(executing.len())) {
                     short.finish(now, id, &mut fast_effects);
                     long.finish(now, id, &mut slow_effects);
                 }
+
                 let work = WorkEstimate { initial_seats, final_seats, ..WorkEstimate::ONE_SEAT };
                 let arrival = || Arrival { work, hash, data: () };
                 short.arrive(now, arrival(), &mut fast_effects);
                 long.sync_virtual_time(now, &mut slow_effects);
                 let index = long.choose_queue(dealer, hash);
                 long.enqueue_or_reject(now, arrival(), index, 2, &mut slow_effects);
+
                 prop_assert_eq!(format!("{short:?}"), format!("{long:?}"));
                 prop_assert_eq!(&fast_effects, &std::mem::take(&mut slow_effects));
                 executing.extend(fast_effects.drain(..).filter_map(|effect| match effect {

@@ -32,10 +32,12 @@ impl<T> QueueSet<T> {
         let RequestPhase::Executing { started } = request.phase else {
             return Finished::NotExecuting;
         };
+
         request.phase = RequestPhase::Lingering;
         let work = request.work;
         let queue = request.queue_index();
         self.totals.executing -= 1;
+
         if let Some(index) = queue {
             let early = nanos(ESTIMATED_SERVICE_DURATION) as f64 - now.nanos_since(started) as f64;
             let overestimate = SeatSeconds::from_nanos(work.initial_seats as f64, early);
@@ -45,6 +47,7 @@ impl<T> QueueSet<T> {
             });
             self.clamp_virtual_start_time(index);
         }
+
         let finished = if work.additional_latency.is_zero() {
             self.free_seats(id, effects);
             Finished::SeatsFreed
@@ -54,6 +57,7 @@ impl<T> QueueSet<T> {
             self.lingering.insert((until, self.lingering_counter), id);
             Finished::Lingering { until }
         };
+
         self.dispatch(now, effects);
         finished
     }

@@ -47,6 +47,7 @@ impl<T> QueueSet<T> {
         let mut starts = None;
         let mut discounted_starts = None;
         let mut best: Option<DispatchChoice> = None;
+
         for index in self.non_empty.cycle_from(first) {
             let queue = self.queues.get(index)?;
             let id = *queue.waiting.front()?;
@@ -59,6 +60,7 @@ impl<T> QueueSet<T> {
                 best = Some(DispatchChoice { index, id, finish });
             }
         }
+
         let best = best?;
         let order = DispatchOrder {
             progress: self.progress,
@@ -80,6 +82,7 @@ impl<T> QueueSet<T> {
                 estimated.final_work().duration_per_seat(limit as f64);
             request.work.final_seats = limit;
         }
+
         request.phase = RequestPhase::Executing { started: now };
         let seats = request.work.max_seats();
         let total_work = request.total_work;
@@ -88,6 +91,7 @@ impl<T> QueueSet<T> {
             queue.sums.subtract(&estimated, total_work);
             queue.record_dispatch(seats, total_work);
         });
+
         self.totals.waiting -= 1;
         self.totals.seats_waiting -= estimated.max_seats();
         self.record_dispatch(seats);

@@ -83,6 +83,7 @@ impl SeatingFixture {
             let state = &self.seating.levels()[name];
             let in_use = &self.in_use[name];
             let max_seats = state.max_seats.unwrap_or_default();
+
             for (field, actual) in [
                 ("currentCL", state.current),
                 ("nominalCL", state.limits.nominal),
@@ -93,6 +94,7 @@ impl SeatingFixture {
             ] {
                 assert_eq!(Some(actual), level[field].as_u64(), "{when}: {field} of {name}");
             }
+
             for (field, actual) in [
                 ("demandAvg", state.demand.average),
                 ("demandStdev", state.demand.deviation),

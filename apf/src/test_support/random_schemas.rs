@@ -37,6 +37,7 @@ pub(crate) fn arbitrary_schema_for_all_users() -> impl Strategy<Value = Arc<Flow
     // Occasionally repeat the subjects and verbs 20 times, to also test rules for which
     // `is_too_large_to_index` is true.
     let copies = prop_oneof![9 => Just(1_usize), 1 => Just(20)];
+
     (lists, any::<bool>(), copies).prop_map(|(lists, scope, copies)| {
         let (verbs, groups, resources, namespaces, paths) = lists;
         let verbs = verbs.repeat(copies);

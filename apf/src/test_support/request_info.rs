@@ -24,6 +24,7 @@ impl RequestInfo {
             verb: method.to_lowercase(),
             ..Self::default()
         };
+
         let mut parts = path.trim_matches('/').split('/').peekable();
         let grouped = match parts.next() {
             Some("api") => false,
@@ -33,6 +34,7 @@ impl RequestInfo {
         if parts.clone().count() < if grouped { 3 } else { 2 } {
             return info;
         }
+
         info.is_resource = true;
         if grouped {
             info.api_group = parts.next().unwrap().to_owned();
@@ -42,6 +44,7 @@ impl RequestInfo {
         if let Some(verb) = parts.next_if(|part| matches!(*part, "proxy" | "watch")) {
             info.verb = verb.to_owned();
         }
+
         let rest: Vec<&str> = parts.collect();
         info.parse_resource_path(&rest);
         info.resolve_collection_verb_and_name();

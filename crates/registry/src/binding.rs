@@ -32,6 +32,7 @@ impl WriteContext<'_> {
         let kind = GroupVersionKind::new("", "v1", "Binding");
         let sent_name = metadata::text(&binding, "name").to_owned();
         let mut request = Attributes { kind: &kind, ..self.attributes(&sent_name, None) };
+
         if self.name.is_empty() {
             request.resource = unstored::resource_of(self.registry, &kind)?;
             // This also clears the uid. That is intended: the uid is a precondition for
@@ -40,12 +41,15 @@ impl WriteContext<'_> {
         } else {
             request.subresource = Subresource::BINDING.name;
         }
+
         // An in-process caller, which has no user, may leave the pod's name out of the Binding.
         if request.user.is_none() {
             metadata::set(&mut binding, "name", request.name.into());
         }
+
         let manager = unstored::is_shown(&request).then_some(&*self.options.manager);
         let binding = unstored::mutate(&request, binding, manager).await?;
+
         if !self.name.is_empty() && self.name != metadata::text(&binding, "name") {
             return Err(Status::bad_request("name in URL does not match name in Binding object"));
         }
@@ -120,6 +124,7 @@ fn apply_binding_to_pod(pod: &mut Value, binding: &Value, now: &str, features: &
     {
         status.shift_remove("nominatedNodeName");
     }
+
     for member in ["annotations"]
         .into_iter()
         .chain(features.on(Gate::PodTopologyLabelsAdmission).then_some("labels"))
@@ -127,12 +132,14 @@ fn apply_binding_to_pod(pod: &mut Value, binding: &Value, now: &str, features: &
         let added = binding["metadata"][member].as_object().cloned().unwrap_or_default();
         metadata::extend(pod, member, added);
     }
+
     let condition = json!({
         "type": "PodScheduled",
         "status": "True",
         "lastProbeTime": null,
         "lastTransitionTime": now,
     });
+
     let mut conditions = pod["status"]["conditions"].as_array().cloned().unwrap_or_default();
     match conditions.iter_mut().find(|known| known["type"] == "PodScheduled") {
         Some(known) => *known = condition,

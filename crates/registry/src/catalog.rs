@@ -103,6 +103,7 @@ impl Catalog {
             stores: stores.clone(),
         };
         let current = ArcSwap::from_pointee(served);
+
         Ok(Self {
             current,
             built_in,

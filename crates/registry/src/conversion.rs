@@ -62,10 +62,12 @@ async fn convert(
     if !is_needed(resource, &entries) {
         return Ok(entries);
     }
+
     let mut served = entries
         .iter()
         .map(|entry| decode_in_stored_version(resource, &entry.object))
         .collect::<Result<Vec<_>, _>>()?;
+
     match &resource.reviewed {
         Some(webhook) => {
             let converted = Box::pin(webhook.to_served_without_defaulting(
@@ -80,6 +82,7 @@ async fn convert(
             .iter_mut()
             .for_each(|object| resource.crd_versions.convert(object, resource.api_version())),
     }
+
     let converted = entries.iter().zip(served).map(|(entry, value)| {
         let object = Object::unstored(value, resource.layout);
         let Entry { key, modified, bytes, .. } = &**entry;
@@ -99,15 +102,18 @@ pub async fn as_read(
     let Some(schema) = resource.crd_versions.schema(resource.api_version()) else {
         return Ok(entries);
     };
+
     let needs_conversion = |entry: &ObjectEntry| {
         let unchanged_in = entry.object.unchanged_in.get().map(Weak::as_ptr);
         is_needed(resource, std::slice::from_ref(entry))
             && unchanged_in != Some(Arc::as_ptr(schema))
     };
+
     let bytes_max =
         if resource.reviewed.is_some() { WEBHOOK_BATCH_BYTES } else { BATCH_BYTES.get() };
     let mut call_size = BatchSize::new();
     let mut next = 0;
+
     loop {
         let mut batch = Vec::new();
         let mut bytes = 0;
@@ -121,9 +127,11 @@ pub async fn as_read(
         if batch.is_empty() {
             return Ok(entries);
         }
+
         work::announce(CpuCost::parsing(bytes)).await;
         let stored = batch.iter().map(|index| Arc::clone(&entries[*index])).collect();
         let converted = Box::pin(convert(registry, resource, stored, &mut call_size)).await?;
+
         for (index, converted) in batch.into_iter().zip(converted) {
             let entry = &mut entries[index];
             // If conversion changed nothing, cache that fact so that later reads can skip it. Do
@@ -202,6 +210,7 @@ mod tests {
         let TestCluster { registry, .. } = TestCluster::start().await;
         let widgets = Compiled::in_release(&definition(), Release::LATEST).unwrap().serve(false);
         let store = registry.catalog.opener.open(&widgets.stored).await.unwrap();
+
         for number in 0..9 {
             let version = if number % 3 == 0 { "example.com/v1" } else { "example.com/v1beta1" };
             let metadata = json!({ "name": number.to_string(),
@@ -211,6 +220,7 @@ mod tests {
             let key = store.resource.key("n", &number.to_string());
             store.create(&key, &widget, RawTexts::default()).await.unwrap();
         }
+
         // Go through the versions twice, so that the second pass uses the results cached by the
         // first.
         for resource in widgets.served.iter().chain(&widgets.served) {

@@ -64,6 +64,7 @@ impl DeleteOptions {
             let detail = "orphanDependents and deletionPropagation cannot be both set";
             errors.push(Error::invalid(&path, validation::field::Shown::json(&policy), detail));
         }
+
         let propagation = match policy {
             None => options
                 .orphan_dependents
@@ -80,10 +81,12 @@ impl DeleteOptions {
                 None
             }
         };
+
         let dry_run: Vec<&str> = options.dry_run.iter().map(String::as_str).collect();
         errors.extend(wrong_dry_run(&dry_run));
         errors.extend(unsafe_delete_conflicts(&options));
         invalid("DeleteOptions", &errors)?;
+
         let preconditions = options.preconditions.unwrap_or_default();
         Ok(Self {
             dry_run: !options.dry_run.is_empty(),

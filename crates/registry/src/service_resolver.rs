@@ -40,6 +40,7 @@ impl Services for Catalog {
         is_webhook: bool,
     ) -> ProxyTarget {
         let service = self.now().object("", "services", namespace, name).unwrap_or_default();
+
         if is_webhook && !self.features().on(Gate::WebhookRoundTripLoadBalancing) {
             let is_simulated = self.is_simulated()
                 && match self.resolve_service(namespace, name, port) {
@@ -50,12 +51,14 @@ impl Services for Catalog {
             // It has no real endpoints, so no address is found and the proxy is never contacted.
             return if is_simulated { ProxyTarget::Replica } else { ProxyTarget::Name };
         }
+
         // Never give the proxy a simulated Service's ClusterIP: a real cluster behind the proxy
         // could use the same address.
         let is_simulated = self.is_simulated() && !service["spec"]["selector"].is_null();
         if is_simulated || self.loopback.get().is_some_and(|server| server.routes_to_endpoints()) {
             return ProxyTarget::Replica;
         }
+
         let address =
             cluster_address(&service, port).and_then(|address| address.to_string().parse().ok());
         address.map_or(ProxyTarget::Replica, ProxyTarget::ClusterIp)
@@ -86,10 +89,12 @@ impl Catalog {
         let Some(port_name) = port_name(&service, port) else {
             return Err(format!("no service port {port} found for service {name:?}"));
         };
+
         if service["spec"]["type"] == "ExternalName" {
             let host = service["spec"]["externalName"].as_str().unwrap_or_default();
             return Ok(ServiceBackend::Addresses(vec![format!("{host}:{port}")]));
         }
+
         let is_simulated = self.is_simulated();
         let is_real = |address: &SocketAddr| {
             !(is_simulated && kinds::internal::is_simulated_address(address.ip()))
@@ -99,6 +104,7 @@ impl Catalog {
             let endpoints = served.object("", "endpoints", namespace, name);
             ready.extend(ready_addresses(endpoints.as_slice(), port_name));
         }
+
         // Without ready endpoints, fall back to the ClusterIP. Skip that for a Service with a
         // selector in a simulated cluster, because it can select only simulated pods.
         let spec = &service["spec"];
@@ -108,6 +114,7 @@ impl Catalog {
         if ready.is_empty() {
             return Err(format!("no endpoints available for service {name:?}"));
         }
+
         let real =
             Vec::from_iter(ready.into_iter().filter(is_real).map(|address| address.to_string()));
         Ok(if real.is_empty() {
@@ -150,11 +157,13 @@ fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
     fn items(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten()
     }
+
     let socket = |address: &Value, ports: &Value| {
         let named = |port: &&Value| port["name"].as_str().unwrap_or_default() == port_name;
         let port = u16::try_from(items(ports).find(named)?["port"].as_u64()?).ok()?;
         Some(SocketAddr::new(address.as_str()?.parse::<IpAddr>().ok()?, port))
     };
+
     let mut found = Vec::new();
     for object in objects {
         let ready =
@@ -167,6 +176,7 @@ fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
             found.extend(ready.filter_map(|address| socket(&address["ip"], &subset["ports"])));
         }
     }
+
     // Remove duplicates: an endpoint that moves between slices is briefly listed in both.
     let mut seen = BTreeSet::new();
     found.retain(|address| seen.insert(*address));

@@ -159,6 +159,7 @@ impl Subresource {
             resource.drop_empty(object);
         }
         let checked = self.metadata_to_validate(resource, &traits, &object["metadata"], live);
+
         match self.takes {
             WrittenPart::Object => {}
             WrittenPart::Field(path) => {
@@ -177,6 +178,7 @@ impl Subresource {
                 *object = resized;
             }
         }
+
         checked.into_iter().for_each(|(field, value)| metadata::set(object, field, value));
     }
 
@@ -215,6 +217,7 @@ impl Subresource {
                 self.metadata,
                 WrittenMetadata::GenerateName | WrittenMetadata::KindSpecificAndGenerateName
             );
+
         let fields = [
             // A kubelet patches with the uid, so that it never writes to a recreated pod.
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),
@@ -225,6 +228,7 @@ impl Subresource {
                 self.checks_deletion_time(resource) && !metadata::is_being_deleted(live),
             ),
         ];
+
         let taken = fields.into_iter().filter(|(_, is_taken)| *is_taken);
         taken.map(|(field, _)| (field, sent[field].clone())).collect()
     }

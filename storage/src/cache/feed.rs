@@ -164,6 +164,7 @@ impl CacheSet {
             stored => Some(stored?.value),
         };
         self.is_incomplete.fetch_or(stored.is_none(), Ordering::Relaxed);
+
         let state =
             CacheState::new(decode_all(&decoder, stored.as_deref().unwrap_or_default()), revision);
         let cache = Arc::new(Cache {
@@ -179,6 +180,7 @@ impl CacheSet {
             events: AtomicU64::default(),
             timeline: Arc::clone(&self.timeline),
         });
+
         let fed: Arc<dyn AnyCache> = Arc::clone(&cache) as _;
         self.caches.write().add(prefix, &fed);
         Ok(cache)
@@ -250,6 +252,7 @@ impl Caches {
             events: AtomicU64::default(),
             timeline: Arc::clone(&self.timeline),
         });
+
         let (joined, revision) = oneshot::channel();
         let join = AddCacheRequest { cache: Arc::clone(&cache) as _, joined };
         self.joins.send(join).await.map_err(|_| Error::Closed)?;
@@ -297,6 +300,7 @@ impl Feed {
                 tokio::time::sleep(pause).await;
                 continue;
             };
+
             // Both branches are cancel-safe.
             let next = tokio::select! {
                 next = changes.next() => next,
@@ -305,6 +309,7 @@ impl Feed {
                     continue;
                 }
             };
+
             match next {
                 Ok(first) => {
                     let (group, bytes) = take_buffered_changes(first, changes);
@@ -330,6 +335,7 @@ impl Feed {
                 }
             }
         }
+
         self.caches.all().for_each(|cache| cache.close());
     }
 

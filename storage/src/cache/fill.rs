@@ -79,8 +79,10 @@ impl<D: Decoder> Cache<D> {
             stored => (joined, stored?),
         };
         delay_in_tests().await;
+
         let state = CacheState::new(decode_all(&self.decoder, &stored), revision);
         self.run_unless_reloaded(|| *self.state.lock() = state);
+
         while let Some(mut events) = self.take_deferred_changes() {
             events.retain(|event| event.revision() > revision);
             run_blocking(true, || {

@@ -22,6 +22,7 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         let engine = engine();
         let value = Bytes::from(vec![0; bytes]);
         engine.history_bytes_max.store(LIMIT, Ordering::Relaxed);
+
         // Live data does not count towards the history's limit. Create enough keys that trimming
         // needs several steps to get past them.
         for number in 0..3 * STEP.get() {
@@ -29,6 +30,7 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         }
         let live_bytes = engine.status().bytes;
         assert_eq!(engine.oldest(), Revision::FIRST);
+
         let version_bytes = stored_bytes(&Key::new("/hot/00000"), Some(&value));
         for round in 0..2 * LIMIT / version_bytes {
             let key = format!("/hot/{:05}", if deletes { round } else { 0 });
@@ -42,6 +44,7 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
             );
         }
         assert!(engine.status().bytes > live_bytes + LIMIT / 10 * 8, "too much is dropped");
+
         let oldest = engine.oldest();
         let all = Page::default();
         assert_eq!(

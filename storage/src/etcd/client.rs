@@ -76,6 +76,7 @@ impl EtcdClient {
         let mut tried = 0;
         loop {
             let member = &self.members[self.next_member.fetch_add(1, Ordering::Relaxed) % count];
+
             // If every member has timed out, the network is probably slow. Double the timeout after
             // each full pass over the members.
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
@@ -87,6 +88,7 @@ impl EtcdClient {
             };
             let connected = connected.await;
             tried += 1;
+
             match &connected {
                 Ok(_) => self.timeouts.store(0, Ordering::Relaxed),
                 Err(failed) if failed.is_timeout() => {
@@ -94,6 +96,7 @@ impl EtcdClient {
                 }
                 Err(_) => {}
             }
+
             if connected.is_ok() || (tried >= count && Instant::now() >= end) {
                 return connected;
             }
@@ -132,6 +135,7 @@ impl EtcdConnection {
             }
             None => return Err(CallError::new(member, timeout_status(idle_timeout))),
         };
+
         Ok(Self {
             member: member.clone(),
             transport,

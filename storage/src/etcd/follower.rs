@@ -126,6 +126,7 @@ impl<'a> MirrorUpdater<'a> {
         {
             return Ok(HistoryMatch::Other);
         }
+
         match prefix.read_head(etcd, known.revision).await {
             Ok(then) if then.head != known.head => Ok(HistoryMatch::Other),
             // The last known change may be a deletion made while etcd was full. Such a deletion
@@ -180,6 +181,7 @@ impl<'a> MirrorUpdater<'a> {
         let start_revision = self.position().revision + 1;
         let create_request = WatchCreateRequest { key, range_end, start_revision, fragment: true };
         let mut responses = etcd.watch(WatchRequest { create_request }).await?;
+
         let mut events = Vec::new();
         loop {
             let response = match responses
@@ -196,6 +198,7 @@ impl<'a> MirrorUpdater<'a> {
                     return Err(etcd.handle_call_failure(Status::cancelled(why)));
                 }
             };
+
             events.extend(response.events);
             let open = if response.fragment {
                 events.last().map(|event| event.kv.mod_revision)
@@ -203,6 +206,7 @@ impl<'a> MirrorUpdater<'a> {
                 None
             };
             let complete = events.partition_point(|event| Some(event.kv.mod_revision) != open);
+
             for events in
                 events[..complete].chunk_by_mut(|a, b| a.kv.mod_revision == b.kv.mod_revision)
             {
@@ -220,15 +224,18 @@ impl<'a> MirrorUpdater<'a> {
     fn apply(&self, events: &mut [Event]) -> HistoryMatch {
         let layout = &self.mirror.prefix.layout;
         let mut position = self.position();
+
         let find = |key: Vec<u8>| events.iter().find(|event| event.kv.key == key);
         let head = find(layout.head_key());
         if find(layout.format_key()).is_some() || head.is_some_and(|head| head.is_delete) {
             return HistoryMatch::Other;
         }
+
         let head = head.map(|event| HeadState::from(&event.kv));
         position.is_head_current = find(layout.head_whole_key())
             .map_or(position.is_head_current, |event| !event.is_delete);
         position.revision = events[0].kv.mod_revision;
+
         let mut data = events
             .iter_mut()
             .filter_map(|event| Some((layout.parse_data_key(&event.kv.key)?, event)));
@@ -254,6 +261,7 @@ impl<'a> MirrorUpdater<'a> {
             (None, _) if head.is_none() => {}
             _ => return HistoryMatch::Unknown,
         }
+
         self.mirror.position.send_replace(position);
         HistoryMatch::Same
     }
@@ -264,6 +272,7 @@ impl<'a> MirrorUpdater<'a> {
         let EtcdMirror { prefix, engine, .. } = self.mirror;
         let known = self.position();
         let reached = engine.revision();
+
         let (position, new_index) = loop {
             let read = prefix.read_revision_mapping(etcd, EMPTIED).await;
             if !matches!(&read, Err(Error::ReadOnly(_)))
@@ -271,6 +280,7 @@ impl<'a> MirrorUpdater<'a> {
             {
                 self.record_history_match(HistoryMatch::Other);
             }
+
             let (mapping, header) = read?;
             let is_raised = mapping.starts_above(reached);
             if self.history == HistoryMatch::Other && !is_raised {
@@ -287,6 +297,7 @@ impl<'a> MirrorUpdater<'a> {
                     .await?;
                 continue;
             }
+
             delay_in_tests().await;
             let call = self.mirror.calls.begin("list", None);
             let loaded = call.end(prefix.load(etcd).await)?;
@@ -295,6 +306,7 @@ impl<'a> MirrorUpdater<'a> {
             if position.mapping != mapping {
                 continue;
             }
+
             let continues = position.head.equals_or_may_follow(known.head)
                 && run_blocking(true, || engine.could_evolve_into(&contents.entries));
             let is_unchanged = continues
@@ -303,6 +315,7 @@ impl<'a> MirrorUpdater<'a> {
             if is_unchanged && engine.check_not_suspended().is_ok() {
                 break (position, None);
             }
+
             // Fall back to etcd's own revision, because deleting keys directly in etcd does not
             // advance `contents.revision`.
             let revisions = [contents.revision, mapping.to_store(position.revision)];
@@ -314,12 +327,14 @@ impl<'a> MirrorUpdater<'a> {
                 _ => self.record_history_match(HistoryMatch::Other),
             }
         };
+
         let old_index = new_index.map(|index| {
             tracing::warn!("etcd was read again: all watches end");
             // Make the store writable first, because controllers read as soon as their watches end.
             engine.clear_failure();
             engine.reset(index)
         });
+
         self.mirror.position.send_replace(position);
         run_blocking(old_index.is_some(), || drop(old_index));
         self.history = HistoryMatch::Same;

@@ -68,6 +68,7 @@ impl RangePager {
         let read = page.kvs.len() as u64;
         self.ends.iter_mut().for_each(|(_, left)| *left = left.saturating_sub(read));
         let was_guess = self.ends.pop_if(|(innermost, _)| *innermost == end).is_none();
+
         if page.more
             && let Some(first) = page.kvs.first()
             && let Some(last) = page.kvs.last()
@@ -96,12 +97,14 @@ impl RangePager {
                 self.step = self.step.saturating_mul(2);
             }
         }
+
         if let Some(largest) =
             page.kvs.iter().map(|entry| entry.key.len() + entry.value.len()).max()
         {
             self.limit = (PAGE_BYTES_TARGET / largest as u64)
                 .clamp(1, (KEYS_MAX.get() as u64).min(self.limit * 2));
         }
+
         self.from.clone()
     }
 
@@ -122,23 +125,27 @@ mod tests {
         let mut read = Vec::new();
         let mut counted = 0;
         let mut requests = 0;
+
         while let Some(RangeRequest { key, range_end, limit, .. }) = pager.request() {
             assert!(key < range_end);
             let position = |bound: &Vec<u8>| keys.partition_point(|key| key < bound);
             let range = &keys[position(&key)..position(&range_end)];
             let page = &range[..range.len().min(limit as usize)];
             let entry = |key: &Vec<u8>| KeyValue { key: key.clone(), ..KeyValue::default() };
+
             let response = RangeResponse {
                 kvs: page.iter().map(entry).collect(),
                 more: page.len() < range.len(),
                 count: range.len() as u64,
                 ..RangeResponse::default()
             };
+
             pager.advance(range_end, &response);
             read.extend_from_slice(page);
             counted += range.len();
             requests += 1;
         }
+
         assert!(read == keys);
         (counted, requests)
     }
@@ -148,6 +155,7 @@ mod tests {
         fn hash(number: usize) -> u32 {
             crc32fast::hash(number.to_string().as_bytes())
         }
+
         let namings: [fn(usize) -> String; 6] = [
             |number| format!("default/map-{number}"),
             |number| format!("default/map-{number:07}"),
@@ -158,6 +166,7 @@ mod tests {
             |number| format!("{:08x}/a-long-name-of-a-deployment-{number}", hash(number / 900)),
             |number| format!("{:08x}/token-{number}", hash(number / 3)),
         ];
+
         for (naming, count) in
             namings.into_iter().flat_map(|naming| [(naming, 20_000), (naming, 200_000)])
         {
@@ -165,6 +174,7 @@ mod tests {
                 .map(|number| format!("/r/data:/pods/{}", naming(number)).into_bytes())
                 .collect();
             keys.sort();
+
             let (counted, requests) = simulate_scan(&keys);
             let what =
                 format!("{count} like {}: {counted} counted, {requests} requests", naming(1));

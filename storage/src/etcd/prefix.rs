@@ -145,6 +145,7 @@ impl EtcdPrefix {
         let read = etcd.read(RangeRequest::for_key(layout.format_key())).await?;
         let Some(format) = read.kvs.first() else { return Ok(None) };
         layout.read_revision_mapping(format)?;
+
         let header = read.header;
         let (stored, revision) = scan(etcd, layout.bounds(), header.revision).await?;
         let find = |key: Vec<u8>| {
@@ -154,16 +155,19 @@ impl EtcdPrefix {
         let mapping = layout.read_revision_mapping(format)?;
         let Some(head) = find(layout.head_key()).map(HeadState::from) else { return Ok(None) };
         let is_head_current = find(layout.head_whole_key()).is_some();
+
         let entries: Vec<_> = stored
             .into_iter()
             .filter_map(|found| {
                 Some(mapping.to_store_entry(layout.parse_data_key(&found.key)?, found))
             })
             .collect();
+
         // Use the revision of the store's last write (`head`) if it is reliable. The cluster-wide
         // `revision` also counts writes to other prefixes, so other replicas may never reach it.
         let last = mapping.to_store(if is_head_current { head.revision } else { revision });
         let last = entries.iter().map(|entry| entry.modified).fold(last, Revision::max);
+
         let cluster_id = header.cluster_id;
         let changed = mapping.to_etcd(last);
         let keys = entries.len() as u64;

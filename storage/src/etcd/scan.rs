@@ -36,6 +36,7 @@ pub(super) async fn scan(
 ) -> Result<(Vec<KeyValue>, u64), CallError> {
     let mut scan = RangeScan { connection, revision, done: Vec::new() };
     let mut queue = VecDeque::from([ScanStep::Read(RangePager::new(bounds.clone()))]);
+
     while let Some(mut work) = queue.pop_front() {
         let outcome = match &mut work {
             ScanStep::Read(pager) => scan.read(pager).await.map(|()| None),
@@ -52,6 +53,7 @@ pub(super) async fn scan(
             Err(failed) => return Err(failed),
         }
     }
+
     scan.done.sort_by(|a, b| a.bounds.cmp(&b.bounds));
     Ok((scan.done.into_iter().flat_map(|page| page.entries).collect(), scan.revision))
 }
@@ -69,6 +71,7 @@ impl RangeScan<'_> {
             let end = request.range_end.clone();
             let is_single = request.limit == 1;
             let bytes_max = if is_single { usize::MAX } else { BYTES_MAX };
+
             let response =
                 match self.connection.read_page(self.at_scan_revision(request), bytes_max).await {
                     Err(failed) if failed.is_too_large() && !is_single => {
@@ -77,6 +80,7 @@ impl RangeScan<'_> {
                     }
                     response => response?,
                 };
+
             let end = pager.advance(end, &response);
             let entries = response.kvs;
             match self.done.last_mut() {
@@ -104,6 +108,7 @@ impl RangeScan<'_> {
             }
             changed => changed?,
         };
+
         let merged: BTreeMap<_, _> = page
             .entries
             .drain(..)
@@ -115,6 +120,7 @@ impl RangeScan<'_> {
             // The counts differ, so a key was deleted. Read the page again to find out which.
             return Ok(Some(RangePager::new(bounds)));
         }
+
         let entries = merged.into_values().collect();
         self.done.push(ScannedPage { bounds, revision: self.revision, entries });
         Ok(None)

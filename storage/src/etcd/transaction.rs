@@ -42,6 +42,7 @@ impl ConditionalChange {
     ) -> TxnRequest {
         let key = layout.data_key(self.change.key());
         let mapping = known.mapping;
+
         let mut compare = vec![
             Compare::modified_at(
                 key.clone(),
@@ -50,6 +51,7 @@ impl ConditionalChange {
             Compare::modified_at(layout.format_key(), mapping.format_revision),
             Compare::version_at_least(layout.head_key(), known.head.version),
         ];
+
         let fence = self.fence.map(|fence| (layout.fence_key(fence.name), fence.seen));
         let guard = self.guard.as_ref().map(|guard| (layout.data_key(&guard.key), guard.seen));
         for (key, seen) in fence.iter().cloned().chain(guard) {
@@ -58,6 +60,7 @@ impl ConditionalChange {
             let unmodified = |key| Compare::unmodified_since(key, mapping.to_etcd(seen));
             compare.extend([key, layout.format_key()].map(unmodified));
         }
+
         let mut success = vec![match self.change.value() {
             Some(value) => RequestOp::put(key.clone(), value.clone()),
             None => RequestOp::delete(key.clone()),
@@ -71,6 +74,7 @@ impl ConditionalChange {
         } else {
             success.push(RequestOp::delete(layout.head_whole_key()));
         }
+
         let failure = [key, layout.format_key(), layout.head_key()].map(RequestOp::get).into();
         TxnRequest { compare, success, failure }
     }
@@ -86,11 +90,13 @@ impl ConditionalChange {
         let stored = reads.next()?;
         let format = reads.next()??;
         let head = reads.next()??;
+
         let key = self.change.key().clone();
         let mapping = known.mapping;
         if format.mod_revision != mapping.format_revision || head.version < known.head.version {
             return None;
         }
+
         let stored = stored.map(|stored| Box::new(mapping.to_store_entry(key.clone(), stored)));
         let conflict =
             |key| Error::Conflict(Box::new(mapping.to_store_entry(key, Default::default())));

@@ -18,6 +18,7 @@ impl EtcdMirror {
         let first = Box::pin(self.send(&write, true)).await;
         let was_rejected = matches!(first, Err(WriteError::Rejected(_)));
         let mut outcome = first.map_err(Error::from);
+
         // `NoSpace` is ambiguous: etcd applies the write that exceeds its quota, but reports it as
         // rejected.
         let mut is_uncertain = outcome == Err(Error::NoSpace);
@@ -29,11 +30,13 @@ impl EtcdMirror {
                 outcome = Box::pin(self.delete_without_transaction(key, *expected)).await;
             }
         }
+
         while self.should_retry(&outcome, begin).await {
             // At most one attempt succeeds, because all have the same precondition.
             outcome = Box::pin(self.send(&write, true)).await.map_err(Error::from);
             is_uncertain = true;
         }
+
         if outcome.is_err()
             && is_uncertain
             && let Some(stored) = self.latest(write.change.key()).await?
@@ -42,12 +45,14 @@ impl EtcdMirror {
         {
             outcome = Ok(stored.modified);
         }
+
         if let Err(Error::ReadOnly(why)) = &mut outcome
             && !is_uncertain
             && was_rejected
         {
             why.push_str(NOT_MADE);
         }
+
         let revision = outcome?;
         let before = self.engine.get(write.change.key(), At::Exact(Revision(revision.0 - 1)));
         Ok(Committed { revision, previous: before.ok().and_then(|before| before.value) })
@@ -87,6 +92,7 @@ impl EtcdMirror {
         let asked = Instant::now();
         let decided_on = self.position.borrow().mapping;
         let mut retries = TimeoutBudget(RETRY_TIMEOUT);
+
         let (VerifiedConnection { etcd, mapping }, known, response) = loop {
             let link = retries.run_and_deduct_time(self.verified_connection()).await?;
             let known = *self.position.borrow();
@@ -101,15 +107,18 @@ impl EtcdMirror {
                 response => break (link, known, response?),
             }
         };
+
         if !response.succeeded {
             let rejection = write.rejection_cause(&known, response);
             return Err(rejection.unwrap_or_else(|| abandon_as_diverged(&etcd).into()).into());
         }
+
         // Check for a restore of etcd here too: behind a gRPC proxy, a restore does not break the
         // connection.
         if response.header.cluster_id != known.cluster_id {
             drop(abandon_as_diverged(&etcd));
         }
+
         // Ignore a timeout: the change is committed even if the in-memory copy has not received it
         // yet.
         drop(

@@ -100,6 +100,7 @@ proptest! {
         let mut index = Index::default();
         // `states[n]` is the expected state at revision `n + 1`.
         let mut model = HistoryModel { states: vec![BTreeMap::new()] };
+
         for step in steps {
             let mut state = model.states.last().cloned().unwrap_or_default();
             let next = model.states.len() as u64 + 1;
@@ -145,6 +146,7 @@ proptest! {
             }
             prop_assert_eq!(index.revision(), Revision(model.states.len() as u64));
         }
+
         for (at, state) in model.states.iter().enumerate() {
             let revision = Revision(at as u64 + 1);
             let read = index.range("", At::Exact(revision), &Page::default());
@@ -157,6 +159,7 @@ proptest! {
             let expected: Vec<_> = state.clone().into_iter().collect();
             prop_assert_eq!(read, expected);
         }
+
         let events = index.events_after("", index.compacted()).unwrap();
         let revisions: Vec<_> = events.iter().map(|event| event.revision().0).collect();
         let expected: Vec<_> = (index.compacted().0 + 1..=index.revision().0).collect();
@@ -239,12 +242,14 @@ proptest! {
                     ModelStep::Trim(bytes_max) => while !index.trim_step(bytes_max * 50, 2) {},
                 }
             }
+
             let read = |at| {
                 index.range("", At::Exact(Revision(at)), &Page::default()).map(|read| read.value)
             };
             let reads = Vec::from_iter((1..=index.revision().0).map(read));
             (reads, index.events_after("", index.compacted()), index.bytes(), index.history_bytes())
         });
+
         prop_assert_eq!(plain, packed);
     }
 }

@@ -23,6 +23,7 @@ fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
     let mut copies = vec![copy_of(path)];
     (1..6).for_each(|key| subject.write(key, None));
     subject.rewrite();
+
     // Copy the rewritten log three times: without a snapshot, and after each of two restarts, which
     // write different snapshots.
     copies.push(copy_of(path));
@@ -32,6 +33,7 @@ fn a_store_copied_over_an_older_or_newer_backup_opens_correctly() {
         subject = TestStore::open(path);
         copies.push(copy_of(path));
     }
+
     for source in &copies {
         let expected = tools::read(source.path()).unwrap();
         let target = tempdir().unwrap();

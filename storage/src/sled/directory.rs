@@ -109,12 +109,14 @@ impl StoreDirectory {
     pub(super) fn prepare_opening(&self, source: &RecoverySource) -> io::Result<()> {
         self.check_directory_not_moved()?;
         let log = self.lock_log()?;
+
         // Free disk space first, because even a rename can fail on a full disk.
         for workspace in [Workspace::Rewrite, Workspace::Trial] {
             for error in workspace.remove(self) {
                 tracing::warn!(%error, "this may be a leftover copy of the store, which wastes space; if so, remove it as its owner");
             }
         }
+
         foreign::keep_unverified_files(self)?;
         if self.is_log_empty() {
             // The log is empty, so a crash during the store's creation may have left sled's
@@ -126,11 +128,13 @@ impl StoreDirectory {
             let created = File::options().append(true).create(true).mode(0o600).open(&self.log);
             created.map_err(cannot("create", &self.log))?;
         }
+
         if *source == RecoverySource::Rewritten {
             let installed = self.install_legacy_rewritten_log();
             Workspace::Rewrite.remove(self);
             installed?;
         }
+
         for snapshot in self.snapshots()? {
             let is_needed =
                 matches!(source, RecoverySource::LogWithSnapshot(needed) if *needed == snapshot);
@@ -139,6 +143,7 @@ impl StoreDirectory {
                     .map_err(cannot("rename", &snapshot))?;
             }
         }
+
         log.map_or(Ok(()), |log| log.unlock()).map_err(cannot("unlock", &self.log))
     }
 

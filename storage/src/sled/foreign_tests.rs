@@ -57,6 +57,7 @@ fn a_foreign_file_that_opening_would_destroy_is_named_and_kept() {
         (&store, "snap.0.png", NOTES),
         (&store, "snap.0000000000000001.txt", NOTES),
     ];
+
     for (base, name, content) in rows {
         let folder = copy_of(base.path());
         write(folder.path(), name, content);

@@ -111,21 +111,25 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
     let directory = tempfile::tempdir().unwrap();
     let faults = Faults::default();
     let (store, monitor) = open_monitored(directory.path(), &faults);
+
     let gate = monitor.gate.lock().await;
     let mut first = store.commit(create("/first", "1"));
     let mut waiting: Vec<_> =
         (0..8).map(|number| store.commit(create(&format!("/{number}"), "1"))).collect();
+
     // The other changes queue up while the first is written.
     let noop = &mut std::task::Context::from_waker(std::task::Waker::noop());
     assert!(first.as_mut().poll(noop).is_pending());
     wait_for_count("the first append", &monitor.appends, 1).await;
     assert!(waiting.iter_mut().all(|commit| commit.as_mut().poll(noop).is_pending()));
+
     faults.set(Some(Fault::ShortWrite));
     drop(gate);
     first.await.unwrap();
     for commit in waiting {
         assert!(matches!(commit.await, Err(Error::ReadOnly(_))));
     }
+
     clear_fault_and_wait_for_recovery(&store, &faults).await;
     let found = store.range("/", At::Latest, Page::default()).await.unwrap();
     let keys: Vec<_> =

@@ -82,6 +82,7 @@ impl LogRewrite {
         let paced = bytes_to_outpace(std::mem::take(&mut self.small_bytes));
         let paced = paced.min(free_bytes / (2 * GROWTH_FACTOR));
         let wanted = STEP_BYTES.get() as u64 + paced;
+
         let mut records = std::mem::take(&mut self.deletions);
         let mut bytes = 0;
         for record in live.after(self.copied) {
@@ -92,11 +93,13 @@ impl LogRewrite {
             self.copied = record.revision;
             records.push(record.clone());
         }
+
         if GROWTH_FACTOR * bytes > free_bytes {
             return Err(io::ErrorKind::StorageFull.into());
         }
         self.log.bulk_load(&records)?;
         self.owed_bytes = self.owed_bytes.saturating_sub(bytes.saturating_sub(paced));
+
         let is_complete = live.after(self.copied).next().is_none();
         if is_complete {
             self.log.store_revision_and_sync(live.revision)?;

@@ -115,8 +115,10 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
     const WRITERS: u8 = 8;
     const ROUNDS: u8 = 25;
     const VALUE_BYTES: usize = 400_000;
+
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
+
     // Each writer keeps creating an object and deleting its previous one, so only the last remains.
     let hot_loop = async |writer: u8| {
         let mut last: Option<Change> = None;
@@ -130,9 +132,11 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
         }
     };
     futures_util::future::join_all((0..WRITERS).map(hot_loop)).await;
+
     let before = keys(&store).await;
     assert_eq!(before.len(), usize::from(WRITERS));
     drop(store);
+
     let bytes = disk_bytes(directory.path());
     assert!(bytes < u64::from(WRITERS) * u64::from(ROUNDS) * VALUE_BYTES as u64, "{bytes}");
     assert_eq!(tools::check(directory.path()).unwrap().broken, [""; 0]);
@@ -278,6 +282,7 @@ async fn opening_waits_for_a_store_that_is_just_being_closed() {
 #[test]
 fn a_power_failure_during_a_group_commit_loses_only_its_last_records() {
     const BLOCK_BYTES: usize = 4096;
+
     let records = |revisions: std::ops::Range<u64>, bytes: usize| -> Vec<_> {
         let record = |revision: Revision| {
             let key = Key::new(&format!("/{revision}"));
@@ -285,6 +290,7 @@ fn a_power_failure_during_a_group_commit_loses_only_its_last_records() {
         };
         revisions.map(Revision).map(record).collect()
     };
+
     // Each case starts with the size of the records written beforehand. With every size except
     // 1000, the small commit that follows crosses a boundary between two log segments.
     let small = [1000, 15_000, 17_000, 19_000].into_iter().map(|earlier| (earlier, 16, 16_000));
@@ -293,12 +299,14 @@ fn a_power_failure_during_a_group_commit_loses_only_its_last_records() {
         let read = |name| std::fs::read(directory.path().join(name)).unwrap();
         let (mut log, _) = DiskJournal::open(directory.path()).unwrap();
         log.append(&records(2..50, earlier)).unwrap();
+
         let mut before = read("db");
         let old_tip = read(tip::NAME);
         log.append(&records(50..50 + count, bytes)).unwrap();
         let after = read("db");
         let conf = read("conf");
         before.resize(after.len(), 0);
+
         let blocks = before.chunks(BLOCK_BYTES).zip(after.chunks(BLOCK_BYTES)).enumerate();
         for (index, (old, _)) in blocks.filter(|(_, (old, new))| old != new).step_by(20).take(3) {
             let mut db = after.clone();

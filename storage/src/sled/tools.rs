@@ -62,10 +62,12 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         let file = file.display();
         Error::Corrupt(format!("{directory} is not empty: {file} belongs to a store"))
     };
+
     // Check before locking: an "in use" error would wrongly suggest that stopping the server helps.
     if require_store(directory).is_ok() {
         return Err(taken(&directory.join(LOG)));
     }
+
     let records = to_sorted_records(contents)?;
     let locked =
         StoreDirectory::lock(directory).map_err(|error| unusable_store_error(directory, &error))?;
@@ -74,6 +76,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     {
         return Err(taken(file));
     }
+
     let built = catch_panic(|| {
         let workspace = Workspace::Rewrite.create(&locked)?;
         let mut log = SledLog::create(&workspace, Durability::Synced)?;

@@ -111,6 +111,7 @@ async fn check_reports_every_inconsistency() {
     let directory = folder.path().join("store");
     let contents = create_store_with_history(&directory).await;
     assert_eq!(check(&directory).unwrap().broken, Vec::<String>::new());
+
     {
         let (mut log, _) = opening::open(&StoreDirectory::lock(&directory).unwrap()).unwrap();
         let record = |revision, created| {
@@ -126,8 +127,10 @@ async fn check_reports_every_inconsistency() {
         records.insert(chunk_key(Revision(22), 0), "no record").unwrap();
         log.db.flush().unwrap();
     }
+
     std::fs::create_dir_all(directory.join("blobs")).unwrap();
     std::fs::write(directory.join("blobs/7"), "value").unwrap();
+
     let checked = check(&directory).unwrap();
     assert_eq!(checked.records, contents.entries.len() + 5 + 2);
     let expected = [

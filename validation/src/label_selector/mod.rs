@@ -245,6 +245,7 @@ fn build_condition(
     let path = Path::new("values");
     let mut errors = ErrorList::default();
     let mut bound = 0;
+
     match operator {
         SelectorOperator::In | SelectorOperator::NotIn if values.is_empty() => {
             errors.push(Error::invalid(
@@ -267,6 +268,7 @@ fn build_condition(
             }
         }
     }
+
     for (index, value) in values.iter().enumerate() {
         for detail in format::label_value(value) {
             errors.push(Error::invalid(&path.index(index).key(key), value.as_str(), detail));
@@ -275,6 +277,7 @@ fn build_condition(
     if let Some(text) = errors.aggregate() {
         return Err(text);
     }
+
     Ok(match operator {
         SelectorOperator::In => Condition::In(values),
         SelectorOperator::NotIn => Condition::NotIn(values),

@@ -71,16 +71,19 @@ impl ErrorComparison<'_> {
             .filter(|error| match_key(error, &[]).is_none_or(|match_key| seen.insert(match_key)))
             .filter(|error| error.covered)
             .collect();
+
         let compared: Vec<&Error> =
             declarative.iter().filter(|error| error.level != Level::Standard).collect();
         let keys = MatchSet::of(compared.iter().copied(), self.normalizations);
         let stopped = self.short_circuited_fields(&compared);
+
         let mut messages = Vec::new();
         for error in &covered {
             if !keys.contains_match_for(error) && !has_ancestor(&stopped, &error.field) {
                 messages.push(self.mismatch_message("unmatched", error, &error.field));
             }
         }
+
         let covered: BTreeSet<MatchKey<'_>> =
             covered.into_iter().filter_map(|error| match_key(error, &[])).collect();
         for error in compared {

@@ -62,6 +62,7 @@ impl Lifecycle<'_> {
         if handwritten.is_empty() && declarative.is_empty() {
             return handwritten;
         }
+
         // Do not compare truncated lists: they can differ even if all rules agree.
         if self.compare && !handwritten.is_truncated() && !declarative.is_truncated() {
             let comparison = ErrorComparison {
@@ -74,11 +75,13 @@ impl Lifecycle<'_> {
                 self.observer.mismatch(&self.identifier.to_string(), &message);
             }
         }
+
         let replacing = declarative
             .iter()
             .filter(|error| error.level == Level::Beta && self.is_enforced(error));
         let keys = MatchSet::of(replacing, self.normalizations);
         let replaced = |error: &Error| error.covered && keys.contains_match_for(error);
+
         let handwritten = handwritten.without_repetitions();
         let mut errors: ErrorList =
             handwritten.into_iter().filter(|error| !replaced(error)).collect();
@@ -97,11 +100,13 @@ impl Lifecycle<'_> {
     ) -> ErrorList {
         let declarative = self.run_catching_panics(declarative);
         let mut handwritten: Vec<Error> = handwritten.without_repetitions().into_iter().collect();
+
         let mut by_field: BTreeMap<(ErrorType, String), Vec<usize>> = BTreeMap::new();
         for (index, error) in handwritten.iter_mut().enumerate() {
             error.covered = false;
             by_field.entry((error.error_type, error.field.clone())).or_default().push(index);
         }
+
         for declared in declarative.iter().filter(|error| error.level != Level::Standard) {
             let Some(found) = by_field.get(&(declared.error_type, declared.field.clone())) else {
                 continue;
@@ -111,6 +116,7 @@ impl Lifecycle<'_> {
             matched.covered = true;
             matched.origin = declared.origin;
         }
+
         // Compare only the handwritten errors that were paired above. The comparison removes
         // duplicates, so an earlier unpaired error with the same type and field could otherwise
         // hide a paired error.

@@ -56,10 +56,12 @@ fn error(recorded: &Value) -> Error {
     ];
     let error_type =
         all.into_iter().find(|error_type| error_type.reason() == text(recorded, "type")).unwrap();
+
     let value = match &recorded["badValue"] {
         Value::String(text) => Shown::from(text),
         other => Shown::json(other),
     };
+
     Error {
         error_type,
         field: text(recorded, "field").to_owned(),

@@ -106,6 +106,7 @@ pub fn validate_update(metadata: &Metadata<'_>, old: &Metadata<'_>) -> ErrorList
     let path = PathRef::new("metadata");
     let mut errors = ErrorList::default();
     validate_new_finalizers(&mut errors, metadata, old, &path.child("finalizers"));
+
     let mut immutable = |field: &str, same: bool, shown: &dyn Fn() -> Shown| {
         if !same {
             let error = Error::invalid(&path.child(field), shown(), "field is immutable");
@@ -114,6 +115,7 @@ pub fn validate_update(metadata: &Metadata<'_>, old: &Metadata<'_>) -> ErrorList
             errors.push(error);
         }
     };
+
     let Metadata { name, namespace, uid, .. } = *metadata;
     immutable("name", name == old.name, &|| name.into());
     immutable("namespace", namespace == old.namespace, &|| namespace.into());
@@ -125,6 +127,7 @@ pub fn validate_update(metadata: &Metadata<'_>, old: &Metadata<'_>) -> ErrorList
     let grace = metadata.deletion_grace_period_seconds;
     let same = grace == old.deletion_grace_period_seconds;
     immutable("deletionGracePeriodSeconds", same, &|| Shown::json(grace));
+
     validate_labels(&mut errors, metadata, &path.child("labels"));
     validate_annotations(&mut errors, metadata, &path.child("annotations"));
     validate_owners(&mut errors, metadata.owner_references, &path.child("ownerReferences"));
@@ -181,8 +184,10 @@ fn validate_owners(errors: &mut ErrorList, owners: &[Value], path: &PathRef<'_>)
         if errors.is_truncated() {
             break;
         }
+
         let owner = OwnerReference::from(value);
         validate_owner(errors, &owner, value, &path.index(index));
+
         if !owner.is_controller {
             continue;
         }
@@ -217,11 +222,13 @@ fn validate_owner(
             "must be <group>/<version> or <version>",
         ));
     }
+
     for (field, value) in [("kind", owner.kind), ("name", owner.name), ("uid", owner.uid)] {
         if value.is_empty() {
             errors.push(Error::required(&path.child(field), "must not be empty").covered());
         }
     }
+
     if owner.api_version == "v1" && owner.kind == "Event" {
         errors.push(Error::invalid(
             path,
@@ -272,6 +279,7 @@ fn validate_managed_fields(errors: &mut ErrorList, entries: &[Value], path: &Pat
     for (index, entry) in entries.iter().enumerate() {
         let path = path.index(index);
         let entry = ManagedFieldsEntry::from(entry);
+
         match entry.operation {
             "Apply" | "Update" => {}
             "" => errors
@@ -285,6 +293,7 @@ fn validate_managed_fields(errors: &mut ErrorList, entries: &[Value], path: &Pat
                 .covered(),
             ),
         }
+
         if !entry.fields_type.is_empty() && entry.fields_type != "FieldsV1" {
             errors.push(Error::invalid(
                 &path.child("fieldsType"),
@@ -292,6 +301,7 @@ fn validate_managed_fields(errors: &mut ErrorList, entries: &[Value], path: &Pat
                 "must be `FieldsV1`",
             ));
         }
+
         errors.extend(validate_field_manager(entry.name, &path.child("manager")));
         if entry.subresource.len() > SUBRESOURCE_BYTES_MAX {
             errors.push(Error::too_long(&path.child("subresource"), SUBRESOURCE_BYTES_MAX));

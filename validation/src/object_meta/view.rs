@@ -43,6 +43,7 @@ impl<'a> Metadata<'a> {
             finalizers: "finalizers",
             managed_fields: "managedFields",
         );
+
         Self {
             name: string(name),
             generate_name: string(generate_name),

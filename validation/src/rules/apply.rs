@@ -188,11 +188,13 @@ impl RuleEngine<'_> {
     fn apply_value_rule(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         // A nil list or map counts as empty, so only a pointer can be nil here.
         let Some(non_nil) = node.new else { return RuleOutcome::default() };
+
         let error = |origin, error: Error| RuleOutcome::from(error.with_origin(origin));
         let path = node.path;
         let count = non_nil.len();
         let characters = || non_nil.text().chars().count();
         let shown = || self.typed_values().format_for_error(node.value_type, node.new);
+
         match rule {
             Rule::Minimum(bound)
                 if self.typed_values().is_below(node.value_type, non_nil, *bound) =>

@@ -122,6 +122,7 @@ fn bottle_crate_type() -> TypeDef {
         ],
         &[],
     );
+
     let item = Shape::Struct(TypeRef::Owned(Arc::new(bottle)));
     let list = List { item, list_type: ListType::Unset, patch_merge: None };
     let bottles = field(
@@ -130,6 +131,7 @@ fn bottle_crate_type() -> TypeDef {
         Presence::OmitZero,
         &["+k8s:optional", "+k8s:listType=map", "+k8s:listMapKey=name"],
     );
+
     let sealed = field("sealed", Shape::Bool, Presence::OmitZero, &["+k8s:immutable"]);
     struct_type("Crate", vec![bottles, sealed], &["+k8s:supportsSubresource=\"/status\""])
 }

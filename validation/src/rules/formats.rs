@@ -23,6 +23,7 @@ pub(super) fn check(
     let plain = |messages: Vec<String>| -> Vec<Error> {
         messages.into_iter().map(|message| Error::invalid(path, text, message)).collect()
     };
+
     let errors = match format {
         Format::ShortName => invalid(format::dns_label(text, Unit::Bytes)),
         Format::LongName => invalid(format::dns_subdomain(text, Unit::Bytes)),
@@ -36,6 +37,7 @@ pub(super) fn check(
         Format::ResourcePoolName => check_resource_pool_name(text, path),
         Format::ResourceFullyQualifiedName => check_fully_qualified_name(text, path),
     };
+
     errors.into_iter().map(|error| error.with_origin(format.origin())).collect()
 }
 

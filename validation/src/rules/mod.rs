@@ -100,6 +100,7 @@ impl Validator {
         if !plan.is_validated {
             return ErrorList::default();
         }
+
         let mut names = self.subresources.iter().filter_map(|path| path.strip_prefix('/'));
         if !names.any(|name| name == request.subresource) {
             let name = &named.name;
@@ -107,6 +108,7 @@ impl Validator {
             let detail = format!("no validation found for *{name}, subresource: /{subresource}");
             return [Error::internal(&PathRef::nil(), detail)].into_iter().collect();
         }
+
         let engine = RuleEngine {
             plan: &self.plan,
             custom: &self.custom,
@@ -121,6 +123,7 @@ impl Validator {
             identity: &ItemIdentity::None,
             function: None,
         };
+
         engine.check_type(self.root, &node).into_iter().collect()
     }
 }

@@ -144,6 +144,7 @@ fn validated_types(model: &Model<Rule>) -> Vec<bool> {
                 || fields.iter().any(|field| !field.rules.is_empty())
         })
         .collect();
+
     loop {
         let before = validated.clone();
         let known = |id: TypeId| before.get(id.0).copied().unwrap_or(false);
@@ -232,6 +233,7 @@ impl ValueChecks {
             keys_are_opaque: has_rule(rules, &Rule::EachKey(Box::new(Rule::OpaqueType))),
             is_opaque: has_rule(rules, &Rule::OpaqueType),
         };
+
         let custom_unique = has_rule(rules, &Rule::CustomUnique);
         let mut item_unions = structs::item_unions(rules, field_name);
         for rule in in_execution_order(rules) {

@@ -142,6 +142,7 @@ fn plan_union_checks(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
                 Rule::UnionDiscriminator { union } => ((UnionKind::One, union.as_str()), None),
                 _ => continue,
             };
+
             let union = unions.entry(key).or_default();
             union.first.get_or_insert(index);
             union.levels.push(stability_level_of(rule));
@@ -154,6 +155,7 @@ fn plan_union_checks(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
             }
         }
     }
+
     let first = unions.values().filter_map(|union| union.first).min().unwrap_or(0);
     let check = |((kind, _), union): ((UnionKind, &str), UnionDeclaration)| {
         let level = common_stability_level(union.levels);
@@ -198,6 +200,7 @@ fn mode_member(field: &Field<Rule>, wanted: &str) -> Option<(String, ModeMember)
         if modality != wanted {
             continue;
         }
+
         let payload = payload.clone();
         let level = stability_level_of(rule);
         levels.push(level);
@@ -210,6 +213,7 @@ fn mode_member(field: &Field<Rule>, wanted: &str) -> Option<(String, ModeMember)
             },
         ));
     }
+
     if rules.is_empty() {
         return None;
     }

@@ -36,8 +36,10 @@ fn recorded_model() -> (Model<Tag>, Vec<String>) {
     let recorded = document["types"].as_array().unwrap();
     let names: Vec<String> =
         recorded.iter().map(|named| named["name"].as_str().unwrap().to_owned()).collect();
+
     let find = |name: &str| names.iter().position(|known| known == name).map(TypeId);
     let notation = |value: &Value| Type::from_notation(value.as_str().unwrap(), &find).unwrap();
+
     let types = recorded.iter().map(|named| NamedType {
         name: named["name"].as_str().unwrap().to_owned(),
         rules: tags(named),
@@ -68,6 +70,7 @@ fn recorded_model() -> (Model<Tag>, Vec<String>) {
             })
             .collect(),
     });
+
     (Model { types: types.collect() }, names)
 }
 
@@ -195,6 +198,7 @@ fn the_errors_of_every_tag_match_upstream() {
     let document = parse_json(CASES);
     let cases = document["cases"].as_array().unwrap();
     assert_eq!(cases.len(), 294);
+
     for case in cases {
         let validator = &VALIDATORS[case["type"].as_str().unwrap()];
         let options: BTreeMap<String, bool> = case["options"]
@@ -203,12 +207,14 @@ fn the_errors_of_every_tag_match_upstream() {
             .flatten()
             .map(|(name, value)| (name.clone(), value.as_bool().unwrap()))
             .collect();
+
         let request = Request {
             object: &case["value"],
             old: (case["operation"] == "update").then_some(&case["oldValue"]),
             subresource: "",
             options: &options,
         };
+
         let found: Vec<ErrorSummary> =
             validator.validate(request).iter().map(summarize_error).collect();
         let expected: Vec<ErrorSummary> =

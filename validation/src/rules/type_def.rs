@@ -53,6 +53,7 @@ impl ModelBuilder {
             Some(value_type) => self.add_named_string_type(&field.name, value_type),
             None => self.convert_shape(&field.shape),
         };
+
         let many = matches!(value_type, Type::List(_) | Type::Map(..));
         let value_type = match field.presence {
             Presence::Optional if !many => Type::Pointer(Box::new(value_type)),
@@ -61,6 +62,7 @@ impl ModelBuilder {
             }
             _ => value_type,
         };
+
         let zero = field.shape.zero();
         model::Field {
             name: field.name.clone(),

@@ -70,8 +70,10 @@ impl RuleEngine<'_> {
         if unchanged {
             return ErrorList::default();
         }
+
         let selected =
             self.field_value(discriminator, node.new).map_or("", |non_nil| non_nil.text());
+
         let check = |member: &UnionMember| {
             let detail = match (member.value == selected, is_set(member, node.new)) {
                 (false, true) => "may only be specified when",
@@ -84,6 +86,7 @@ impl RuleEngine<'_> {
             let error = Error::invalid(&path, "", format!("{detail} `{name}` is {value}"));
             Some(error.with_origin("union"))
         };
+
         members.iter().filter_map(check).collect()
     }
 
@@ -100,6 +103,7 @@ impl RuleEngine<'_> {
         if unchanged {
             return ErrorList::default();
         }
+
         let mode = self.field_value(discriminator, node.new).map_or("", |non_nil| {
             match non_nil.as_bool() {
                 _ if !is_bool => non_nil.text(),
@@ -107,6 +111,7 @@ impl RuleEngine<'_> {
                 false => "false",
             }
         });
+
         let member_node = ValueNode {
             path: &node.path.child(&member.field.name),
             value_type: &member.field.value_type,
@@ -115,6 +120,7 @@ impl RuleEngine<'_> {
             identity: &ItemIdentity::None,
             function: None,
         };
+
         let mut rules = member.rules.iter().filter(|(of, _)| of == mode).peekable();
         if rules.peek().is_some() {
             return rules.flat_map(|(_, rule)| self.apply(rule, &member_node).errors).collect();
@@ -137,6 +143,7 @@ impl RuleEngine<'_> {
         if self.old_parent(node).is_some_and(|old| state(Some(old)) == now) {
             return None;
         }
+
         let path = node.path.child(&other.name);
         let name = &trigger.name;
         match (now, required) {
@@ -182,14 +189,17 @@ fn check_union(
     if set_before == Some(set) {
         return None;
     }
+
     let (origin, at_most) = match kind {
         UnionKind::One => ("union", "must specify exactly one of"),
         UnionKind::ZeroOrOne => ("zeroOrOneOf", "must specify at most one of"),
     };
+
     let all: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     let all = all.join(", ");
     let chosen: Vec<&str> =
         names.iter().zip(set).filter(|(_, set)| **set).map(|(name, _)| *name).collect();
+
     let (value, detail) = match chosen.len() {
         0 if kind == UnionKind::One => (String::new(), format!("must specify one of: {all}")),
         0 | 1 => return None,

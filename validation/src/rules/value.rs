@@ -112,6 +112,7 @@ impl<'a> TypedValues<'a> {
             (Some(a), Some(b)) => (a, b),
             _ => return false,
         };
+
         match self.0.kind(value_type) {
             Kind::Pointer(target) => self.equal(target, Some(a), Some(b)),
             Kind::String => a.text() == b.text(),

@@ -42,6 +42,7 @@ fn arbitrary_schema_write() -> impl Strategy<Value = Step> {
         select(&["ByUser", "ByNamespace"][..]),
         prop::collection::vec(rule, 0..3),
     );
+
     parts.prop_map(|(name, level, precedence, method, rules)| {
         let mut schema = FlowSchema::default();
         schema.metadata.name = name.to_owned();
@@ -49,6 +50,7 @@ fn arbitrary_schema_write() -> impl Strategy<Value = Step> {
         schema.spec.priority_level_configuration.name = level.to_owned();
         schema.spec.matching_precedence = precedence;
         schema.spec.distinguisher_method = from_value(json!({ "type": method })).unwrap();
+
         for (template, subjects, copies) in rules {
             let mut rule = template.spec.rules[0].clone();
             rule.subjects.pop();

@@ -116,6 +116,7 @@ impl QueueSetModel {
                 self.apply_effects(effects);
             }
         }
+
         self.assert_invariants();
     }
 
@@ -182,6 +183,7 @@ impl QueueSetModel {
                     let fits = self.seats_in_use + width <= limit;
                     let too_wide_for_any = width > limit && self.executing.is_empty();
                     assert!(fits || too_wide_for_any);
+
                     self.waiting.remove(&id);
                     let payload = *self.set.data_and_seats(id).unwrap().0;
                     self.executing.insert(id, (payload, seats));
@@ -277,6 +279,7 @@ fn actual_finish_times(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
     let mut coming = arrivals.iter().peekable();
     let mut busy_until: Option<Moment> = None;
     let at = |steps: u64| start + step * u32::try_from(steps).unwrap();
+
     loop {
         let arrival = coming.peek().map(|(steps, _)| at(*steps));
         match (arrival, busy_until) {
@@ -295,6 +298,7 @@ fn actual_finish_times(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
             (None, None) => return done,
             (Some(_), None) => unreachable!("an arrival comes first when nothing executes"),
         }
+
         if busy_until.is_none() && !model.executing.is_empty() {
             busy_until = Some(model.now + ESTIMATED_SERVICE_DURATION);
         }

@@ -49,12 +49,14 @@ impl TraceReplay {
         let mut effects = Effects::new();
         let mut left = Vec::new();
         let op = step["op"].as_str().unwrap();
+
         if op == "lingering-seats-released" {
             assert_eq!(self.set.next_event(), Some(now));
             self.set.advance(now, &mut effects);
         } else {
             assert!(self.set.next_event().is_none_or(|at| at > now));
         }
+
         match op {
             "arrive" => self.arrive(now, step, &mut effects),
             "finish" => {
@@ -70,11 +72,13 @@ impl TraceReplay {
             "lingering-seats-released" => {}
             other => panic!("no such operation: {other}"),
         }
+
         for effect in effects {
             if let Effect::Dispatched { id, seats_waited_for: Some(_), .. } = effect {
                 left.push(self.set.data_mut(id).unwrap().clone());
             }
         }
+
         assert_eq!(left, strings(&step["dequeuedInOrder"]), "{} {step}", self.name);
         self.assert_state(step);
     }
@@ -89,6 +93,7 @@ impl TraceReplay {
         if step["totalWork"].is_string() {
             assert_eq!(work.total_work().units(), parse_u64_string(step, "totalWork"));
         }
+
         let arrival = Arrival { work, hash: parse_u64_string(step, "hash"), data: name.clone() };
         let (result, id) = match self.set.arrive(now, arrival, effects) {
             Arrived::Executing(id) => ("dispatched", Some(id)),
@@ -99,6 +104,7 @@ impl TraceReplay {
             }
         };
         assert_eq!(step["result"], result, "{} {step}", self.name);
+
         if let Some(id) = id {
             let queue = self.set.requests.get(id).unwrap().queue_index();
             let expected = step["queue"].as_u64().map(|index| index as usize);
@@ -111,6 +117,7 @@ impl TraceReplay {
         let state = &step["stateAfter"];
         let snapshot = self.set.snapshot();
         let when = format!("{} at {} ns: {}", self.name, step["tNs"], step["op"]);
+
         assert_eq!(snapshot.progress.units(), parse_u64_string(state, "currentR"), "{when}");
         assert_eq!(Some(snapshot.robin_index as i64), state["robinIndex"].as_i64(), "{when}");
         assert_eq!(state["idle"], self.set.is_idle(), "{when}");
@@ -124,11 +131,13 @@ impl TraceReplay {
         ] {
             assert_eq!(actual, u64_field(state, field), "{when}: {field}");
         }
+
         // kube-apiserver's count of waiting seats stays too high after it reduces a request's
         // `final_seats`. We do not have that bug, so allow for the difference.
         let leaked = self.seats_overcounted_upstream();
         let seats_waiting = snapshot.totals.seats_waiting + leaked;
         assert_eq!(seats_waiting, u64_field(state, "seatsWaiting"), "{when}");
+
         let queues = state["queues"].as_array().unwrap();
         assert_eq!(snapshot.queues.len(), queues.len(), "{when}");
         for (view, queue) in snapshot.queues.iter().zip(queues) {

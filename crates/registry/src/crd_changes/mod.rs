@@ -155,6 +155,7 @@ pub async fn wait_for_crd(
     give_up: Instant,
 ) -> Result<(), Status> {
     let name = [plural, ".", group].concat();
+
     let is_unaffected = || {
         let CrdRequirement::WriteRules { version } = needs else { return false };
         let served = catalog.now();
@@ -164,10 +165,12 @@ pub async fn wait_for_crd(
             .of(resource)
             .is_some_and(|store| has_current_write_rules(catalog, resource, store))
     };
+
     let may_go_on = || is_in_force(catalog, &name) || is_unaffected();
     if may_go_on() {
         return Ok(());
     }
+
     let CrdsInForce { states, waiting, .. } = &catalog.crds_in_force;
     let _place = waiting.try_acquire().map_err(|_| crd_changed_error(&name))?;
     let in_force = async {

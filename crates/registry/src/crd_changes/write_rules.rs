@@ -21,6 +21,7 @@ impl WriteRules {
         if let Some(names) = spec.get_mut("names") {
             remove_fields(names, &["singular", "shortNames", "categories"]);
         }
+
         for version in spec.get_mut("versions").and_then(Value::as_array_mut).into_iter().flatten()
         {
             remove_fields(
@@ -37,6 +38,7 @@ impl WriteRules {
                 .into_iter()
                 .for_each(remove_documentation);
         }
+
         let names = accepted_names(crd);
         let uid = metadata::text(crd, "uid");
         let inputs = (uid, spec, &names["kind"], &names["listKind"], awaits_ca_bundle(crd));

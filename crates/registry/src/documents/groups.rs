@@ -55,8 +55,10 @@ fn groups(resources: &Resources) -> Vec<Group> {
     {
         add_resource(&mut groups, group, version, described.clone());
     }
+
     add_unstored_core_resources(&mut groups);
     remove_disabled(&mut groups, resources);
+
     let mut groups: Vec<Group> =
         groups.into_iter().map(|(name, versions)| Group { name, versions }).collect();
     let order = recorded::group_versions();
@@ -66,6 +68,7 @@ fn groups(resources: &Resources) -> Vec<Group> {
             group.versions.sort_by_cached_key(|version| version_order(&version.name));
         }
     }
+
     groups.sort_by_cached_key(|group| match position(&group.name) {
         Some(position) => (position, String::new()),
         None => (order.len(), group.name.clone()),

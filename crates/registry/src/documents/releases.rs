@@ -115,11 +115,13 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
             schema.set("required", *required);
         }
     }
+
     for (_, name, field, keyword) in ADDED_KEYWORDS.iter().filter(|row| !release.includes(row.0)) {
         if let Some(schema) = property(types, KINDS, name, field) {
             schema.take_member(keyword);
         }
     }
+
     if !release.includes(ASSUMED_VERSION) {
         for (package, name, field) in FORMERLY_ATOMIC {
             if let Some(schema) = property(types, package, name, field) {
@@ -134,6 +136,7 @@ fn undo_newer_schema_changes(types: &mut Value, release: Release) {
             schema.take_member("enum");
         }
     }
+
     // ListMeta is defined in Rust and not in the per-version type tables, so its newer field is
     // removed here.
     if !release.has(Change::ListShards) && types.take_member(&format!("{META}ShardInfo")).is_some()

@@ -28,9 +28,11 @@ pub(super) fn missing_permissions(
     if !is_on {
         return errors;
     }
+
     let Some(user) = unprivileged_user(write) else { return errors };
     let is_patch = write.options.recorder.as_ref().is_some_and(|request| request.is_patch());
     let verb = if is_patch { "patch" } else { "update" };
+
     let denial = |verb: &str, subresource, (namespace, name)| {
         let kind = &write.resource.kind;
         let group = &*kind.group;
@@ -51,10 +53,12 @@ pub(super) fn missing_permissions(
             Status::forbidden(write.resource.group_resource(), &denied.name, &denied.cause).message,
         )
     };
+
     let claim = write.resource.without_empty_fields(claim);
     let status = claim.member("status");
     let before = old.member("status");
     let path = Path::new("status");
+
     if ["allocation", "reservedFor"].iter().any(|field| status[field] != before[field])
         && let Some(why) = denial(verb, "binding", ("", ""))
     {
@@ -64,10 +68,12 @@ pub(super) fn missing_permissions(
         );
         errors.push(Error::forbidden(&path.child("allocation"), detail));
     }
+
     // `status.devices` is dropped together with the allocation, which needs no driver permission.
     if !status.has("allocation") {
         return errors;
     }
+
     let scopes = is_service_account_on_allocated_node(user, status)
         .then_some("associated")
         .into_iter()

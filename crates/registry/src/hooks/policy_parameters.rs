@@ -100,12 +100,14 @@ fn param_ref_rejection(
     let kind = kind.filter(|kind| kind.is_object());
     let parameters =
         kind.map_or(ParameterResource::UNKNOWN, |kind| resolve_param_kind(write, kind));
+
     let [namespace, name] =
         ["namespace", "name"].map(|field| string_field(&binding["paramRef"], field));
     let verb = if name.is_empty() { "list" } else { "get" };
     if authorizer.allows(user, verb, parameters.target(namespace, name)) {
         return None;
     }
+
     let lacks = format!("user {} does not have \"{verb}\" permission", format_user(user));
     let unable = match (&policy, kind) {
         (None, _) => format!("get policy {policy_name}"),

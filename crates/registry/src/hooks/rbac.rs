@@ -54,12 +54,14 @@ fn check_role(
     {
         return Ok(());
     }
+
     check_user_holds_rules(
         write,
         user,
         &Role::deserialize(role).map_err(unreadable_role_error)?.rules,
         role,
     )?;
+
     // An aggregationRule can pull in any present or future rule, so using it requires all
     // permissions.
     let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
@@ -69,6 +71,7 @@ fn check_role(
         let why = "must have cluster-admin privileges to use the aggregationRule";
         return Err(write.forbidden(role, why));
     }
+
     Ok(())
 }
 
@@ -86,12 +89,14 @@ fn check_binding(
     if is_allowed(write, authorizer, user, "bind", plural, name) {
         return Ok(());
     }
+
     let Some(role) = write.registry.catalog.peek().stores.peek(GROUP, plural, namespace, name)
     else {
         // As in kube-apiserver, the 404 names the binding's resource, such as `rolebindings`,
         // although it is the role that is missing.
         return Err(Status::not_found(write.resource.group_resource(), name));
     };
+
     let role = read_role(&role)?;
     let rules = match role.aggregation_rule {
         None => role.rules,

@@ -102,6 +102,7 @@ impl ResourceHook for ServiceNetwork {
         if write.subresource.is_status() && object["spec"]["clusterIPs"][0].is_null() {
             return Ok(());
         }
+
         let mut families: Vec<&str> =
             self.networks.iter().map(|network| network.family()).collect();
         if families.is_empty() {
@@ -110,6 +111,7 @@ impl ResourceHook for ServiceNetwork {
         let settled = settle(object, old, &families);
         let name = metadata::text(object, "name");
         settled.or_else(|invalid| errors::invalid(write.resource, name, &invalid))?;
+
         if old.is_some() && has_node_ports(object) {
             check_repeated_node_ports(object, self.ports)?;
         }
@@ -118,6 +120,7 @@ impl ResourceHook for ServiceNetwork {
         {
             return Err(Status::internal_error(&why));
         }
+
         write.resource.type_def().put_in_order(object);
         Ok(())
     }
@@ -135,6 +138,7 @@ impl ResourceHook for ServiceNetwork {
             if is_unallocated {
                 return Ok(None);
             }
+
             let unallocated = write.store.is_shared().then(|| object.clone());
             loop {
                 match (self.try_allocate(write, object, old).await, &unallocated) {
@@ -176,14 +180,17 @@ impl ServiceNetwork {
                        and node ports, or none";
             return Err(write.forbidden(object, why));
         }
+
         if write.options.dry_run {
             return Ok(None);
         }
+
         let had = old.map(addresses).unwrap_or_default();
         let has = addresses(object);
         let new = Vec::from_iter(has.iter().copied().filter(|address| !had.contains(address)));
         let name = metadata::text(object, "name").to_owned();
         let service = (write.namespace, &*name);
+
         if any_address_needs_admission(write.registry, &new) {
             let _reserved_addresses = lock.reserve_addresses(&new);
             drop(lock);
@@ -198,6 +205,7 @@ impl ServiceNetwork {
         } else {
             create_ip_addresses(write.registry, &new, service).await?;
         }
+
         let had_ports = old.map(node_ports).unwrap_or_default();
         Ok(Some(Box::new(ServiceAllocation {
             namespace: write.namespace.to_owned(),
@@ -256,6 +264,7 @@ impl ServiceNetwork {
         } else {
             BTreeSet::new()
         };
+
         let served = write.registry.served();
         let claims = served.stores.find(GROUP, PLURAL);
         let networks = match served.stores.find(GROUP, CIDRS) {
@@ -264,12 +273,14 @@ impl ServiceNetwork {
             }
             _ => self.networks.clone(),
         };
+
         let is_taken = |address: IpAddr| {
             let has_claim = claims.is_some_and(|store| {
                 store.cache.peek(&store.resource.key("", &address.to_string())).is_some()
             });
             (has_claim || state.is_reserved(address)) && !claimed.contains(&address)
         };
+
         let free = Free {
             networks: &networks,
             ports: self.ports,
@@ -277,6 +288,7 @@ impl ServiceNetwork {
             port_is_taken: &|port| taken.contains(&port),
             random: fastrand::u64(..),
         };
+
         let name = metadata::text(object, "name").to_owned();
         // `preview_allocation` also sets `dry_run` during a real write, but passes no user. Check
         // for a user to recognize a dry run that the client requested.
@@ -287,6 +299,7 @@ impl ServiceNetwork {
             Err(Refused::Exhausted(why)) => return Err(Status::internal_error(&why)),
             Err(Refused::Invalid(invalid)) => errors::invalid(write.resource, &name, &invalid)?,
         }
+
         write.resource.type_def().put_in_order(object);
         Ok(())
     }
@@ -300,6 +313,7 @@ impl ServiceNetwork {
     pub async fn repair(&self, registry: &Registry) -> Result<(), Status> {
         let served = registry.served();
         let Some(store) = served.stores.find(GROUP, PLURAL) else { return Ok(()) };
+
         let catch_up = || async {
             store
                 .cache
@@ -307,6 +321,7 @@ impl ServiceNetwork {
                 .await
                 .map_err(|error| errors::read(&error))
         };
+
         // Holding the lock blocks all writes of Services. So look for inconsistent addresses
         // without the lock, and recheck only those under it.
         catch_up().await?;
@@ -314,15 +329,18 @@ impl ServiceNetwork {
         if suspects.is_empty() {
             return Ok(());
         }
+
         let mut lock = self.lock.lock().await;
         catch_up().await?;
         suspects
             .retain(|(_, address)| !address.parse().is_ok_and(|address| lock.is_reserved(address)));
         let (services, claims) = reread_services_and_ip_addresses(&served, &suspects);
+
         let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
         let reserved_addresses = any_address_needs_admission(registry, &suspected)
             .then(|| lock.reserve_addresses(&suspected));
         let _lock = reserved_addresses.is_none().then_some(lock);
+
         let held = addresses_in_use(&services);
         let settled_before = registry.clock.timestamp().unix_seconds() - REPAIR_GRACE_SECONDS;
         let is_settled = |claimed: &Value| {
@@ -338,6 +356,7 @@ impl ServiceNetwork {
                 delete_ip_addresses(registry, &[address], parent(claimed)).await;
             }
         }
+
         let mut result = Ok(());
         for service in &services {
             // Another replica may have deleted the Service since it was read.
@@ -516,6 +535,7 @@ async fn delete_ip_addresses(
         let key = store.resource.key("", &address.to_string());
         let Some(entry) = store.cache.peek(&key) else { continue };
         let claimed = entry.object.value(&store.resource);
+
         let parent = &claimed["spec"]["parentRef"];
         let is_ours = parent["resource"] == "services"
             && parent["namespace"] == namespace

@@ -48,10 +48,12 @@ impl ResourceHook for PodCertificateSigner {
         if write.resource.without_empty_fields(request)["status"] == old["status"] {
             return Ok(());
         }
+
         let signer = old["spec"].text("signerName");
         let start = request["status"].text("notBefore");
         let now = write.registry.clock.timestamp().unix_seconds();
         let is_far = |start: Timestamp| start.unix_seconds().abs_diff(now) >= CLOCK_SKEW_SECONDS;
+
         let error = if start.parse().is_ok_and(is_far) {
             let detail = "must be set to within 5 minutes of kube-apiserver's current time";
             Error::invalid(&"status.notBefore", start, detail)
@@ -62,6 +64,7 @@ impl ResourceHook for PodCertificateSigner {
             let detail = format!("User {user} is not permitted to \"sign\" for signer {signer}");
             Error::forbidden(&"spec.signerName", detail)
         };
+
         errors::invalid_object(write.resource, request, write.name, &[error].into_iter().collect())
     }
 }

@@ -21,6 +21,7 @@ impl ResourceHook for CsrRequesterHook {
         let Some(spec) = object.get_mut("spec").filter(|spec| spec.is_object()) else {
             return Ok(());
         };
+
         spec["username"] = json!(user.name);
         for (field, value, is_empty) in [
             ("uid", json!(user.uid), user.uid.is_empty()),
@@ -33,6 +34,7 @@ impl ResourceHook for CsrRequesterHook {
                 spec[field] = value;
             }
         }
+
         write.resource.type_def().put_in_order(object);
         Ok(())
     }

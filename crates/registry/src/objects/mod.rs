@@ -116,6 +116,7 @@ impl Object {
         if let Some(revision) = revision {
             metadata::set_resource_version(&mut value, revision);
         }
+
         match (&mut value, layout) {
             (Value::Object(fields), Layout::Typed) => {
                 fields.shift_remove("kind");
@@ -124,6 +125,7 @@ impl Object {
             (value, Layout::Sorted) => value.sort_all_objects(),
             _ => {}
         }
+
         let raw = (!raw.is_empty()).then(|| Arc::new(raw));
         let json = match &raw {
             None => json::to_vec(&value),
@@ -131,6 +133,7 @@ impl Object {
         };
         // Copied, so that the cache does not retain the buffer's spare capacity.
         let json = Bytes::copy_from_slice(&json);
+
         let members = std::str::from_utf8(&json).ok().and_then(Members::parse).unwrap_or_default();
         let metadata = members.get("metadata").and_then(|text| {
             Some(CachedMetadata::read(&Members::parse(text)?, json.slice_ref(text.as_bytes())))

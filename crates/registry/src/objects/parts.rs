@@ -95,10 +95,12 @@ fn push_fields_in_type_order(
         let start = if written == 0 { "\"" } else { ",\"" };
         [start, &field.name, "\":"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
         written += 1;
+
         let Some(item_type) = list_item_type(&field.shape) else {
             out.extend_from_slice(text.as_bytes());
             continue;
         };
+
         let items: Vec<Members<'_>> = serde_json::from_str(text).ok()?;
         out.push(b'[');
         for (index, item) in items.iter().enumerate() {
@@ -109,6 +111,7 @@ fn push_fields_in_type_order(
         }
         out.push(b']');
     }
+
     out.push(b'}');
     (written == members.iter().count()).then_some(())
 }

@@ -59,6 +59,7 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Table
     if let Some(row) = object.with_cached_cells(resource, shown) {
         return Some(row);
     }
+
     let fields = row_fields(object, resource)?;
     if let Some(columns) = &resource.columns
         && CpuCost::parsing(object.json.len()).is_long()
@@ -77,6 +78,7 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Table
         }
         return Some(row);
     }
+
     let printer = &resource.printer;
     Some(TableRow {
         cells: printer.cells(&fields, now),

@@ -188,6 +188,7 @@ impl ObjectStore {
             None => Change::Create { key: key.clone(), value: written.clone() },
             Some(expected) => Change::Update { key: key.clone(), value: written.clone(), expected },
         };
+
         let guard = guard.or_else(|| Some(self.guard.as_ref()?.0.clone()));
         let committed = match (guard, fence) {
             (Some(guard), _) => Box::pin(self.commit_guarded(change(), fence, guard)).await,
@@ -203,11 +204,13 @@ impl ObjectStore {
             }
             committed => committed,
         }?;
+
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
         if let Some(written) = self.written.get() {
             drop(written.try_send((key.clone(), modified)));
         }
+
         // Reuse the entry that the cache decoded, unless a later write replaced it.
         if let Some(entry) =
             self.cache.peek(key.as_str()).filter(|entry| entry.modified == modified)

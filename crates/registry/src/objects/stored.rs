@@ -35,6 +35,7 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
     let order = if layout == Layout::Sorted { Order::Sorted } else { Order::Kept };
     let mut json = String::with_capacity(8 << 10);
     let mut offsets = None;
+
     let push_field = |json: &mut String, name: &str, field: &Value| {
         let ("metadata", Value::Object(fields)) = (name, field) else {
             return push_value(json, field, order);
@@ -52,10 +53,12 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Metadat
         });
         offsets = version.map(|version| MetadataOffsets { metadata: start..json.len(), version });
     };
+
     match object {
         Value::Object(fields) => push_object(&mut json, fields.iter(), order, push_field),
         other => push_value(&mut json, other, order),
     }
+
     // Copied, so that the store does not retain the buffer's spare capacity.
     (Bytes::copy_from_slice(json.as_bytes()), offsets)
 }
@@ -134,6 +137,7 @@ impl ObjectDecoder {
         let resource = &*self.resource;
         let sharing =
             || Some(ObjectSummary::read(&stored.value, resource)?.into_object(stored, resource));
+
         let raw = RawTexts::of_json(resource.raw, &stored.value);
         let may_change = may_change_on_read(resource);
         if !may_change
@@ -142,6 +146,7 @@ impl ObjectDecoder {
         {
             return object;
         }
+
         let read = api::json::parse(&stored.value);
         let is_of_former_version = !resource.is_typed()
             && read.as_ref().is_some_and(|value| value["apiVersion"] != resource.api_version());
@@ -159,6 +164,7 @@ impl ObjectDecoder {
                 resource.zero()
             }
         };
+
         // A custom resource is served as stored unless its schema has changed since.
         let is_as_stored = may_change && encode(&value, resource.layout, &raw) == stored.value;
         // Compare the values too, because an earlier version of this server may have stored the
@@ -167,6 +173,7 @@ impl ObjectDecoder {
             && !is_as_stored
             && api::json::parse(&stored.value).is_some_and(|read| read != value);
         let outdated = is_outdated.then(|| Box::new(stored.value.clone()));
+
         let shared = if is_as_stored { sharing() } else { None };
         let mut object = shared.unwrap_or_else(|| {
             let fields = resource.fields.cached();

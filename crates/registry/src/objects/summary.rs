@@ -38,16 +38,19 @@ impl ObjectSummary {
         if !text.starts_with(json_prefix(resource)) {
             return None;
         }
+
         let members = Members::parse(text)?;
         let metadata_text = members.get("metadata")?;
         let metadata = Members::parse(metadata_text)?;
         if metadata.get("resourceVersion").is_some() {
             return None;
         }
+
         let (_, before) = metadata
             .iter()
             .take_while(|(name, _)| precedes_resource_version(name, resource.layout))
             .last()?;
+
         let range = |part: &str| {
             let start = part.as_ptr().addr() - text.as_ptr().addr();
             start..start + part.len()

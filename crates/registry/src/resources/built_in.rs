@@ -29,6 +29,7 @@ pub(super) fn resource(
         &described.plural,
         features.release(),
     );
+
     let rules = BuiltInKind::new(group, Arc::clone(&described.type_def), features);
     let strategy = BuiltInStrategy {
         group: group.to_owned(),
@@ -37,6 +38,7 @@ pub(super) fn resource(
         traits: Traits::of(&rules),
         rules,
     };
+
     let alias = ResourceHistory::of(group, &group_version.version, &described.plural);
     let deprecated =
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));

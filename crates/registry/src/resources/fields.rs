@@ -124,11 +124,13 @@ pub(crate) fn selectable_text(
         "status.podIPs" => None,
         other => at(other),
     };
+
     let zero = match field {
         "spec.hostNetwork" | "spec.unschedulable" => "false",
         "status.replicas" | "status.successful" => "0",
         _ => "",
     };
+
     match value {
         None | Some(Value::Null) => Cow::Borrowed(zero),
         Some(Value::String(text)) => Cow::Owned(text),

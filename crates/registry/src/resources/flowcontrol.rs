@@ -90,6 +90,7 @@ impl FlowControlStrategy {
             Error::not_supported(&error.field, "", &supported)
         };
         let errors = kinds::rules::reword(errors.into_iter().map(untagged).collect(), self.release);
+
         let Some(shares) = self.shares else { return errors };
         let rename = |error: &Error| {
             let mut error = error.clone();

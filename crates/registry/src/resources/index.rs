@@ -81,13 +81,16 @@ impl Resources {
                 all.push((key.clone(), described));
             }
         }
+
         let is_served = |(key, described): &(GroupVersion, Described)| {
             config.serves_resource(&features, key, &described.plural)
         };
         let (served, others): (Vec<_>, Vec<_>) =
             all.into_iter().chain(older.into_iter().filter(is_served)).partition(is_served);
+
         let build = |(key, described)| resource(&key, described, features).map(Arc::new);
         let served = Self::default().with_list(served.into_iter().filter_map(build).collect());
+
         let others = others.into_iter().filter_map(build);
         let unserved = others
             .filter(|other| {
@@ -96,6 +99,7 @@ impl Resources {
                         || takes_effect_when_hidden(other, &features))
             })
             .collect();
+
         let missing = missing::enabled_but_unimplemented(features.release(), config, &served);
         Self { unserved, disabled: Arc::new(disabled), missing, features, ..served }
     }

@@ -145,6 +145,7 @@ impl Resource {
         let kind = GroupVersionKind::new(group, version, &described.kind);
         let conversion = kinds::convert::of(group, version, &described.kind);
         let derived_annotation = kinds::convert::derived_annotation(group, &described.kind);
+
         let parts = Parts {
             layout: Layout::Typed,
             printer: Box::new(printer::BuiltInPrinter { choice, conversion, derived_annotation }),
@@ -181,6 +182,7 @@ impl Resource {
         let api_version = kind.group_version();
         let is_typed = parts.layout == Layout::Typed;
         let raw = if is_typed { kinds::raw::members(group, &kind.kind) } else { &[] };
+
         let Parts { layout, printer, fields, strategy, deprecation, .. } = parts;
         let Parts { reviewed, conversion, stored_group, .. } = parts;
         Self {

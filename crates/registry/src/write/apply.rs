@@ -29,12 +29,14 @@ impl WriteContext<'_> {
         {
             return Err(Status::other(why));
         }
+
         let merged = merged.map_err(errors::apply)?;
         let mut object = if self.resource.is_typed() {
             self.decode_applied_built_in(merged, live)?
         } else {
             self.decode_applied_custom(merged.object, live)?
         };
+
         // The resourceVersion is a precondition only if the body sets one. Otherwise the live
         // object's is used, which always matches.
         let version = match metadata::text(applied, "resourceVersion") {

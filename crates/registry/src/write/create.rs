@@ -322,6 +322,7 @@ impl WriteContext<'_> {
     ) -> Result<RawTexts, Status> {
         let name = metadata::text(object, "name").to_owned();
         let request = self.attributes(&name, None);
+
         // If admission changes the object, it is decoded and defaulted again. The label source then
         // depends on the labels that the object has now.
         let labels_if_mutated = LabelSource::of(object);
@@ -331,6 +332,7 @@ impl WriteContext<'_> {
             self.drop_repeated_owners(object);
             self.clear_system_metadata(object)?;
         }
+
         self.reset_status(object, None);
         metadata::set(object, "uid", json!(uuid::Uuid::new_v4().to_string()));
         let now = self.registry.clock.timestamp().to_string();

@@ -41,6 +41,7 @@ impl WriteContext<'_> {
         // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
+
         let sent = object;
         let mut object = self.resource.without_empty_fields(sent);
         // Restore the empty lists that kube-apiserver treats as different from missing lists when
@@ -54,9 +55,11 @@ impl WriteContext<'_> {
         if resets {
             metadata::set(object.to_mut(), "managedFields", json!([]));
         }
+
         let (entries, failure) = self.with_endpoint(|endpoint, writer| {
             patch::internal::updated_entries_with(endpoint, live, &object, writer, encode)
         });
+
         // If the object cannot be converted to some manager's version, the update still succeeds.
         // Newer Kubernetes versions then keep the old managedFields, and older ones drop them.
         if failure.is_some() {
@@ -66,6 +69,7 @@ impl WriteContext<'_> {
                 _ => Value::Null,
             };
         }
+
         if entries.is_empty() { Value::Null } else { entries.into() }
     }
 
@@ -83,6 +87,7 @@ impl WriteContext<'_> {
             conversions: &self.options.conversions,
             failure: OnceCell::new(),
         };
+
         let reset_fields =
             self.subresource.reset_fields(self.resource, served.resources.features());
         let endpoint = Endpoint {
@@ -92,6 +97,7 @@ impl WriteContext<'_> {
             reset_fields: &reset_fields,
             versions: &versions,
         };
+
         let now = self.registry.clock.timestamp();
         (
             f(&endpoint, Writer { manager: &self.options.manager, now }),

@@ -138,6 +138,7 @@ pub(super) fn check_immutable_fields(
         if errors.iter().any(|error| error.field == name) {
             continue;
         }
+
         // An immutable field in the status may be set or cleared, but not changed to another value.
         if let Some(part) = name.strip_prefix("status.") {
             if [object, live].iter().all(|each| !each["status"][part].is_null()) {
@@ -145,6 +146,7 @@ pub(super) fn check_immutable_fields(
             }
             continue;
         }
+
         // The error shows the text only if the raw JSON is itself a top-level field.
         let bad_value = match (field.path, &*raw.compacted().of_member(field, object)) {
             ([_], [(_, text)]) => Shown::plain(text.clone()),

@@ -113,6 +113,7 @@ impl<'c> WriteContext<'c> {
     ) -> Result<WriteReservations<'c>, Status> {
         let registry = self.registry;
         let mut held = Vec::new();
+
         // Reservations hold locks. This guard makes the write finish even if the client
         // disconnects, and keeps it from queuing for a CPU time slice while it holds them. That
         // applies to a dry run too.
@@ -122,6 +123,7 @@ impl<'c> WriteContext<'c> {
             .old
             .is_none()
             .then(|| running.begin(ObjectParent::Namespace(self.namespace.to_owned())));
+
         let mut of_crd = None;
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
@@ -136,12 +138,14 @@ impl<'c> WriteContext<'c> {
             Ok(())
         };
         let taken = taken.await;
+
         let reserved = WriteReservations {
             registry,
             held,
             _committing: committing,
             _running: [in_namespace, of_crd],
         };
+
         match taken {
             Ok(()) => Ok(reserved),
             Err(status) => {

@@ -131,6 +131,7 @@ async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_
 #[tokio::test]
 async fn the_write_module_has_no_hardcoded_kind_names() {
     let served = TestCluster::start().await.registry.served();
+
     let mut directories =
         vec![std::path::PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/src/write"))];
     let mut files = Vec::new();
@@ -144,6 +145,7 @@ async fn the_write_module_has_no_hardcoded_kind_names() {
             }
         }
     }
+
     assert!(files.iter().any(|path| path.ends_with("delete/grace.rs")));
     assert!(files.iter().any(|path| path.ends_with("create.rs")));
     for path in files {
@@ -198,6 +200,7 @@ async fn finalizer_removal_ignores_errors_only_for_pre_upgrade_or_always_invalid
 async fn an_object_that_violates_a_newer_rule_accepts_only_finalizer_removal() {
     let cluster = TestCluster::start().await;
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1", "blockOwnerDeletion": true});
+
     // This pod is invalid: its annotation names a container that does not exist, and it lacks all
     // defaults.
     let annotations =
@@ -206,11 +209,13 @@ async fn an_object_that_violates_a_newer_rule_accepts_only_finalizer_removal() {
         "metadata": {"name": "a", "namespace": "ns", "uid": "2", "creationTimestamp": NOW, "annotations": annotations,
             "ownerReferences": [owner], "finalizers": ["a.io/a", "a.io/b"]},
         "spec": {"containers": [{"name": "a", "image": "a", "resources": {}}]}, "status": {}});
+
     let served = cluster.registry.served();
     let store = served.stores.find("", "pods").unwrap();
     let key = store.resource.key("ns", "a");
     let raw = codec::raw::RawTexts::default();
     store.write(&key, pod.clone(), (&raw, None), None, (None, None)).await.unwrap();
+
     for (field, value, is_accepted) in [
         ("finalizers", json!(["a.io/a", "a.io/b", "a.io/c"]), false),
         ("finalizers", json!(["a.io/c"]), false),
@@ -228,6 +233,7 @@ async fn an_object_that_violates_a_newer_rule_accepts_only_finalizer_removal() {
             Err(status) => assert!(!is_accepted && status.code == 422, "{field}: {status:?}"),
         }
     }
+
     cluster.delete(&pod, &DeleteOptions::default()).await.unwrap();
     let mut pod = cluster.get(&pod).await.unwrap();
     pod["metadata"]["finalizers"] = Value::Null;

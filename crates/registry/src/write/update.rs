@@ -192,6 +192,7 @@ impl<'c> WriteContext<'c> {
     ) -> Result<Written, StoreError> {
         let is_apply =
             self.is_apply_or_strategic_patch() && updated.as_ref().is_ok_and(|new| new.applied);
+
         let steps = async {
             let mut draft =
                 self.check_preconditions_and_track_fields(updated?, existing, &live).await?;
@@ -201,6 +202,7 @@ impl<'c> WriteContext<'c> {
             self.decide(draft, key, existing, &live).await
         };
         let decided = steps.await;
+
         // Normally the commit detects that the update started from a stale object. A rejected or
         // no-op update has no commit, so check with a read.
         let has_no_commit =
@@ -208,6 +210,7 @@ impl<'c> WriteContext<'c> {
         if *may_be_stale && has_no_commit {
             self.confirm_is_current(key, existing).await?;
         }
+
         self.commit(decided?, key, existing.modified, live, is_apply).await
     }
 
@@ -237,6 +240,7 @@ impl<'c> WriteContext<'c> {
         // An apply has computed its managedFields already.
         let UpdatedObject { mut object, applied: is_tracked, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
+
         let request = self.attributes(self.name, Some(live));
         let has_webhooks = self.registry.admission.shows_object(Phase::Mutate, &request);
         // Mutating webhooks must be called even if the resourceVersion is stale. So if any webhook
@@ -244,12 +248,14 @@ impl<'c> WriteContext<'c> {
         if !has_webhooks {
             self.check_sent_resource_version(&object, existing.modified)?;
         }
+
         let raw = if is_tracked && self.keeps_raw_texts(&object, live) {
             existing.object.raw()
         } else {
             self.raw_texts(&mut object, Some(&existing.object))
         };
         self.ensure_namespace(&mut object)?;
+
         if !is_tracked {
             // In a write to the main resource, the manager also takes ownership of a `RawExtension`
             // that changed only in its text.
@@ -260,6 +266,7 @@ impl<'c> WriteContext<'c> {
             self.update_managed_fields(&mut object, &raw::mask_changed_raw_json(live, &changed))
                 .await;
         }
+
         let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
         Ok(UpdateDraft {
             object,
@@ -283,10 +290,12 @@ impl<'c> WriteContext<'c> {
         let UpdateDraft { object, raw, with_empty, .. } = draft;
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
+
         // Run NodeRestriction early too, so that it sees the fields that later steps reset or drop.
         if !self.subresource.is_none() || request.needs_early_node_restriction(object) {
             self.restrict(object, live).await?;
         }
+
         // A mutating webhook or policy must see the object as it was sent, so keep a copy for it.
         // The unwritable fields of that copy are reset after admission. The reset below is needed
         // either way, to compute `with_empty`.
@@ -297,6 +306,7 @@ impl<'c> WriteContext<'c> {
             *object = sent;
             self.resource.drop_empty(object);
         }
+
         let is_mutated = admission.mutate(&request, object).await? == Mutated::Changed;
         if is_mutated {
             // In kube-apiserver a patched object has been encoded and decoded again, which compacts
@@ -305,6 +315,7 @@ impl<'c> WriteContext<'c> {
             *with_empty = None;
             self.drop_repeated_owners(object);
         }
+
         if is_mutated || has_webhooks {
             self.check_sent_resource_version(object, existing.modified)?;
         }
@@ -350,6 +361,7 @@ impl<'c> WriteContext<'c> {
             draft;
         let strategy = &self.resource.strategy;
         let context = self.registry.validation();
+
         // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then
         // sees a change even if only the text differs.
         let before = raw::mask_changed_raw_json(live, changed_raw);
@@ -365,11 +377,13 @@ impl<'c> WriteContext<'c> {
                 raw::IMMUTABLE,
             ));
         }
+
         // Allow finalizers to be removed from an object that violates a newer validation rule.
         if !errors.is_empty() && self.only_unblocks_deletion(object, existing, live, &errors) {
             errors = ErrorList::default();
         }
         raw::check_immutable_fields(changed_raw, (object, raw), live, &mut errors);
+
         let errors = self.registry.hooks.prepend_hook_error(self, object, Some(live), errors);
         if !errors.is_empty()
             && let Some(recorder) = &self.options.recorder
@@ -379,8 +393,10 @@ impl<'c> WriteContext<'c> {
             }
         }
         errors::invalid_object(self.resource, object, self.name, &errors)?;
+
         self.registry.hooks.validate(self, object, Some(live)).await?;
         self.warn(|| warnings.unwrap_or_else(|| strategy.warnings(object, Some(live))));
+
         metadata::set_resource_version(object, existing.modified.0);
         let request = self.attributes(self.name, Some(live));
         draft.unallocated_spec = self.allocate_tentatively(&request, object).await?;
@@ -404,11 +420,13 @@ impl<'c> WriteContext<'c> {
         // `selfLink` is never stored.
         metadata::set(&mut object, "selfLink", Value::Null);
         keep_times_if_unchanged(live, &mut object);
+
         if self.should_delete(&object) {
             self.check_crd_unchanged()?;
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(UpdateDecision::Remove(object, raw));
         }
+
         // Skip the write for a no-op update, unless the stored bytes need a migration. If the
         // object was converted on read, comparing it with `live` is not enough, so it is compared
         // with the stored object further down.
@@ -421,6 +439,7 @@ impl<'c> WriteContext<'c> {
             self.check_crd_unchanged()?;
             return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
+
         let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
             self.reserve_or_reallocate(&request, &mut object, unallocated_spec)
@@ -429,12 +448,14 @@ impl<'c> WriteContext<'c> {
                 .await;
             return Ok(UpdateDecision::Respond(self.dry_run_result(object, raw).await?));
         }
+
         let mut stored = self.to_storage_version(object).await?;
         self.restore_unwritten_part(&mut stored, &existing.object);
         if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
             self.check_crd_unchanged()?;
             return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
+
         let reserved = self.reserve_or_reallocate(&request, &mut stored, unallocated_spec).await?;
         Ok(UpdateDecision::Store(stored, raw, reserved))
     }

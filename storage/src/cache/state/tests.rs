@@ -50,6 +50,7 @@ proptest! {
         // `states[n]` is the expected state at revision `n + 1`.
         let mut states = vec![objects.clone()];
         let mut asked = asked.into_iter();
+
         for (key, put, skipped) in steps {
             states.extend((1..skipped).map(|_| objects.clone()));
             let current = entry(key, states.len() as u64 + 1);
@@ -62,6 +63,7 @@ proptest! {
                 state.apply([(EventKind::Delete, current)], Revision(1));
             }
             states.push(objects.clone());
+
             // Listing now caches snapshots, which the later reads then use.
             if let Some(asked) = asked.next() {
                 let at = asked.index(states.len());
@@ -69,6 +71,7 @@ proptest! {
                 prop_assert_eq!(list_at(&mut state, Revision(at as u64 + 1)), Some(expected));
             }
         }
+
         for (at, expected) in states.iter().enumerate() {
             let expected: Vec<_> = expected.clone().into_iter().collect();
             let below = state.rollback_for_prefix("/1", Revision(at as u64 + 1)).unwrap().list();
@@ -84,6 +87,7 @@ proptest! {
         let mut state = CacheState::new(vec![entry(0, 1)], Revision(1));
         let mut revision = 1;
         let mut watches = Vec::new();
+
         for (at, (key, put, skipped)) in steps.into_iter().enumerate() {
             if at == start {
                 watches.push(state.subscribe_with_state(EventFilter::All, Revision(revision)));
@@ -96,12 +100,14 @@ proptest! {
                 state.apply([(kind, current)], Revision(1));
             }
         }
+
         for mut watch in watches {
             let initial = match &watch.initial {
                 Some(list) => keys_and_revisions(&*list.entries),
                 None => vec![("/0".to_owned(), 1)],
             };
             let mut objects: BTreeMap<_, _> = initial.into_iter().collect();
+
             let live = std::iter::from_fn(|| watch.events.try_recv().ok());
             for event in watch.backlog.into_iter().chain(live) {
                 let key = event.current.key.as_str().to_owned();
@@ -111,6 +117,7 @@ proptest! {
                     objects.insert(key, event.current.object);
                 }
             }
+
             let now = state.list(Revision(revision));
             prop_assert_eq!(objects.into_iter().collect::<Vec<_>>(), keys_and_revisions(&*now.entries));
         }

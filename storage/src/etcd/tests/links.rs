@@ -62,6 +62,7 @@ async fn forward(
     near.set_nodelay(true).and(far.set_nodelay(true))?;
     let (mut from_near, mut to_near) = near.split();
     let (mut from_far, mut to_far) = far.split();
+
     let down = async {
         let mut buffer = vec![0; 16 << 10];
         while let count @ 1.. = from_far.read(&mut buffer).await? {
@@ -74,6 +75,7 @@ async fn forward(
         }
         Ok(())
     };
+
     tokio::select! {
         biased;
         _ = cut.wait_for(|rate| *rate == 0) => Ok(()),
@@ -116,9 +118,11 @@ async fn a_load_survives_compactions() {
     for number in 0..100 {
         writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000))).await.unwrap();
     }
+
     let stored = all_entries(&writer).await;
     let settings = relay.settings(&member);
     relay.set_rate(1_000_000);
+
     let disturb = async {
         wait_for("the first bytes of the export")
             .until_async(async || relay.received(), |bytes| *bytes > 250_000)
@@ -132,6 +136,7 @@ async fn a_load_survives_compactions() {
     };
     let (exported, ()) = tokio::join!(export(&settings), disturb);
     let exported = exported.unwrap();
+
     // On a busy machine the export may end before the last of the changes.
     let then = writer.range("/", At::Exact(exported.revision), Page::default()).await.unwrap();
     assert!(exported.entries == then.value);

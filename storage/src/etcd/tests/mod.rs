@@ -275,6 +275,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
     for key in (0..20).map(|number| format!("/{number}")) {
         stored.push((one.commit(create(&key, "1")).await.unwrap().revision, key));
     }
+
     if exceeds_quota {
         member.kill().await;
         member.flags = vec!["--quota-backend-bytes=1000".to_owned()];
@@ -282,11 +283,13 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
         wait_until_caught_up(&one).await;
         wait_until_caught_up(&other).await;
     }
+
     // The first value exceeds the quota and raises etcd's NOSPACE alarm, after which every put is
     // rejected.
     for value in ["a".repeat(1_100_000), "a".to_owned()] {
         assert_eq!(one.commit(create("/more", &value)).await, Err(Error::NoSpace));
     }
+
     other.catch_up().await.unwrap();
     let mut watch = other.watch("", other.status().revision).unwrap();
     for (expected, key) in stored {
@@ -297,6 +300,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
         assert_eq!(value(&other, &key).await, None);
         assert_eq!(watch.next().await.unwrap().revision(), deleted.revision);
     }
+
     assert_eq!(member.open("/a").await.status().revision, one.status().revision);
 }
 

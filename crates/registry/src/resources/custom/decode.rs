@@ -37,11 +37,13 @@ pub(super) fn read_value(
     if !value.is_object() {
         return Err(format!("an object is needed, not {value}"));
     }
+
     if let Some(metadata) = value.get_mut(METADATA) {
         let decoded = read_metadata(metadata.take())?;
         problems.extend(decoded.problems);
         *metadata = decoded.value;
     }
+
     // Skip pruning if the object has the wrong kind or apiVersion, because it will be rejected
     // anyway.
     if value["kind"] == *kind.kind && value["apiVersion"] == *kind.group_version() {
@@ -51,6 +53,7 @@ pub(super) fn read_value(
         let reworded = |error| kinds::internal::reword_custom(error, schema.release()).to_string();
         schema.read_embedded(&mut value).map_err(reworded)?;
     }
+
     Ok(Decoded { value, problems })
 }
 

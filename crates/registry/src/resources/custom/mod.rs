@@ -216,6 +216,7 @@ impl ResourceBuilder<'_> {
             terminating: self.terminating,
             has_conversion_webhook: self.shared.crd.conversion != Conversion::None,
         });
+
         let columns = Arc::new(PrinterColumns(version.columns.clone()));
         let parts = Parts {
             layout: Layout::Sorted,
@@ -231,11 +232,13 @@ impl ResourceBuilder<'_> {
             conversion: self.conversion(version),
             stored_group: group.clone(),
         };
+
         let mut resource = Resource::new(
             &GroupVersion::new(group, &version.name),
             self.describe_for_discovery(version),
             parts,
         );
+
         resource.known_strategy = Some(KnownStrategy::Custom(strategy));
         resource.crd_versions = self.shared.versions.clone();
         resource.awaits_ca_bundle = self.shared.awaits_ca_bundle;
@@ -275,6 +278,7 @@ impl ResourceBuilder<'_> {
             Some(only) if *only != version.name => Vec::new(),
             _ => all.to_vec(),
         };
+
         Described {
             plural: names.plural.clone(),
             singular: self.shared.names.singular.clone(),
@@ -399,6 +403,7 @@ mod tests {
             "v2",
         ];
         versions.sort_by_key(|version| version_order(version));
+
         assert_eq!(
             versions,
             [

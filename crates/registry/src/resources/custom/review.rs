@@ -215,6 +215,7 @@ impl Reviewed {
                 others.entry(api_version.to_owned()).or_default().push(index);
             }
         }
+
         for indexes in others.values() {
             let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
             let converted =
@@ -225,6 +226,7 @@ impl Reviewed {
                 objects[*index] = object;
             }
         }
+
         for object in &mut objects {
             wanted.schema.coerce(object);
             decode::drop_empty_metadata(object);
@@ -336,6 +338,7 @@ fn extract_converted_objects(
     let Some(response) = reply.present_mut("response") else {
         return Err(ConversionFailure::Response("no response provided".to_owned()));
     };
+
     let result = response.member("result");
     match (result.text("status"), result.text("message")) {
         ("Success", _) => {}
@@ -345,6 +348,7 @@ fn extract_converted_objects(
         }
         (_, why) => return Err(ConversionFailure::Response(why.to_owned())),
     }
+
     let objects = response.items_mut("convertedObjects");
     if objects.len() != sent.len() {
         return Err(ConversionFailure::Count { received: objects.len(), expected: sent.len() });
@@ -388,6 +392,7 @@ fn check_and_restore_metadata(
             return Err(ConversionFailure::Type { field, expected, received });
         }
     }
+
     for (field, member) in [("name", "name"), ("namespace", "namespace"), ("UID", "uid")] {
         let [before, after] = [original, &object].map(|each| each.member("metadata").text(member));
         if before != after {
@@ -396,6 +401,7 @@ fn check_and_restore_metadata(
             return Err(ConversionFailure::Identity { field, before, after });
         }
     }
+
     let changed = object["metadata"].take();
     let mut metadata = original["metadata"].clone();
     for member in ["labels", "annotations"] {
@@ -646,11 +652,13 @@ mod tests {
             extract_converted_objects(reply, std::slice::from_ref(&original), "example.com/v1")
         };
         assert!(reply(&|_| {}).is_ok());
+
         let metadata = |field: &str, value: Value| {
             let mut metadata = original["metadata"].clone();
             metadata[field] = value;
             ("metadata", metadata)
         };
+
         for ((member, wrong), why) in [
             (metadata("name", json!("b")), "object: must have the same name: a != b"),
             (metadata("uid", json!("7")), "object: must have the same UID:  != 7"),

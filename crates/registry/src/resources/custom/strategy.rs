@@ -173,6 +173,7 @@ impl CustomStrategy {
         if !errors.is_empty() {
             return Findings { errors, ..Findings::default() };
         }
+
         let metadata = Metadata::of(object);
         errors.extend(object_meta::validate(&metadata, NameRule::PathSegment));
         let of_update = object_meta::validate_update(&metadata, &Metadata::of(old));
@@ -185,6 +186,7 @@ impl CustomStrategy {
             context,
         ));
         errors = reword(errors, self.schema.release());
+
         let Findings { mut errors, tolerated } = if whole {
             check_object(&self.schema, errors, object, Some(old))
         } else {
@@ -192,6 +194,7 @@ impl CustomStrategy {
             errors.extend(found.errors);
             Findings { errors, tolerated: found.tolerated }
         };
+
         errors.extend(self.check_scale(object, whole));
         Findings {
             errors: self.reword_for_kubernetes_version(errors).without_repetitions(),

@@ -34,10 +34,12 @@ pub fn definition() -> Value {
             } },
         })
     };
+
     let size = json!({ "type": "integer" });
     let names = json!({ "plural": "widgets", "singular": "widget", "kind": "Widget",
         "listKind": "WidgetList", "shortNames": ["wd"] });
     let condition = |name: &str| json!({ "type": name, "status": "True" });
+
     json!({
         "metadata": { "name": "widgets.example.com", "uid": "u" },
         "spec": {

@@ -37,6 +37,7 @@ impl Deletion<'_> {
             // above.
             return finalizers;
         }
+
         self.with_requested_or_default_propagation(finalizers, options.propagation)
     }
 

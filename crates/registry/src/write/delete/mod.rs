@@ -335,6 +335,7 @@ impl Deletion<'_> {
             metadata::set(&mut object, "finalizers", Value::Null);
             self.mark_deleted(&mut object, 0, self.needs_cleanup_before_removal(deleter));
         }
+
         if !options.dry_run {
             let mut revision = entry.modified;
             let mut last = Some(Arc::clone(entry));
@@ -350,6 +351,7 @@ impl Deletion<'_> {
                     Err(Error::NoSpace | Error::TooLarge { .. }) => last = None,
                     marked => revision = last.insert(marked?).modified,
                 }
+
                 // As in kube-apiserver, admission runs again for the removal. If it is denied, the
                 // object stays, with its deletionTimestamp.
                 if let Some((request, marked)) = admitted.zip(last.as_ref())
@@ -361,6 +363,7 @@ impl Deletion<'_> {
                     self.registry.hooks.before_removal(self.resource).await;
                 }
             }
+
             match self.store.delete(key, revision).await {
                 // Another client, usually a kubelet, saw the deletionTimestamp and removed the
                 // object first. As in kube-apiserver, this delete still succeeds.
@@ -373,12 +376,14 @@ impl Deletion<'_> {
                     self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
                 }
             }
+
             if let Some(last) = last
                 && self.can_respond_with_cached_object(&raw)
             {
                 return Ok(Deleted::Gone(Box::new(last.object.at(revision.0, self.resource))));
             }
         }
+
         if self.resource.is_typed() {
             object = self.resource.strategy.read_stored(object);
         }

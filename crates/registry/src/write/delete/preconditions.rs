@@ -21,6 +21,7 @@ impl Deletion<'_> {
         if self.resource.strategy.traits().marks_first {
             return self.check_crd_or_namespace_preconditions(name, options, uid, &version);
         }
+
         // kube-apiserver names the kind in these conflicts, not the resource.
         let kind = self.store.resource.group_kind();
         if let Some(wanted) = options.uid.as_ref().filter(|wanted| *wanted != uid) {
@@ -30,6 +31,7 @@ impl Deletion<'_> {
             );
             return Err(Status::conflict(kind, name, &why));
         }
+
         if let Some(wanted) = options.resource_version.as_ref().filter(|wanted| **wanted != version)
         {
             let why = format!(
@@ -38,6 +40,7 @@ impl Deletion<'_> {
             );
             return Err(Status::conflict(kind, name, &why));
         }
+
         Ok(())
     }
 

@@ -155,9 +155,11 @@ async fn etcd_is_read_before_the_writes_that_depend_on_other_objects() {
     let network = ServiceNetwork::new(vec!["10.0.0.0/24".parse().unwrap()], NodePorts::default());
     cluster.registry.hooks = Hooks::built_in(network, true);
     cluster.user = Some(Arc::new(User::new("admin").with_groups([MASTERS_GROUP])));
+
     let has_read = || store.reads.swap(0, Ordering::Relaxed) > 0;
     let claim = json!({ "accessModes": ["ReadWriteOnce"],
         "resources": { "requests": { "storage": "1" } } });
+
     for (mut object, expected) in [
         (config_map("b"), [true, false]),
         (
