@@ -78,9 +78,11 @@ async fn convert(
             .await;
             served = converted.map_err(|error| Status::other(error.to_string()))?;
         }
-        None => served
-            .iter_mut()
-            .for_each(|object| resource.crd_versions.convert(object, resource.api_version())),
+        None => {
+            for object in &mut served {
+                resource.crd_versions.convert(object, resource.api_version());
+            }
+        }
     }
 
     let converted = entries.iter().zip(served).map(|(entry, value)| {

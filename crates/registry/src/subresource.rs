@@ -179,7 +179,9 @@ impl Subresource {
             }
         }
 
-        checked.into_iter().for_each(|(field, value)| metadata::set(object, field, value));
+        for (field, value) in checked {
+            metadata::set(object, field, value);
+        }
     }
 
     /// The metadata fields that this subresource also writes.

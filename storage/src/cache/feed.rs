@@ -296,7 +296,9 @@ impl Feed {
                         UNREADABLE_PAUSE
                     }
                 };
-                self.caches.all().for_each(|cache| cache.invalidate());
+                for cache in self.caches.all() {
+                    cache.invalidate();
+                }
                 tokio::time::sleep(pause).await;
                 continue;
             };
@@ -336,7 +338,9 @@ impl Feed {
             }
         }
 
-        self.caches.all().for_each(|cache| cache.close());
+        for cache in self.caches.all() {
+            cache.close();
+        }
     }
 
     fn join(&mut self, AddCacheRequest { cache, joined }: AddCacheRequest) {
@@ -385,7 +389,9 @@ impl Feed {
         // Prune only when the cutoff for old events (`fresh_since`) has advanced. That happens at
         // most once a second, and on an idle server once per compaction.
         if std::mem::replace(&mut self.pruned, fresh_since) != fresh_since {
-            self.caches.all().for_each(|cache| cache.prune(fresh_since));
+            for cache in self.caches.all() {
+                cache.prune(fresh_since);
+            }
         }
     }
 
@@ -399,7 +405,9 @@ impl Feed {
         self.unchecked_bytes = 0;
         let sizes = self.caches.all().map(|cache| cache.past_bytes()).collect();
         if let Some(share) = history_size_cap(sizes, ALL_HISTORY_BYTES_MAX) {
-            self.caches.all().for_each(|cache| cache.shrink_past(share));
+            for cache in self.caches.all() {
+                cache.shrink_past(share);
+            }
         }
     }
 

@@ -66,7 +66,9 @@ impl RangePager {
     /// which the next page starts.
     pub(super) fn advance(&mut self, end: Vec<u8>, page: &RangeResponse) -> Vec<u8> {
         let read = page.kvs.len() as u64;
-        self.ends.iter_mut().for_each(|(_, left)| *left = left.saturating_sub(read));
+        for (_, left) in &mut self.ends {
+            *left = left.saturating_sub(read);
+        }
         let was_guess = self.ends.pop_if(|(innermost, _)| *innermost == end).is_none();
 
         if page.more

@@ -110,6 +110,7 @@ fn plan_type(
         Definition::Alias(_) | Definition::Unknown => &[],
     };
     let is_validated = |id: TypeId| validated.get(id.0).copied().unwrap_or(false);
+
     TypePlan {
         short_name: named.name.rsplit('.').next().unwrap_or_default().to_owned(),
         checks: ValueChecks::new(model, &Type::Named(TypeId(index)), &named.rules, None),

@@ -42,6 +42,7 @@ impl RuleEngine<'_> {
         let new = node.new.unwrap_or(nothing);
         let old = node.old.unwrap_or(nothing);
         let added = constraint == Constraint::NoAddItem;
+
         match self.plan.model.kind(node.value_type) {
             Kind::Map(..) => {
                 let (these, others) = if added { (new, old) } else { (old, new) };

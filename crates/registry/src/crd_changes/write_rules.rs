@@ -33,10 +33,9 @@ impl WriteRules {
                     "deprecationWarning",
                 ],
             );
-            version
-                .pointer_mut("/schema/openAPIV3Schema")
-                .into_iter()
-                .for_each(remove_documentation);
+            if let Some(schema) = version.pointer_mut("/schema/openAPIV3Schema") {
+                remove_documentation(schema);
+            }
         }
 
         let names = accepted_names(crd);

@@ -359,25 +359,15 @@ impl ServiceNetwork {
 
         let mut result = Ok(());
         for service in &services {
+            let (namespace, name) = namespace_and_name(service);
             // Another replica may have deleted the Service since it was read.
-            let is_there = || {
-                served
-                    .stores
-                    .peek(
-                        "",
-                        "services",
-                        namespace_and_name(service).0,
-                        namespace_and_name(service).1,
-                    )
-                    .is_some()
-            };
+            let is_there = || served.stores.peek("", "services", namespace, name).is_some();
             for address in addresses(service) {
                 if is_there()
                     && served.stores.peek(GROUP, PLURAL, "", &address.to_string()).is_none()
                 {
-                    result = result.and(
-                        create_ip_address(registry, address, namespace_and_name(service)).await,
-                    );
+                    result =
+                        result.and(create_ip_address(registry, address, (namespace, name)).await);
                 }
             }
         }

@@ -93,7 +93,9 @@ fn push_fields_in_type_order(
     for field in &type_def.fields {
         let Some(text) = members.get(&field.name) else { continue };
         let start = if written == 0 { "\"" } else { ",\"" };
-        [start, &field.name, "\":"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
+        for part in [start, &field.name, "\":"] {
+            out.extend_from_slice(part.as_bytes());
+        }
         written += 1;
 
         let Some(item_type) = list_item_type(&field.shape) else {

@@ -496,6 +496,7 @@ impl<'c> WriteContext<'c> {
             UpdateDecision::Store(stored, raw, reserved) => {
                 // A large object need not stay in memory while the write waits for the disk.
                 drop(old);
+
                 let conditions = reserved.conditions();
                 let put =
                     PutRequest { key, raw: &raw, expected: Some(expected), conditions, is_apply };
