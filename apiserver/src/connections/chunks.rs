@@ -42,6 +42,7 @@ impl<F: FnMut() + Unpin> hyper::body::Body for ChunkedBody<F> {
             // I/O before it runs this task again.
             std::task::ready!(pin!(tokio::task::yield_now()).poll(context));
         }
+
         if self.left.is_empty() {
             match std::task::ready!(Pin::new(&mut self.body).poll_frame(context)) {
                 Some(Ok(frame)) => match frame.into_data() {
@@ -51,6 +52,7 @@ impl<F: FnMut() + Unpin> hyper::body::Body for ChunkedBody<F> {
                 end => return Poll::Ready(end),
             }
         }
+
         let chunk_bytes = self.left.len().min(CHUNK_BYTES.get());
         let chunk = self.left.split_to(chunk_bytes);
         self.bytes_since_yield += chunk_bytes;

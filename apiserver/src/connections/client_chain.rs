@@ -117,6 +117,7 @@ impl ClientChain {
         static UNUSUAL: Semaphore = Semaphore::const_new(1);
         let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
             && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX.get();
+
         let verify = move |chain: Vec<CertificateDer<'static>>| {
             let leaf = chain.first()?;
             let now = unix_now();
@@ -131,9 +132,11 @@ impl ClientChain {
             let is_kept = is_usual || certificate.earliest_expiry().is_some();
             Some(Self { certificate, start, chain: if is_kept { chain } else { Vec::new() } })
         };
+
         if is_usual {
             return verify(sent.to_vec());
         }
+
         let permit = UNUSUAL.acquire().await;
         let chain = sent.to_vec();
         let verified = tokio::task::spawn_blocking(move || {
@@ -156,9 +159,11 @@ impl ClientChain {
                 Ok(()) = tls.changed() => {}
                 () = tokio::time::sleep(left) => {}
             }
+
             self.start = self.start.filter(|start| *start > unix_now());
             let current = tls.borrow_and_update().clone();
             self.certificate.set_refused_proxy(current.is_refused_proxy(&self.chain));
+
             let mut is_lost = false;
             for (end, new) in self.certificate.validity.ends.iter().zip(current.verify(&self.chain))
             {

@@ -100,12 +100,14 @@ impl TlsListener {
                     continue;
                 }
             };
+
             // Close excess connections at once: waiting for a permit would block later clients that
             // are within their limit.
             let Some(permit) = self.limiter.take(peer.ip()) else {
                 tracing::debug!(%peer, "too many connections");
                 continue;
             };
+
             let streams_max = self.streams_max;
             let tls = self.tls.subscribe();
             let service = service.clone();
@@ -125,6 +127,7 @@ impl TlsListener {
             };
             connections.spawn_on(serving, &self.workers.choose(connections.len()));
         }
+
         drop(self.socket);
         connections.close();
         drain(&connections, &shutdown, service.drained()).await;

@@ -66,6 +66,7 @@ where
         .max_headers(limits::HEADERS_MAX)
         .serve_connection(stream, hyper_service(Arc::clone(responder)))
         .with_upgrades();
+
     let mut closing = pin!(until_closing(&responder.connection, stop).fuse());
     let events = poll_fn(|context| {
         // Check for a close request before polling the connection, so that a response that is about
@@ -80,6 +81,7 @@ where
     })
     .await
     .ok()?;
+
     let parts = serving.into_parts()?;
     let mut stream = parts.io.into_inner().into_inner();
     let Some(events) = events else {

@@ -97,6 +97,7 @@ fn replacement_response(written: &[u8], unescaped: Option<u8>) -> Option<String>
              part of the URL, so pass a long script on standard input: kubectl exec -i POD -- sh < FILE"
         )
     };
+
     let (line, code, reason, message) = if is_hypers(URL_TOO_LONG) {
         (URL_TOO_LONG, 414, "RequestEntityTooLarge", too_long("URL is", URL_BYTES_MAX))
     } else if is_hypers(HEAD_TOO_LARGE) {
@@ -110,6 +111,7 @@ fn replacement_response(written: &[u8], unescaped: Option<u8>) -> Option<String>
     } else {
         return None;
     };
+
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
         "message": message, "reason": reason, "code": code,

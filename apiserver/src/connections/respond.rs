@@ -85,11 +85,13 @@ async fn respond(
     if !is_http_2 && !has_one_host(&request) {
         return Ok(bad_host_response());
     }
+
     let can_detach = request.version() == Version::HTTP_11 && request.body().is_end_stream();
     let is_last = asks_to_close(request.headers());
     let (request, rest) = wrap_body(request);
     let certified = connection.certificate_use_guard();
     let mut response = service.serve(request, Arc::clone(connection)).await;
+
     if is_http_2 && connection.closing.is_cancelled() {
         // Reset the stream. Otherwise an unauthenticated client could keep a closing connection
         // open by never finishing its request body.
@@ -103,6 +105,7 @@ async fn respond(
         }
         return Err(abort);
     }
+
     let is_stream = response.body().size_hint().exact().is_none();
     if certified.is_some() && is_stream {
         let hold = move |frame| {
@@ -111,6 +114,7 @@ async fn respond(
         };
         response = response.map(|body| Body::new(body.map_frame(hold)));
     }
+
     if !is_http_2 && rest.may_have_unread_data() {
         lingering.start_discard_timeout();
     }
@@ -124,6 +128,7 @@ async fn respond(
         // connection closes.
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
+
     if can_detach && is_stream && response.extensions().get::<WatchBody>().is_some() {
         // Remember that the client asked to close the connection. hyper would forget it, because
         // its state is dropped when the watch is detached.

@@ -193,6 +193,7 @@ mod tests {
         let data = tempfile::tempdir().unwrap();
         let [old, new, proxy] =
             [(); 3].map(|()| rcgen::generate_simple_self_signed([]).unwrap().cert.pem());
+
         // Append an ASN.1 NULL after the signature. Go accepts such a certificate, but this server
         // does not.
         let mut odd = pki::certificates(&new)[0].to_vec();
@@ -200,9 +201,11 @@ mod tests {
         let length = u16::try_from(odd.len() - 4).unwrap();
         odd[2..4].copy_from_slice(&length.to_be_bytes());
         let [odd, garbage] = [odd, vec![1]].map(|der| auth::pem::encode("CERTIFICATE", &der));
+
         let [clients, proxies] = ["clients", "proxies"].map(|name| data.path().join(name));
         fs::write(&clients, &old).unwrap();
         fs::write(&proxies, &proxy).unwrap();
+
         let flags = [
             ("data-dir", data.path()),
             ("client-ca-file", &clients),
@@ -213,6 +216,7 @@ mod tests {
         let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
         let mut current = Pki::prepare(&config, None, 1_796_000_000).unwrap();
         let settings = Settings::from(*config);
+
         for (file, written, trusted, has_proxies) in [
             (&clients, format!("{new}{garbage}"), old.as_str(), true),
             (&clients, format!("{old}{proxy}"), old.as_str(), true),
@@ -224,6 +228,7 @@ mod tests {
             fs::write(file, written).unwrap();
             let (reloaded, why) = reload(&settings, &current);
             current = reloaded.map_or(current, |(reloaded, _)| reloaded);
+
             let expected = pki::certificates(&format!("{trusted}{}", current.made_authority));
             assert_eq!(pki::certificates(&current.client_authorities.text), expected);
             assert_eq!(current.front_proxy_authorities.is_some(), has_proxies);

@@ -74,12 +74,14 @@ pub(super) async fn serve<IO>(
         }
         None => return,
     };
+
     let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
     let connection = Arc::new(ConnectionInfo {
         write_timeout_waiver: waiver,
         ..ConnectionInfo::new(peer, certificate)
     });
     let responder = Arc::new(ConnectionResponder::new(service, Arc::clone(&connection)));
+
     let serving = async {
         // Wait for the first bytes here. Inside hyper, an HTTP/2 client that sends nothing would
         // delay shutdown.
@@ -94,6 +96,7 @@ pub(super) async fn serve<IO>(
         }
         connection.run_upgraded().await;
     };
+
     let stop = when_woken(async {
         tokio::select! {
             () = shutdown.immediate.cancelled() => {}

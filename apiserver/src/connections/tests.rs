@@ -113,10 +113,12 @@ impl RequestHandler for EchoHandler {
             "/upgrade" => return self.upgrade(&mut request, &connection),
             _ => {}
         }
+
         if request.headers().values().any(HeaderValue::is_sensitive) {
             let shown = format!("{:?}", request.headers());
             return Response::new(Body::from(shown));
         }
+
         let version = match request.version() {
             Version::HTTP_2 => "HTTP/2",
             _ => "HTTP/1",
@@ -188,6 +190,7 @@ impl TestPki {
             .with_protocol_versions(versions)
             .unwrap()
             .with_root_certificates(roots);
+
         let mut config = match certificate {
             Some(pair) => {
                 let chain = crate::identity::pki::certificates(&pair.certificate);
@@ -201,6 +204,7 @@ impl TestPki {
             }
             None => builder.with_no_client_auth(),
         };
+
         if !protocol.is_empty() {
             config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
         }

@@ -35,14 +35,17 @@ pub(crate) async fn record_ttl_and_load_history(
     let Some(events) = events else { return EventHistory::default() };
     let oldest = events.entries.iter().map(|entry| entry.modified.0).min();
     let newest = events.entries.iter().map(|entry| entry.modified.0).max().unwrap_or(0);
+
     // Read the clock after listing the Events, so that all listed Events are older than `now` even
     // if another replica is still writing.
     let now = clock.timestamp().unix_seconds();
+
     // Record when Event expiry was first enabled. The result is not needed here, but the migration
     // and earlier versions of this server read that field.
     if ttl.as_secs() > 0 {
         get_or_init_event_expiry_start(backend, now).await;
     }
+
     // This fallback is returned if the installation record cannot be read. Its TTL of 0 means that
     // the Events already stored do not expire.
     let mut history = EventHistory { seen: None, periods: vec![(0, 0), (newest, ttl.as_secs())] };

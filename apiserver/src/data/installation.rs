@@ -128,11 +128,13 @@ pub(crate) async fn update_installation_record(
             .as_ref()
             .and_then(|stored| serde_json::from_slice(&stored.value).ok())
             .unwrap_or_default();
+
         let mut record = before.clone();
         update(&mut record);
         if record == before {
             return Ok(());
         }
+
         let value = Value::Object(record).to_string().into();
         let change = match stored {
             Some(stored) => Change::Update { key, value, expected: stored.modified },

@@ -83,11 +83,13 @@ impl LazyStore {
         if let Some(store) = Self::open_under_envtest(settings).await? {
             return Ok(store);
         }
+
         let config = &settings.config;
         let location = match &config.etcd {
             Some(flags) => StoreLocation::Etcd(Box::new(outgoing::etcd(flags)?)),
             None => StoreLocation::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
         };
+
         let exists = match &location {
             StoreLocation::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
             StoreLocation::Local(BackendKind::Memory, _) => true,
@@ -100,6 +102,7 @@ impl LazyStore {
                 exists
             }
         };
+
         let mut store = Self { location, opened: None, waiting: None, starting: None, calls: None };
         if exists {
             store.open().await?;

@@ -26,24 +26,29 @@ pub(super) fn serve(
     if let Some(limit) = system::os::raise_limit() {
         tracing::debug!("up to {limit} files and sockets may be open");
     }
+
     let parent = config.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
     // One thread is enough in cluster mode, where the controllers run in other processes. A second
     // thread would only add wake-ups.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
+
     until_stopped(builder, parent, async |shutdown| {
         let stop = shutdown.initiated.clone();
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
         let (ready, started) = started.map_err(|error| error.to_string())?;
+
         tokio::spawn(super::free_memory::purge_periodically());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
         on_start(&ready);
+
         let completing = async {
             let completed = stop.run_until_cancelled(Box::pin(complete(started))).await;
             completed.unwrap_or(Ok(())).inspect_err(|_| stop.cancel())
         };
         let (completed, ()) = tokio::join!(completing, ready.run());
+
         if let Some((lag, console)) = warned {
             lag.warnings().iter().for_each(|warning| console.show(warning));
         }

@@ -243,6 +243,7 @@ impl FlowControl {
             },
             details: Arc::new(DumpDetails { info: Arc::clone(info), user: Arc::clone(user) }),
         };
+
         // Record the classification for a rejected request too, because the headers of its 429 name
         // the FlowSchema and the priority level.
         let note = |classification, work, waited| {
@@ -250,6 +251,7 @@ impl FlowControl {
             let _first =
                 record.turn.set(FlowControlOutcome { classification, headers, work, waited });
         };
+
         match controller.admit(&request).await {
             Ok(Admitted { classification, work, waited, seats }) => {
                 // A cheap request runs to its end without yielding, so its level would never see

@@ -108,10 +108,12 @@ impl RelaySlot {
                 Answer::Refused(response) => response.status().as_u16(),
             });
         }
+
         let switched = match answer {
             Answer::Switched(switched) => switched,
             Answer::Refused(response) => return Ok(self.reply(chunks(response))),
         };
+
         let response = switched.response().map(|()| Body::empty());
         let record = Arc::clone(&request.record);
         let code = response.status().as_u16();

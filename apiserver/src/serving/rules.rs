@@ -60,19 +60,23 @@ impl RulesInForce {
         let may_reach_admission = info.is_resource_request
             && (!matches!(&*info.verb, "get" | "list" | "watch") || !info.subresource.is_empty());
         let is_access_review = info.api_group == "authorization.k8s.io";
+
         // Health probes do not wait: applying a large number of FlowSchemas is slow, and could make
         // them fail.
         if is_limited && !matches!(&*info.path, "/healthz" | "/livez" | "/readyz") {
             self.flow_control.wait(give_up).await?;
         }
+
         // Even a write by `system:masters` waits for RBAC, because access reviews and admission
         // policies can check the permissions of any user.
         if is_limited || may_reach_admission {
             self.rbac.wait(give_up).await?;
         }
+
         if is_access_review || node::needs_graph(&Attributes::of_request(user, info)) {
             self.node_graph.wait(give_up).await?;
         }
+
         if may_reach_admission {
             self.admission.wait(give_up).await?;
         }

@@ -289,6 +289,7 @@ pub(super) async fn populate(
     plan: &LoadPlan,
 ) -> Result<(Option<EndpointReconciler>, PendingManifestLoader), StartError> {
     let loader = ManifestLoader::new(server, administrator(pki)?);
+
     // Migrate objects written by early versions of this server first, because a manifest may update
     // them.
     migration::run(&*server.backend).await;
@@ -298,6 +299,7 @@ pub(super) async fn populate(
     if let Some(upgraded_at) = installation::record_upgrade(&*server.backend, &now).await {
         registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
     }
+
     load::leave_roles_to_manifests(&loader, &controllers.client, plan);
     // Bootstrapping needs the upgrade time set above, to keep APIServices that were edited before
     // the upgrade.
@@ -306,14 +308,17 @@ pub(super) async fn populate(
         // Foundations are what other objects depend on, such as namespaces and CRDs.
         loader.apply(&plan.foundations).await?;
     }
+
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
+
     let left = if controllers.has_stored_rules {
         plan.foundations.iter().chain(&plan.objects).cloned().collect()
     } else {
         Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?
     };
     controllers.enforce_stored_configuration().await?;
+
     let mut reloader = PendingManifestLoader::new(
         controllers.into_last_controllers(),
         loader.connection,

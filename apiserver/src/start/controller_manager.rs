@@ -73,6 +73,7 @@ impl<'a> ControllerManager<'a> {
             client_ca: &pki.client_authorities.text,
             front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
         };
+
         let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
         let has_stored_rules = internal::has_stored_rules(&client);
         let has_manifests = !config.load.is_empty();
@@ -82,6 +83,7 @@ impl<'a> ControllerManager<'a> {
             has_stored_rules,
             has_manifests,
         );
+
         let root_ca = &pki.server_authority;
         Self { server, config, client, cluster, root_ca, run, has_stored_rules, signer: None }
     }
@@ -142,6 +144,7 @@ impl<'a> ControllerManager<'a> {
     pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
         let Self { server, config, client, cluster, root_ca, run, .. } = self;
         internal::start_crds(client).await.map_err(StartError::controller)?;
+
         // The startup dry run skips RBAC: it has no authorizers, and its controllers need no
         // permissions.
         if *run == StartMode::Real
@@ -159,6 +162,7 @@ impl<'a> ControllerManager<'a> {
                 internal::start_rbac(client, authorizer, in_force, &config.controllers, ignored);
             started.await.map_err(StartError::controller)?;
         }
+
         let mut enabled = config.controllers.clone();
         if !server.settings.collects_garbage {
             // With `--enable-garbage-collector=false` a delete sets no `orphan` finalizer, so
@@ -172,11 +176,13 @@ impl<'a> ControllerManager<'a> {
             quota_locks: server.quota_locks.clone(),
         };
         internal::start_leadership(client, needs).await.map_err(StartError::controller)?;
+
         client.spawn(server.metrics.count_outages(&server.catalog));
         if *run == StartMode::Real {
             internal::start_api_service_checks(client, Arc::clone(&server.aggregator))
                 .map_err(StartError::controller)?;
         }
+
         if config.features().on(Gate::APIServerIdentity) {
             let address = cluster.address.map(|address| SocketAddr::new(address, cluster.port));
             match pki::hostname() {
@@ -188,6 +194,7 @@ impl<'a> ControllerManager<'a> {
                 }
             }
         }
+
         if let Some(tokens) = &server.access.secret_tokens {
             token_use::start(client, Arc::clone(&tokens.used));
         }
@@ -232,22 +239,26 @@ impl<'a> ControllerManager<'a> {
         self.spawn(|server| async move {
             server.flow_control.keep_noting_watermarks(&server.metrics).await;
         });
+
         let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server), client.clone()));
         // Start counting objects only now, so that custom resources are included. After a restart
         // all clients list them at once, and flow control needs the counts to estimate the cost.
         self.spawn(
             |server| async move { server.object_counts.keep_counting(&server.metrics).await },
         );
+
         internal::start_dynamic_admission(client, server.dynamic.clone(), &server.rules.admission);
         if let Some(authorizer) = &server.access.node {
             internal::start_node_graph(client, authorizer, &server.rules.node_graph);
         }
+
         self.keep_reloading();
         if self.run == StartMode::Real
             && let Some(files) = store_files(self.config)
         {
             self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
         }
+
         join_startup_task(flow_control).await?;
         internal::write_postponed(client).await;
         Ok(())

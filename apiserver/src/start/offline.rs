@@ -33,12 +33,14 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
     // Use loopback, because with a wildcard the startup dry run would look up this machine's IP
     // address.
     settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
+
     let config = &settings.config;
     let files = ConfigFiles::read(&settings)?;
     config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(StartError::file)?;
     let pki = Pki::from_configured_files(config).map_err(StartError::certificate)?;
     let keys = TokenKeys::new(config, &pki).map_err(StartError::certificate)?;
     secure_serving::tls(&settings, &pki).map_err(StartError::certificate)?;
+
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let counting = Counting::of(config.features().release());
     let webhook = settings.audit_webhook.as_ref();
@@ -50,9 +52,11 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
         Arc::clone(&clock),
     )
     .map_err(StartError::file)?;
+
     if !applies_manifests || !trial::is_needed(config) {
         return Ok(());
     }
+
     let parts = ServerParts {
         resources: Resources::for_features(config.features(), &config.runtime_config),
         keys,

@@ -218,6 +218,7 @@ impl ServerCertificates {
                 Pki::from_configured_files(&settings.config).map_err(StartError::certificate)?;
             return Ok(Self { pki, authority: None, unsaved: UnsavedFiles::default() });
         }
+
         let config = settings.config.clone();
         let mut hosts = settings.server_names.clone();
         let prepared = on_another_thread(move || {

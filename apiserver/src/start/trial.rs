@@ -76,6 +76,7 @@ pub(super) async fn run(
         runtimes: Vec::new(),
         shutdown: Shutdown::default(),
     };
+
     let settings = settings.clone();
     let pki = pki.clone();
     let plan = Arc::clone(plan);
@@ -94,6 +95,7 @@ pub(super) async fn run(
         };
         drop(report.send(outcome));
     };
+
     let thread = std::thread::Builder::new().name("trial".to_owned()).stack_size(STACK_BYTES);
     thread.spawn(on_thread).map_err(StartError::Threads)?;
     reported.await.map_err(|_| StartError::Panicked)?

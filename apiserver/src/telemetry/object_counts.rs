@@ -86,6 +86,7 @@ impl ObjectCounts {
                 }
                 _ => registry::blocking::run(true, || estimate_protobuf_bytes(store)),
             };
+
             let count = ResourceCount { at: Instant::now(), objects, json_bytes, bytes };
             counts.entry(group.clone()).or_default().insert(plural.clone(), count);
             metrics.note_counted(
@@ -95,6 +96,7 @@ impl ObjectCounts {
                 (is_measured || objects == 0).then_some(bytes),
             );
         }
+
         for (group, resources) in self.latest.load().iter() {
             let still = |plural| counts.get(group).is_some_and(|now| now.contains_key(plural));
             let gone = resources.keys().filter(|plural| !still(*plural));

@@ -181,6 +181,7 @@ fn warnings_fail_unless_allowed_and_notes_only_if_denied() {
 fn unreadable_input_exits_with_2_and_names_its_cause() {
     let invalid = level("v1", "{name: a}", "nominalConcurrencyShares: -1");
     let workload = "duration: 1m\nclients:\n  - as: a\n    rate: fast\n";
+
     for (arguments, stdin, cause) in [
         (
             "lint -",

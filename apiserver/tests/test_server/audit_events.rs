@@ -147,6 +147,7 @@ async fn by_name() -> (Mock, Value) {
             "garbled" => Some("{"),
             _ => None,
         };
+
         if let Some(patch) = patch {
             (answer["patch"], answer["patchType"]) =
                 (json!(STANDARD.encode(patch)), json!("JSONPatch"));
@@ -155,6 +156,7 @@ async fn by_name() -> (Mock, Value) {
         response("200 OK", &review.to_string())
     })
     .await;
+
     let config = client_config(&mock);
     (mock, config)
 }
@@ -172,6 +174,7 @@ async fn a_mutating_webhook_is_named_and_counted_however_its_call_ends() {
     audited
         .configure(&[("mutatingwebhookconfigurations", webhook("configmaps", &config, "Fail"))])
         .await;
+
     let hook = r#"name="configmaps.example.com""#;
     for (name, code, counted_as, error_type) in [
         ("patched", 201, 200, ""),
@@ -186,9 +189,11 @@ async fn a_mutating_webhook_is_named_and_counted_however_its_call_ends() {
             code,
             "{name}"
         );
+
         let annotations = audited.last(name).await["annotations"].take();
         assert_eq!(annotations[MUTATION], mutation(code == 201), "{name}");
         assert_eq!(annotations[PATCH], Value::Null, "{name}");
+
         let labels = format!(
             r#"{{code="{counted_as}",{hook},operation="CREATE",rejected="{}",type="admit"}}"#,
             code != 201
@@ -207,6 +212,7 @@ async fn a_mutating_webhook_is_named_and_counted_however_its_call_ends() {
             "{name}"
         );
     }
+
     let rejected = r#"operation="CREATE",rejected="true",type="admit""#;
     for (name, of) in
         [("webhook", hook), ("controller", r#"name="MutatingAdmissionWebhook""#), ("step", "")]
@@ -240,6 +246,7 @@ async fn a_slow_webhook_that_fails_open_is_named_and_is_outside_the_sli() {
         let mut audited = AuditedServer::start("Metadata", &[]).await;
         let configuration = webhook("configmaps", &json!({"url": silent.url()}), "Ignore");
         audited.configure(&[(&format!("{kind}webhookconfigurations"), configuration)]).await;
+
         let mut client = audited.master("a").await;
         let object = named("a");
         let fail = async {
@@ -249,6 +256,7 @@ async fn a_slow_webhook_that_fails_open_is_named_and_is_outside_the_sli() {
             tokio::time::sleep(SLOW).await;
         };
         assert_eq!(tokio::join!(client.call("POST", CONFIG_MAPS, &object), fail).0.0, 201);
+
         let annotations = audited.last("a").await["annotations"].take();
         let key = format!("failed-open.{prefix}.webhook.admission.k8s.io/round_0_index_0");
         assert_eq!(annotations[key], "configmaps.example.com");
@@ -258,6 +266,7 @@ async fn a_slow_webhook_that_fails_open_is_named_and_is_outside_the_sli() {
                 "{annotations}"
             );
         }
+
         let labels = format!(r#"{{name="configmaps.example.com",type="{label}"}}"#);
         assert_eq!(audited.metric("admission_webhook_fail_open_count", &[&labels]).await, 1.0);
         let labels = [r#"resource="configmaps""#, r#"verb="POST""#];
@@ -441,6 +450,7 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
         }
     })
     .await;
+
     let mut audited = AuditedServer::start("Metadata", &[]).await;
     let service = json!({"metadata": {"name": "hook"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
     audited.admin.create("/api/v1/namespaces/default/services", &service).await;
@@ -449,6 +459,7 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
     let api_service = json!({"metadata": {"name": "v1.a.example.com"}, "spec": spec});
     audited.admin.create("/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
     wait_for_code(&mut audited.admin, &format!("{ROOT}/things"), 200).await;
+
     let is_reached = wait_for("the request to reach the mock").until_async(
         async || mock.seen.lock().clone(),
         |seen| seen.iter().any(|request| request.target().ends_with("/slow")),
@@ -480,15 +491,18 @@ async fn validations_that_do_not_pass_are_counted_and_logged_by_release() {
         policy("warns", &["Warn"], &json!({"validations": [{"expression": "false"}]})),
         policy("ignored", &["Deny"], &broken),
     ];
+
     for (release, logged) in [("--emulated-version=1.36", 1), ("--emulated-version=1.37", 2)] {
         let mut audited = AuditedServer::start("Metadata", &[release]).await;
         audited.configure(policies.as_flattened()).await;
+
         assert_eq!(audited.master("a").await.call("POST", CONFIG_MAPS, &named("a")).await.0, 422);
         let failures = audited.last("a").await["annotations"]["validation.policy.admission.k8s.io/validation_failure"].take();
         assert_eq!(
             serde_json::from_str::<Vec<Value>>(failures.as_str().unwrap()).unwrap().len(),
             logged
         );
+
         for name in ["total", "duration_seconds_count"] {
             let name = format!("validating_admission_policy_check_{name}");
             assert_eq!(audited.metric(&name, &[]).await, 6.0);
@@ -523,9 +537,11 @@ async fn each_mutation_of_a_policy_is_counted() {
             json!({"metadata": {"name": "b"}, "spec": {"policyName": "a"}}),
         ),
     ];
+
     let mut audited = AuditedServer::start("None", &[]).await;
     audited.configure(&objects).await;
     audited.admin.create(CONFIG_MAPS, &named("a")).await;
+
     for error_type in ["no_error", "invalid_error"] {
         let labels = format!(r#"{{error_type="{error_type}",policy="a",policy_binding="b"}}"#);
         assert_eq!(

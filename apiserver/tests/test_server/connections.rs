@@ -241,6 +241,7 @@ async fn upgrades_pass_as_bytes_with_only_their_options_and_no_credentials() {
         ("x-remote-user", "a"),
     ];
     let old = [&WEB_SOCKET[..], &[("sec-websocket-protocol", "v4.channel.k8s.io")]].concat();
+
     for (method, headers, path, target) in [
         (
             "POST",
@@ -266,6 +267,7 @@ async fn upgrades_pass_as_bytes_with_only_their_options_and_no_credentials() {
         let response = client.send(method, &format!("{PODS}/p/{path}"), &Value::Null).await;
         assert_eq!(response.headers()["upgrade"], headers[1].1);
         assert_eq!(ping(response).await, "pong");
+
         let head = std::mem::take(&mut *cluster.kubelet.seen.lock()).remove(0).head;
         assert!(head.starts_with(&format!("{method} {target} ")), "{head}");
         for name in ["authorization", "impersonate", "x-remote"] {
@@ -442,10 +444,12 @@ async fn authorization_and_admission_come_before_the_dial() {
         json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding", "metadata": metadata,
             "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "a"}, "subjects": [{"kind": "User", "name": "reader"}]}),
     ];
+
     let builder = objects
         .iter()
         .fold(TestServer::builder(), |all, object| all.manifest_text(object.to_string()));
     let cluster = MockKubeletCluster::with(builder, switching).await;
+
     for (user, path, verb) in
         [("other", LOG, "get"), ("other", EXEC, "get"), ("reader", EXEC, "create")]
     {
@@ -454,6 +458,7 @@ async fn authorization_and_admission_come_before_the_dial() {
         let (code, message) = failure(&mut client, path).await;
         assert!(code == 403 && message.contains(&format!("cannot {verb} ")), "{message}");
     }
+
     let denied = format!("{EXEC}&command=denied");
     wait_for_code(&mut cluster.admin(&[]).await, &denied, 422).await;
     let proxy = ["/api/v1/nodes/n/proxy/denied?path=/allowed", "/api/v1/nodes/n/proxy///denied"];

@@ -53,6 +53,7 @@ async fn the_token_webhook_is_asked_last_and_once() {
     .await;
     let builder = TestServer::builder().flag("--authentication-token-webhook-config-file");
     let server = builder.flag(kubeconfig.path()).start().await.unwrap();
+
     let mut client = connect_as(&server, "local", &[]).await;
     assert_eq!(client.call("POST", WHO, &json!({})).await.0, 201);
     for (token, code) in [
@@ -66,6 +67,7 @@ async fn the_token_webhook_is_asked_last_and_once() {
         client.token = Some(token.to_owned());
         assert_eq!(client.call("POST", WHO, &json!({})).await.0, code, "{token}");
     }
+
     let mut admin = Client::connect(server.kubeconfig()).await;
     let path = "/apis/authentication.k8s.io/v1/tokenreviews";
     let (_, review) = admin.call("POST", path, &json!({"spec": {"token": "good"}})).await;
@@ -73,6 +75,7 @@ async fn the_token_webhook_is_asked_last_and_once() {
         review["status"]["user"],
         json!({"username": "carol", "groups": ["a", "system:authenticated"]})
     );
+
     let reviews = reviews(&mock);
     assert_eq!(
         Vec::from_iter(reviews.iter().map(|review| &review["spec"]["token"])),
@@ -134,12 +137,14 @@ async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
         &json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
         "authorizers": [{"type": "Webhook", "name": "a", "webhook": webhook}, {"type": "RBAC", "name": "b"}]}),
     );
+
     let server = without_controllers()
         .flag("--authorization-config")
         .flag(config.path())
         .start()
         .await
         .unwrap();
+
     for (user, groups, code) in [
         ("failing", &["apiserver:administrators"][..], 500),
         ("garbled", &["apiserver:administrators"], 500),
@@ -443,6 +448,7 @@ async fn the_checks_inside_a_write_ask_the_webhook() {
         }
     })
     .await;
+
     let check = |verb| format!("authorizer.requestResource.check('{verb}')");
     let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]});
     let group = "admissionregistration.k8s.io/v1";
@@ -451,11 +457,13 @@ async fn the_checks_inside_a_write_ask_the_webhook() {
             "validations": [{"expression": format!("{}.allowed() && {}.errored()", check("use"), check("fail"))}]}});
     let binding = json!({"apiVersion": group, "kind": "ValidatingAdmissionPolicyBinding", "metadata": {"name": "a"},
         "spec": {"policyName": "a", "validationActions": ["Deny"]}});
+
     let builder =
         TestServer::builder().manifest_text(policy.to_string()).manifest_text(binding.to_string());
     let builder =
         builder.flags(["--authorization-mode=RBAC,Webhook", "--authorization-webhook-config-file"]);
     let server = builder.flag(kubeconfig.path()).start().await.unwrap();
+
     let plain = named("a");
     let role = json!({"metadata": {"name": "a"}, "rules": [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]});
     for (method, path, object, verbs, code) in [

@@ -75,6 +75,7 @@ async fn an_abandoned_eviction_removes_each_pod_that_it_marked_or_charged_for() 
     let (_, mut budget) = admin.call("POST", BUDGETS, &budget).await;
     budget["status"] = json!({"observedGeneration": 1, "disruptionsAllowed": ROUNDS});
     assert_eq!(admin.call("PUT", &format!("{BUDGETS}/a/status"), &budget).await.0, 200);
+
     for round in 0..ROUNDS {
         let name = format!("p{round}");
         create_pod(&mut admin, &name, round).await;
@@ -85,6 +86,7 @@ async fn an_abandoned_eviction_removes_each_pod_that_it_marked_or_charged_for() 
         let eviction = json!({"metadata": {"name": name}});
         abandon(&server, round, "POST", &format!("{PODS}/{name}/eviction?"), &eviction).await;
     }
+
     settle(async || {
         let charged = admin.get(&format!("{BUDGETS}/a")).await.1["status"]["disruptedPods"].take();
         let is_charged =

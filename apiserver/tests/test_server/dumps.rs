@@ -58,6 +58,7 @@ async fn check_references(admin: &mut Client, namespace: &str) -> BTreeMap<Strin
             }
         }
     }
+
     let mut references = 0;
     for object in objects.values() {
         let fields = ["/metadata/ownerReferences/0", "/endpoints/0/targetRef"];
@@ -69,6 +70,7 @@ async fn check_references(admin: &mut Client, namespace: &str) -> BTreeMap<Strin
         }
     }
     assert_eq!((objects.len(), references), (11, 8), "{:?}", objects.keys());
+
     let job = &objects["jobs/report-1"];
     let pod = &objects["pods/report-1-f5zj5"];
     for labels in [

@@ -87,6 +87,7 @@ async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
     let widget =
         json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}});
     let manifest = file(&crd);
+
     // The keys of each start, by their letters; whether the last one loads the CRD; and whether the
     // object returns with its CRD.
     for (starts, loads, returns) in [
@@ -112,19 +113,23 @@ async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
             }
             start(&Vec::from_iter(flags.iter().map(String::as_str))).await
         };
+
         let define = async |admin: &mut Client, exists: bool| {
             assert_eq!(admin.call("POST", CRDS, &crd).await.0, if exists { 409 } else { 201 });
             let list = wait_for_code(admin, WIDGETS, 200).await;
             list["items"].as_array().unwrap().len()
         };
+
         let mut running = start("A", false).await;
         define(&mut running.1, false).await;
         assert_eq!(running.1.call("POST", WIDGETS, &widget).await.0, 201);
         assert_eq!(running.1.call("DELETE", CRDS, &json!({})).await.0, 200);
+
         for (index, letters) in starts.iter().enumerate() {
             drop(running);
             running = start(letters, loads && index + 1 == starts.len()).await;
         }
+
         assert_eq!(define(&mut running.1, loads).await, usize::from(returns), "{starts:?}");
         let created = running.1.call("POST", WIDGETS, &widget).await.0;
         assert_eq!(created, if returns { 409 } else { 201 }, "{starts:?}");

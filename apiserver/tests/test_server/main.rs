@@ -155,6 +155,7 @@ fn errors_are_typed_and_name_their_cause() {
         let Error::Flags(messages) = error(flags) else { panic!("{flags:?}") };
         assert_eq!(messages, expected);
     }
+
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = format!("--secure-port={}", taken.local_addr().unwrap().port());
     assert!(matches!(error(&[&port]), Error::Start(why) if why.starts_with("cannot listen on")));

@@ -56,6 +56,7 @@ async fn serve(folder: &std::path::Path, clock: Arc<PanickingClock>) -> (String,
     let tokens = folder.join("tokens");
     let data = folder.join("data");
     std::fs::write(&tokens, "alicetoken,alice,uid\n").unwrap();
+
     let flags = [
         "kube-apiserver".to_owned(),
         "--secure-port=0".to_owned(),
@@ -72,6 +73,7 @@ async fn serve(folder: &std::path::Path, clock: Arc<PanickingClock>) -> (String,
     let Ok(Command::Serve(config)) = options::parse(flags.into_iter().map(Into::into)) else {
         unreachable!("these flags serve");
     };
+
     let ready = server::start_with_clock(&config, Shutdown::default(), clock).await.unwrap();
     let address = ready.url.strip_prefix("https://").unwrap().to_owned();
     tokio::spawn(ready.run());

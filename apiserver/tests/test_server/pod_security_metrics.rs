@@ -19,6 +19,7 @@ async fn each_mode_and_each_exemption_is_counted() {
     let disabled = "--disable-admission-plugins=ServiceAccount,NamespaceLifecycle";
     let (_server, mut admin) =
         start(&[disabled, &flag("admission-control-config-file", &config)]).await;
+
     let labels = json!({
         "pod-security.kubernetes.io/enforce": "baseline",
         "pod-security.kubernetes.io/enforce-version": "v1.30",
@@ -29,6 +30,7 @@ async fn each_mode_and_each_exemption_is_counted() {
     for metadata in [json!({"name": "strict", "labels": labels}), json!({"name": "exempt"})] {
         assert_eq!(admin.call("POST", NAMESPACES, &json!({"metadata": metadata})).await.0, 201);
     }
+
     let pod = |has_host_network: bool| json!({"metadata": {"name": "a"}, "spec": {"hostNetwork": has_host_network, "containers": [{"name": "c", "image": "i"}]}});
     let template = json!({"metadata": {"name": "a"}, "template": pod(true)});
     for (path, object, code) in [
@@ -41,6 +43,7 @@ async fn each_mode_and_each_exemption_is_counted() {
     ] {
         assert_eq!(admin.call("POST", &format!("{NAMESPACES}/{path}"), &object).await.0, code);
     }
+
     let request = |operation, resource| {
         format!(r#"request_operation="{operation}",resource="{resource}",subresource="""#)
     };
@@ -60,6 +63,7 @@ async fn each_mode_and_each_exemption_is_counted() {
         ("update", "controller", 0),
         ("update", "pod", 0),
     ];
+
     let mut expected =
         vec![format!(r#"errors_total{{fatal="true",{}}} 1"#, request("create", "pod"))];
     expected.extend(evaluations.map(|(decision, mode, level, version, operation, resource, count)| {

@@ -52,6 +52,7 @@ async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     let handshake =
         h2::server::Builder::new().max_concurrent_streams(1).handshake::<_, &'static [u8]>(stream);
     let mut connection = handshake.await.ok()?;
+
     let mut bodies = Vec::new();
     loop {
         let (request, mut respond) = connection.accept().await?.ok()?;
@@ -59,6 +60,7 @@ async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
             (request.uri().host(), request.headers().get("host")),
             (Some("a.default.svc"), None)
         );
+
         if request.uri().path().ends_with("/cut") {
             let mut body = respond.send_response(http::Response::new(()), false).ok()?;
             body.send_data(b"half", false).ok()?;
@@ -69,6 +71,7 @@ async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
             });
             continue;
         }
+
         let ends = request.uri().path() != "/watch";
         bodies.push(respond.send_response(http::Response::new(()), ends).ok()?);
     }

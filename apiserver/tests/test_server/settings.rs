@@ -96,6 +96,7 @@ async fn only_mounted_tokens_are_extended_and_only_if_the_flag_allows() {
         let flag = format!("--service-account-extend-token-expiration={extends}");
         let (_server, mut admin) = start(&[&flag]).await;
         assert_eq!(admin.call("POST", PODS, &pod(&json!({}))).await.0, 201);
+
         let of_pod = json!({"kind": "Pod", "apiVersion": "v1", "name": "a"});
         for (spec, seconds) in [
             (json!({"expirationSeconds": 3607, "boundObjectRef": of_pod}), mounted_seconds),
@@ -157,6 +158,7 @@ async fn admission_that_is_not_supported_ends_the_start() {
         let error = start_error(&[&format!("--enable-admission-plugins={plugin}")]).await;
         assert_eq!(error, format!("the admission plugin {plugin} is not supported"));
     }
+
     let webhook = "WebhookAdmissionConfiguration";
     let quota = "ResourceQuotaConfiguration";
     let manifests = json!({"staticManifestsDir": "/a"});

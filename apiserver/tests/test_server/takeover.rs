@@ -165,6 +165,7 @@ fn with_policy(
         "paramKind": {"apiVersion": format!("a.example.com/{version}"), "kind": "A"}});
     let mut binding =
         json!({"policyName": "a", "paramRef": {"name": "a", "parameterNotFoundAction": "Allow"}});
+
     if kind == "Validating" {
         spec["validations"] = json!([{"expression": "true"}]);
         binding["validationActions"] = json!(["Deny"]);
@@ -172,6 +173,7 @@ fn with_policy(
         spec["reinvocationPolicy"] = json!("Never");
         spec["mutations"] = json!([{"patchType": "JSONPatch", "jsonPatch": {"expression": "[JSONPatch{op: 'add', path: '/data', value: {'a': 'b'}}]"}}]);
     }
+
     [("", spec), ("Binding", binding)].into_iter().fold(builder, |builder, (suffix, spec)| {
         let kind = format!("{kind}AdmissionPolicy{suffix}");
         let object =

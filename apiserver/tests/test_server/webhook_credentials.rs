@@ -42,6 +42,7 @@ async fn each_plugin_sends_the_token_for_the_webhooks_host() {
         admission_review(&json!({"uid": review["request"]["uid"], "allowed": true}))
     };
     let webhooks = [Answering::start(allow).await, Answering::start(allow).await];
+
     let token = NamedTempFile::new().unwrap();
     std::fs::write(&token, "first\n").unwrap();
     let mutating = file(&json!({"users": [
@@ -51,9 +52,11 @@ async fn each_plugin_sends_the_token_for_the_webhooks_host() {
     let validating = file(&json!({"current-context": "a",
         "contexts": [{"name": "a", "context": {"user": "b"}}],
         "users": [{"name": "b", "user": {"username": "b", "password": "c"}}]}));
+
     let (_server, mut admin) = start_with([&mutating, &validating]).await;
     register(&mut admin, "mutating", &webhooks[0].client_config()).await;
     register(&mut admin, "validating", &webhooks[1].client_config()).await;
+
     let last_header = |webhook: &Answering| {
         Some(webhook.0.seen.lock().last()?.header("Authorization").unwrap().to_owned())
     };
@@ -65,6 +68,7 @@ async fn each_plugin_sends_the_token_for_the_webhooks_host() {
         .until_async(headers, |headers| headers.iter().all(Option::is_some))
         .await;
     assert_eq!(last_header(&webhooks[1]).unwrap(), "Basic Yjpj");
+
     for (content, header) in
         [("first\n", "Bearer first"), ("second", "Bearer second"), ("", "Bearer second")]
     {

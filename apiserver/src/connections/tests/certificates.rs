@@ -97,9 +97,11 @@ fn errors_name_the_file() {
     let key = file("server.key", &pki.server.key);
     let authority = file("ca.crt", &pki.authority);
     let empty = file("empty", "");
+
     fn clients(file: &PemFile) -> ClientAuthorities<'_> {
         ClientAuthorities { clients: Some(file), front_proxies: None }
     }
+
     for (result, begins) in [
         (ServerTls::try_new(&empty, &key, clients(&authority)), "empty: holds no certificate"),
         (
@@ -149,6 +151,7 @@ async fn open_connections_are_verified_again_when_the_cas_are_reloaded() {
     let mut http_1 = connect("http/1.1").await;
     let (mut http_2, connection) = h2::client::handshake(connect("h2").await).await.unwrap();
     tokio::spawn(connection);
+
     let own = &pki.authority;
     let others = &other.authority;
     for (clients, proxies, expected) in [
@@ -251,6 +254,7 @@ async fn a_non_ca_certificate_in_the_ca_file_cannot_issue_trusted_certificates()
     let key = rcgen::KeyPair::generate().unwrap();
     let forged = rcgen::CertificateParams::default().signed_by(&key, &issuer).unwrap();
     let forged = Pair { certificate: forged.pem(), key: key.serialize_pem() };
+
     let listed = file("listed.crt", &pki.client.certificate);
     let tls = ServerTls::try_new(
         &file("server.crt", &pki.server.certificate),
@@ -258,6 +262,7 @@ async fn a_non_ca_certificate_in_the_ca_file_cannot_issue_trusted_certificates()
         ClientAuthorities { clients: Some(&listed), front_proxies: Some(&listed) },
     );
     let server = RunningListener::start(tls.unwrap());
+
     for (pair, expected) in [(&pki.client, "verified"), (&forged, "unverified")] {
         assert_eq!(
             certificate_status(&server, &pki.connector("http/1.1", Some(pair))).await,

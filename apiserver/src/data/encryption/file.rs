@@ -127,6 +127,7 @@ fn parse_resource(
     let masks = |wide: &(String, String), other: &(String, String)| {
         wide.1 == "*" && (wide.0 == "*" || wide.0 == other.0)
     };
+
     Err(match (plural, group) {
         _ if name.contains(char::is_uppercase) => {
             "resource name should not contain capital letters"
@@ -157,6 +158,7 @@ fn parse_providers(
     if given.kms.is_some() {
         return Err(format!("{path}.kms: KMS providers are not supported"));
     }
+
     let lists =
         [("aesgcm", &given.aesgcm), ("aescbc", &given.aescbc), ("secretbox", &given.secretbox)];
     let lists: Vec<_> =
@@ -170,6 +172,7 @@ fn parse_providers(
             ));
         }
     };
+
     let path = format!("{path}.{provider}.keys");
     require_non_empty(&path, &list.keys)?;
     let key = |(index, Key { name, secret }): (usize, &Key)| {

@@ -129,9 +129,11 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
     if aside.is_empty() {
         return Ok(());
     }
+
     let crds = raw.range(CRDS, At::Latest, Page::default()).await?;
     let is_crd_deleted = deleted_crd_predicate(&crds.value);
     let seen = crds.revision;
+
     let readable = aside.into_iter().filter_map(|aside| {
         let former = &aside.key.as_str()[aside.key.as_str().find('/')?..];
         let value = keys.reencrypt(
@@ -143,6 +145,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
         Some((Change::Create { key, value: value.ok()? }, aside))
     });
     let readable = Vec::from_iter(readable);
+
     write_concurrently(readable, |(create, aside)| async move {
         match commit_unless_crd_recreated(raw, create, seen).await {
             Err(Error::KeyExists(_) | Error::Conflict(_)) => return Ok(()),

@@ -105,14 +105,17 @@ impl StoreEncryption {
         if text == *in_use && !text.is_empty() {
             return Ok(false);
         }
+
         let keys = Arc::new(parse(path, &text)?);
         check_readable(raw, Arc::clone(&keys)).await?.quarantine(raw).await?;
         // Wait for the watch caches before switching keys. They still need the old keys to decrypt
         // the last state of objects that were just deleted.
         caught_up.await;
+
         self.keys.store(keys);
         *in_use = text;
         tracing::info!("loaded the encryption configuration");
+
         self.restore_quarantined(raw).await;
         self.reencrypt_internal_values(raw).await;
         Ok(true)

@@ -132,6 +132,7 @@ fn every_built_in_resource_is_identified_by_its_storage_key() {
 fn an_invalid_file_is_rejected_with_its_cause() {
     let good = [provider_with_key("aescbc", "a", SECRET)];
     let secrets = |provider: Value| config_file(&[(&["secrets"], &[provider])]);
+
     for (text, cause) in [
         (config_file(&[]), "resources: Required value"),
         (config_file(&[(&["secrets"], &[])]), "providers: Required value"),
@@ -188,6 +189,7 @@ async fn a_reload_quarantines_only_objects_of_deleted_crds() {
     const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com";
     let [old, new] = ["old", "new"]
         .map(|name| config_file(&[(&["*.*"], &[provider_with_key("aesgcm", name, SECRET)])]));
+
     for (place, is_crd_deleted) in [
         ("/registry/example.com/bs/a", true),
         ("/registry/gateway.networking.k8s.io/gateways/default/a", true),
@@ -204,6 +206,7 @@ async fn a_reload_quarantines_only_objects_of_deleted_crds() {
             let value = file::parse(text).unwrap().store(key, &PLAIN).unwrap();
             raw.commit(Change::Create { key: Key::new(key), value }).await.unwrap();
         }
+
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, &new).unwrap();
         let reloaded = encryption.reload(file.path(), &mut Vec::new(), &raw, async {}).await;

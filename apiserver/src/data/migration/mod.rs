@@ -31,6 +31,7 @@ pub(crate) async fn run(backend: &dyn Backend) {
 async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
     let record = backend.get(&Key::new(INSTALLATION_KEY), At::Latest).await?.value;
     let Some(scope) = Scope::of(record.as_ref()) else { return Ok(()) };
+
     let mut left = Vec::new();
     let crds = backend.range(CRDS, At::Latest, Page::default()).await?;
     for stored in crds.value {
@@ -47,6 +48,7 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
             left.push(Value::from(crd.name));
         }
     }
+
     installation::update_installation_record(backend, |record| {
         // Leave out the CRDs that another replica has finished migrating meanwhile.
         if let Some(Value::Array(recorded)) = record.get(UNMIGRATED) {
@@ -87,6 +89,7 @@ async fn migrate(
             }
         }
     }
+
     if count > 0 {
         tracing::warn!(crd = crd.name, count, "migrated objects from a removed version");
     }

@@ -113,6 +113,7 @@ async fn migration_preserves_managed_fields_from_every_api_version() {
         entry
     };
     let object = |version: &str, entries: &[Value]| json!({ "apiVersion": format!("a.b/{version}"), "metadata": { "managedFields": entries } });
+
     let before = [
         entry("one", "v0", 1, &["a"]),
         entry("other", "v0", 1, &["b"]),
@@ -122,6 +123,7 @@ async fn migration_preserves_managed_fields_from_every_api_version() {
     ];
     let after =
         [entry("one", "v2", 3, &["a", "c", "d"]), entry("other", "v2", 1, &["b"]), of_status("v2")];
+
     let store = store_with_installation_record(EARLY_NOTE).await;
     put(&store, "/registry/a.b/things/early", object("v1", &before).to_string()).await;
     run(&store).await;

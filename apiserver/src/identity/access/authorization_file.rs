@@ -85,6 +85,7 @@ impl AuthorizationFile {
         if !is_changed && !source.is_restricted {
             return Ok(false);
         }
+
         let Loaded { authorizers, declared, restriction } =
             match authorization::load(&source.file, self.features) {
                 Err(_) if !is_changed => return Ok(false),
@@ -98,6 +99,7 @@ impl AuthorizationFile {
                 }
                 loaded => loaded?,
             };
+
         let is_new = if declared == source.in_force {
             source.is_restricted && restriction.is_none()
         } else {
@@ -106,6 +108,7 @@ impl AuthorizationFile {
         if !is_new {
             return Ok(false);
         }
+
         check_modes(&self.built_in.modes, &modes_of(&authorizers))?;
         source.is_restricted = restriction.is_some();
         // The new authorizers are used even if a webhook is unsupported. kube-apiserver would load
@@ -113,6 +116,7 @@ impl AuthorizationFile {
         if let Some(why) = restriction {
             tracing::error!(%why, "an authorization webhook is not supported, so it denies");
         }
+
         self.replace_authorizers(authorizers);
         source.in_force = declared;
         tracing::info!("reloaded the authorization configuration");
@@ -192,6 +196,7 @@ mod tests {
     async fn a_denying_webhook_is_replaced_when_its_kubeconfig_is_repaired() {
         let directory = tempfile::tempdir().unwrap();
         let [path, kubeconfig] = ["authz", "kubeconfig"].map(|name| directory.path().join(name));
+
         let write = |name: &str, users: Value| {
             let connection = json!({"current-context": "c", "users": users,
                 "clusters": [{"name": "c", "cluster": {"server": "https://a.invalid"}}],
@@ -203,12 +208,14 @@ mod tests {
                 "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig}}}]});
             fs::write(&path, rules.to_string()).unwrap();
         };
+
         let whole = json!([{"name": "u", "user": {}}]);
         write("first", whole.clone());
         let flag = format!("--authorization-config={}", path.display());
         let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
         let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
         let file = Authorizers::new(&config).unwrap().file.unwrap();
+
         for (users, is_restricted) in [(json!([]), true), (whole, false)] {
             write("second", users);
             assert!(file.refresh().unwrap());

@@ -45,6 +45,7 @@ impl Authorizers {
                 file: None,
             });
         };
+
         let watched = WatchedFile::open(path)
             .map_err(|why| format!("--authorization-config {}: {why}", path.display()))?;
         let features = config.features();
@@ -53,6 +54,7 @@ impl Authorizers {
         if let Some(why) = &loaded.restriction {
             return Err(format!("--authorization-config {why}"));
         }
+
         let built_in = BuiltInAuthorizers::new(config, &loaded.authorizers)?;
         let rbac = built_in.rbac();
         let node = built_in.node();

@@ -106,6 +106,7 @@ impl Access {
         let constrained = config.features().on(Gate::ConstrainedImpersonation);
         let AccessFiles { authorizers, external, reload, anonymous, tokens, token_webhook } = files;
         let Authorizers { chain, union, rbac, node, file: authorization_file } = authorizers;
+
         let files = config.issuer_key_files.clone();
         let issuers = Issuers::start(external.issuers, files, config.api_audiences.clone());
         let secret_tokens = config
@@ -124,6 +125,7 @@ impl Access {
                 has_kubeconfig,
             )
         };
+
         Self {
             authenticator,
             secret_tokens,
@@ -160,6 +162,7 @@ impl Access {
             Ok(known) => return Ok(known),
             Err(error) => error,
         };
+
         // An unknown token yields one error. More errors mean that an authenticator recognized the
         // token and rejected it, perhaps because of a stale cache.
         let is_recognized = error.errors.len() > 1;
@@ -171,6 +174,7 @@ impl Access {
                 Err(error) => error,
             };
         }
+
         let Some(webhook) = &self.token_webhook else { return Err(error) };
         match webhook.review(token, audiences).await {
             Ok(Some(known)) => return Ok(known),
@@ -210,6 +214,7 @@ fn build_authenticator(
     let audiences = || config.api_audiences.clone();
     let mut tokens: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
     tokens.extend(file.map(|file| Box::new(file) as _));
+
     let authenticator = ServiceAccountTokens {
         issuers: config.service_account_issuers.clone(),
         keys: keys.verifying.clone(),
@@ -225,6 +230,7 @@ fn build_authenticator(
         secrets: None,
         metrics: Arc::clone(metrics),
     }));
+
     let authenticator = LegacyTokens {
         keys: keys.verifying.clone(),
         api_audiences: audiences(),
@@ -235,10 +241,12 @@ fn build_authenticator(
         secrets: secret_tokens,
         metrics: Arc::clone(metrics),
     }));
+
     if config.bootstrap_tokens {
         let secrets = StoredObjects(Arc::clone(catalog));
         tokens.push(Box::new(BootstrapTokens { secrets, api_audiences: audiences() }));
     }
+
     Authenticator {
         front_proxy: config.front_proxy.as_ref().map(|flags| flags.proxy.clone()),
         client_certificates: true,
@@ -264,6 +272,7 @@ fn read_jwt_config(
         }
         IssuerFlags::File(path) => path,
     };
+
     let release = config.features().release();
     let (external, text) = AuthenticationConfig::from_file_for_version(path, disallowed, release)
         .map_err(|error| AccessError::File(error.to_string()))?;
@@ -321,6 +330,7 @@ impl TokenKeys {
         };
         let key = SigningKey::from_pem(pki.signing_key.text.as_bytes())
             .map_err(|error| named(&pki.signing_key, &error))?;
+
         // A signing key from a flag is not trusted implicitly, so that an operator can revoke it by
         // removing it from --service-account-key-file. A generated key is always trusted: no flag
         // can name it, and the generated kubeconfig depends on it.
@@ -336,6 +346,7 @@ impl TokenKeys {
                 }
             }
         }
+
         if verifying.iter().all(|known| known.id() != key.public().id()) {
             let context = if config.writes_kubeconfig {
                 ", including that of the context service-account in its kubeconfig"
@@ -348,6 +359,7 @@ impl TokenKeys {
                  issues{context}"
             );
         }
+
         let issuer = config.service_account_issuers.first().cloned().unwrap_or_default();
         Ok(Self {
             issuer: TokenIssuer { issuer, key },
@@ -395,6 +407,7 @@ impl TokenKeys {
             })
             .map(|found| found.uid)
             .ok_or("the service account of the kubeconfig is not there")?;
+
         let spec = TokenSpec {
             namespace: namespace.to_owned(),
             account: ObjectRef { name: name.to_owned(), uid },

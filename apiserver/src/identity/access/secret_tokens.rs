@@ -47,16 +47,19 @@ impl SecretTokens {
         {
             return None;
         }
+
         let token = bearer_token(headers)?;
         let claims = SecretClaims::of(&token)?;
         let SecretClaims { namespace, secret, .. } = &claims;
         let is_accepted = matches!(outcome, Outcome::Authenticated(_));
+
         // Check the label first, so that a forged token cannot make the server parse the Secret.
         if !is_accepted && !self.is_marked_invalid(namespace, secret) {
             return None;
         }
         let stored = self.token_secret(namespace, secret)?;
         verify_slices_are_equal(&stored.token, token.as_bytes()).ok()?;
+
         if !is_accepted {
             self.metrics.count(TokenKind::Legacy);
             self.metrics.count(TokenKind::Invalidated);

@@ -55,6 +55,7 @@ impl<A: TokenAuthenticator> TokenAuthenticator for CountingAuthenticator<A> {
         let Some(user) = self.authenticator.authenticate_token(token, audiences, now)? else {
             return Ok(None);
         };
+
         if let Some(remarks) = TokenRemarks::of(token, now) {
             if remarks.is_legacy {
                 self.metrics.count(TokenKind::Legacy);
@@ -63,6 +64,7 @@ impl<A: TokenAuthenticator> TokenAuthenticator for CountingAuthenticator<A> {
                 self.metrics.count(if seconds >= 0 { TokenKind::Stale } else { TokenKind::Valid });
             }
         }
+
         if let Some(secrets) = &self.secrets
             && let Some(claims) = SecretClaims::of(token)
         {

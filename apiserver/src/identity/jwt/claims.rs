@@ -20,6 +20,7 @@ pub(super) async fn fetch(
     let failed = |why| format!("while getting distributed claim {:?}: {why}", source.claim);
     let jwt = fetcher.get(&source.endpoint, &source.access_token).await.map_err(failed)?;
     let jwt = String::from_utf8_lossy(jwt.trim_ascii());
+
     let url = claimed_issuer(&jwt).ok_or("getting untrusted issuer from endpoint failed")?;
     let is_own = url == trusted.url;
     let keys = if is_own {
@@ -30,6 +31,7 @@ pub(super) async fn fetch(
         keys.replace(fetcher.keys(&jwks_uri).await.map_err(failed)?);
         Arc::new(keys)
     };
+
     let tokens = JwtTokens { issuer: JwtIssuer { url, ..trusted.clone() }, keys };
     match tokens.distributed_claim(source, &jwt, now) {
         Err(_) if is_own && refresher.catch_up().await => {

@@ -75,6 +75,7 @@ async fn keep_fetching(
         let fetched = source.fetch().await;
         let is_fetched = fetched.is_ok();
         let is_restricted = fetched.as_ref().is_err_and(KeySourceError::is_restriction);
+
         // Drop the old keys if kube-apiserver might read the new key set but this server cannot:
         // the new set may have revoked any of them.
         if is_restricted
@@ -91,11 +92,13 @@ async fn keep_fetching(
             }
             Err(why) => tracing::warn!(issuer, %why, "cannot fetch keys"),
         }
+
         progress.send_modify(|progress| {
             progress.ended = progress.begun;
             progress.has_keys |= is_fetched;
             progress.is_ready |= is_fetched || is_restricted || source.is_discovered();
         });
+
         sleep(limits::ASK_INTERVAL).await;
         let pause = if is_fetched { limits::REFRESH_INTERVAL } else { limits::RETRY_INTERVAL };
         drop(timeout(pause, asked.wait_for(|progress| progress.wanted > progress.ended)).await);

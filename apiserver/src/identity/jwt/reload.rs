@@ -58,6 +58,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
         if content.as_ref().is_ok_and(|text| *text == file.text) {
             return Ok(false);
         }
+
         // If the file exceeds a limit that only this server has, stop trusting all issuers.
         // kube-apiserver might load the file, and it may have removed any of them.
         if exceeds_own_limit(content.as_deref()) {
@@ -65,6 +66,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
             file.text = content.unwrap_or_default();
             return Err("it is too large or deep, so no issuer is trusted".to_owned());
         }
+
         let text = content.map_err(|error| format!("{}: {error}", file.path.display()))?;
         let config = match file.parse_and_validate(&text, *has_egress) {
             Ok(config) => config,
@@ -73,6 +75,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
                 return Err(why);
             }
         };
+
         // `file.text` is updated only on success, so that the next poll retries if an issuer did
         // not respond.
         issuers.replace(config.issuers).await?;

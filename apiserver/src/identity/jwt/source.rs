@@ -216,6 +216,7 @@ impl KeySource {
                     Some(known) => known,
                     None => fetcher.discover(url, discovery_url).await?,
                 };
+
                 let keys = fetcher.keys(&known).await;
                 (*jwks_uri, *has_failed) = (Some(known), keys.is_err());
                 keys

@@ -145,6 +145,7 @@ async fn keys_of_untrusted_issuers_are_not_used() {
     assert!(
         key_fetch_error(&strange).await.ends_with("x509: certificate signed by unknown authority")
     );
+
     let at =
         |path: &str| IssuerConfig { discovery_url: provider.mock.url(path), ..provider.config() };
     assert!(key_fetch_error(&at("/elsewhere")).await.ends_with("401 Unauthorized"));
@@ -257,6 +258,7 @@ async fn fetching_an_unsupported_key_set_drops_the_old_keys() {
         let issuers = Issuers::start(configs.clone(), Vec::new(), Vec::new());
         let token = key.sign(&url, json!({}));
         assert!(authenticated_groups(&issuers, &token).await.is_ok());
+
         *set.lock() = changed;
         assert!(issuers.catch_up(&url).await);
         assert_eq!(
@@ -267,6 +269,7 @@ async fn fetching_an_unsupported_key_set_drops_the_old_keys() {
         );
         assert_eq!(issuers.replace(configs).await, Ok(()), "discovery is enough for a reload");
     };
+
     futures_util::future::join_all([
         check("{}".to_owned(), false),
         check(json!({ "keys": null }).to_string(), false),

@@ -189,6 +189,7 @@ fn parameters(subject: &Subject<'_>, now: i64) -> Result<CertificateParams, Erro
     set_validity(&mut params, now);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+
     match subject {
         Subject::Server { names, addresses } => {
             params.distinguished_name.push(DnType::CommonName, SERVER_NAME);

@@ -135,6 +135,7 @@ impl PkiDirectory {
                 let pair = self.unsaved.add_pair(&files, authority.issue(subject, now)?);
                 return Ok(IssuedCertificate::new(pair, files));
             }
+
             let path = files.certificate.display();
             let why = match self.is_writable {
                 true => "it or its key may be yours; move both away to have them generated",

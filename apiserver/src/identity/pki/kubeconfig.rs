@@ -92,6 +92,7 @@ impl Kubeconfig {
         };
         let context =
             |name: &str| json!({ "name": name, "context": { "cluster": CLUSTER, "user": name } });
+
         json!({
             "apiVersion": "v1",
             "kind": "Config",

@@ -83,11 +83,13 @@ impl Pki {
         } else {
             PkiDirectory::from_config(config)
         };
+
         let operators = user_provided_serving_certificate(config)?;
         let authority = match &shared {
             Some(shared) => Authority::from_pair(shared.authority(), PairFiles::default())?,
             None => home.authority()?,
         };
+
         let (server_authority, IssuedCertificate { certificate, key }) = match operators {
             Some(issued) => (issued.certificate.public_text()?, issued),
             None => {
@@ -97,6 +99,7 @@ impl Pki {
             }
         };
         let (signing_key, token_keys) = token_keys(config, &mut home, shared)?;
+
         let pki = Self {
             certificate,
             key,
@@ -108,6 +111,7 @@ impl Pki {
             clients: issue_client_certificates(&authority, &mut home, now)?,
             made_authority: authority.certificate.clone(),
         };
+
         pki.check_front_proxies(config)?;
         pki.warn_about_malformed_pem();
         Ok((pki, authority, home.unsaved))
@@ -190,6 +194,7 @@ impl Pki {
     ) -> Result<Self, Error> {
         let clients = self.client_authorities.clone();
         let proxies = self.front_proxy_authorities.clone();
+
         match (part, &config.client_ca_file, &config.front_proxy) {
             (PkiFileGroup::ClientCas, Some(path), _) => {
                 self.client_authorities = supported_cas(path)?;
@@ -201,6 +206,7 @@ impl Pki {
             }
             _ => return self.reread_file_group(part, config),
         }
+
         if self.check_front_proxies(config).is_err() {
             // The client CAs and front proxy CAs now overlap, so keep only CAs that were trusted
             // before. Otherwise a client could act as a front proxy, or a proxy's users could be

@@ -46,6 +46,7 @@ impl Authority {
         let der = Request::der_of_pem(request)?;
         let request = Request::parse(&der).map_err(RequestError::from)?;
         request.verify().map_err(RequestError::from)?;
+
         // Admission checks this too, but can be disabled. Whitespace around the group is ignored,
         // because an HTTP header would lose it.
         if request.subject.organizations().any(|group| group.trim() == MASTERS_GROUP) {
@@ -54,6 +55,7 @@ impl Authority {
         if proxies.iter().any(|name| name == request.subject.common_name()) {
             return Err(SigningError::FrontProxy);
         }
+
         let key = self.issuer.key();
         if key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
             return Err(rcgen::Error::UnsupportedSignatureAlgorithm.into());
@@ -61,6 +63,7 @@ impl Authority {
         let read = |ca: &Certificate<'_>| (ca.subject.der.to_vec(), extensions(ca));
         let (issuer, extensions) = inspect::with_first_certificate(&self.certificate, read)
             .ok_or(rcgen::Error::UnsupportedSignatureAlgorithm)?;
+
         let algorithm = der_sequence(&[&der_oid(ECDSA_WITH_SHA256)]);
         let content = der_sequence(&[
             &construct_der(|out| out.write_tagged(Tag::context(0), |version| version.write_u8(2))),
@@ -74,6 +77,7 @@ impl Authority {
                 out.write_tagged(Tag::context(3), |out| out.write_der(&extensions));
             }),
         ]);
+
         let signature = key.sign(&content)?;
         let signature =
             construct_der(|out| out.write_bitvec_bytes(&signature, signature.len() * 8));

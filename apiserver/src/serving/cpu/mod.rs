@@ -99,6 +99,7 @@ impl CpuScheduler {
         let mut needs_turns = false;
         let mut progress = WorkProgress::New;
         let mut ticket = None;
+
         loop {
             let is_long = needs_turns || self.is_user_busy(job);
             // A write that holds reservations, such as quota, blocks other writes, so it skips the
@@ -111,6 +112,7 @@ impl CpuScheduler {
             }
             ticket = None;
             let place = if is_long { RunsOn::Turn } else { RunsOn::Connection };
+
             // A CPU permit covers a single poll of the future. If that poll returns `Pending`,
             // `step` releases the permit and waits until the future is woken. The next iteration of
             // the loop then acquires a new permit.
@@ -123,6 +125,7 @@ impl CpuScheduler {
                 let (polled, step) =
                     self.poll_and_measure(job, place, needs_turns, future.as_mut(), context);
                 needs_turns = step.needs_turns;
+
                 if let Some((permit, before)) = timed_permit {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
                     // Jobs marked `Begun` are scheduled first, so that they free their parsed

@@ -75,6 +75,7 @@ fn requests_for(collection: &str) -> Vec<Request<IncomingBody>> {
         request("user", "DELETE", collection, &Value::Null),
     ];
     requests.extend(METHODS.map(|method| request("user", method, &object, &Value::Null)));
+
     for (path, metadata) in [
         (object, "PartialObjectMetadata"),
         (collection.to_owned(), "PartialObjectMetadataList"),
@@ -160,6 +161,7 @@ async fn only_the_first_request_for_each_encoding_of_a_document_needs_a_cpu_perm
     let ready = start("", Shutdown::default()).await;
     let [as_json, as_yaml, as_protobuf] = MEDIA_TYPES
         .map(|name| format!("{name};g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));
+
     let mut bodies = Vec::new();
     for (path, accept, encoding) in [
         ("/api", "*/*", "gzip"),
@@ -181,10 +183,12 @@ async fn only_the_first_request_for_each_encoding_of_a_document_needs_a_cpu_perm
             get.headers_mut().insert("accept-encoding", encoding.parse().unwrap());
             get
         };
+
         let all_turns = ready.server.cpu.take_all_permits();
         assert!(!is_served(&ready, get()).await, "{path} as {accept} needed no turn");
         drop(all_turns);
         let first = succeed(&ready, get()).await;
+
         let _all_turns = ready.server.cpu.take_all_permits();
         assert!(succeed(&ready, get()).await == first, "{path} as {accept} has changed");
         assert!(!bodies.contains(&first), "{path} as {accept} has the body of another");

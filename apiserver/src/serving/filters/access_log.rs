@@ -56,6 +56,7 @@ impl AccessLog {
             let took = parts.iter().find(|(taken, _)| *taken == part);
             took.map(|(_, took)| took.as_secs_f64())
         };
+
         tracing::debug!(
             audit_id = truncated(&record.audit_id),
             method = %self.method,

@@ -144,6 +144,7 @@ fn record_metrics(
     let code = response.status().as_u16();
     let watching = record.watching.lock().take();
     let body_bytes = record.body_bytes.get().copied();
+
     // kube-apiserver's metrics do not count the errors of its router, such as a 405. If the body
     // has been read, the request got past the router, so any status code is counted.
     let is_router_error =
@@ -151,6 +152,7 @@ fn record_metrics(
     if is_router_error {
         return;
     }
+
     let is_open_stream = code == 200 && response.body().size_hint().exact().is_none();
     if is_open_stream && let Some(watching) = watching {
         // The body owns this guard, which records the request when the stream ends.
@@ -162,10 +164,12 @@ fn record_metrics(
         *response.body_mut() = Body::new(body);
         return;
     }
+
     if code == StatusCode::SWITCHING_PROTOCOLS {
         // The task that takes over the upgraded connection records the metrics.
         return;
     }
+
     let answer = Answer {
         code,
         is_terminated,
@@ -174,11 +178,13 @@ fn record_metrics(
         body_bytes,
         bytes: response.body().size_hint().exact(),
     };
+
     if let Some(BodyDeadline(deadline)) = response.extensions_mut().remove() {
         let body = std::mem::take(response.body_mut());
         let metrics = Arc::clone(&server.metrics);
         *response.body_mut() = count_if_terminated(body, deadline, metrics, Arc::clone(endpoint));
     }
+
     if is_encoded_while_sent(response) {
         let metrics = Arc::clone(&server.metrics);
         let mut sending =

@@ -47,6 +47,7 @@ pub(super) fn count_if_terminated(
         endpoint,
         is_settled: AtomicBool::new(false),
     });
+
     // The body is not polled once the client stops reading, so a separate task has to watch the
     // deadline.
     let timer = deadline.map(|deadline| {
@@ -58,6 +59,7 @@ pub(super) fn count_if_terminated(
             }
         }))
     });
+
     let state = (body.into_data_stream(), counter, timer);
     Body::from_stream(stream::try_unfold(state, |(mut chunks, counter, timer)| async move {
         let chunk = chunks.next().await.transpose()?;

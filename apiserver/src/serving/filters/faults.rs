@@ -50,11 +50,13 @@ pub(super) async fn around_handler<Served: Future<Output = Response>>(
         }
         return served;
     };
+
     request.record.annotate(FAULT_ANNOTATION, verdict.fault);
     // If the Fault only adds a delay, the handler's normal response is used.
     let Some(injected) = response_for_effect(verdict.effect).transpose() else {
         return serve(request).await;
     };
+
     if verdict.after_commit {
         // The write takes effect, but the client gets the Fault's response instead.
         drop(serve(request).await);

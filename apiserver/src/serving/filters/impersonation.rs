@@ -27,6 +27,7 @@ pub(super) async fn apply_impersonation(
     let wanted = requested_user(headers).map_err(|error| {
         RequestFailure::Forbidden(Box::new(Status::bad_request(error.to_string())))
     })?;
+
     if let Some(wanted) = &wanted {
         let Access { chain, impersonation, waiting, .. } = &server.access;
         let attributes = Attributes::of_request(user, &request.info);
@@ -38,21 +39,25 @@ pub(super) async fn apply_impersonation(
             };
             Deferred::new(&**chain).settle(check).await
         };
+
         record.audit.waits_for(AwaitedStep::Impersonation, phases.phase_start);
         server.rules.rbac.wait(rule_wait_deadline(request.deadline)).await?;
         // The request has no seats yet, so a bounded pool limits how many checks wait at once.
         let checked = waiting.of(user).run(Box::pin(check)).await?;
         let impersonated = checked?;
         record.audit.waits_for(AwaitedStep::Other, phases.phase_start);
+
         *user = Arc::new(impersonated.user);
         strip_headers(headers);
         record.audit.impersonate(user, impersonated.constraint);
     }
+
     let took = phases.lap();
     if wanted.is_some() {
         record.audit.took(Part::Impersonation, took);
     }
     server.metrics.requests.passed(Filter::Impersonation, took);
+
     // This cannot fail, because nothing else sets the user in the request context.
     let _first = record.user.set(Arc::clone(user));
     Ok(())

@@ -359,11 +359,13 @@ async fn wait_for_seats(
     phases.lap();
     let record = &authenticated.request.received.record;
     record.audit.waits_for(AwaitedStep::Seats, phases.phase_start);
+
     let waiting = server.metrics.requests.waiting(endpoint);
     let seats =
         server.flow_control.acquire_seats(seat_request(authenticated, phases.phase_start)).await;
     waiting.end();
     let took = phases.lap();
+
     record.audit.waits_for(AwaitedStep::Authorization, phases.phase_start);
     if let Some(classified) = record.turn.get() {
         record.audit.took(Part::ApfQueueWait, classified.waited);
@@ -428,6 +430,7 @@ async fn ask_authorizers(
         server.metrics.requests.decided(verdict, took);
         record.audit.took(Part::Authorization, took);
         record.audit.waits_for(AwaitedStep::Other, phases.phase_start);
+
         if failure.is_some() {
             // A webhook failed, so there is no decision to record.
             record.annotate(REASON, REASON_OF_FAILURE);
@@ -439,6 +442,7 @@ async fn ask_authorizers(
             server.metrics.requests.passed(Filter::Authorization, took);
         }
     };
+
     request.authorize(&*server.access.chain, observe).await.map_err(|rejection| match rejection {
         NotAuthorized::Forbidden(forbidden) => forbidden.into(),
         NotAuthorized::Failed(why) => Status::internal_error(&why).into(),

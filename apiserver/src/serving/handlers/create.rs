@@ -103,9 +103,11 @@ impl ResourceRequest {
             &self.server.served().resources,
             options.field_validation,
         )?;
+
         for warning in read.warnings {
             self.request.record.warn(warning);
         }
+
         let mut object = read.object;
         let labels = LabelSource::of(&object);
         self.resource.apply_defaults(&mut object);

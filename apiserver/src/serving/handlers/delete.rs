@@ -156,6 +156,7 @@ async fn delete_listed(
         if !call.is_still_selected(entry, listed_as, list_options) {
             return Ok(());
         }
+
         let began = Instant::now();
         let write_recorder = call.write_recorder(&listed.name, options.dry_run);
         let deleted =
@@ -175,6 +176,7 @@ async fn delete_listed(
             }
             Err(status) => return Err(status.into()),
         }
+
         work::end_step().await;
     }
 }

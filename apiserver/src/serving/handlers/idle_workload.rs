@@ -22,6 +22,7 @@ pub(super) fn warn(call: &ResourceRequest) {
     if !is_workload || LOGGED.is_completed() {
         return;
     }
+
     let settings = &call.server.settings;
     let enabled = &settings.config.controllers;
     let gets_pods = enabled.simulates()

@@ -57,6 +57,7 @@ impl WriteQuery {
     /// 422 if the options are invalid.
     pub(crate) fn read(query: &Query, write: WriteVerb) -> Result<Self, Status> {
         let mut errors = ErrorList::default();
+
         let force = query.flag("force");
         let field_manager = query.text("fieldManager");
         if write == WriteVerb::Apply && field_manager.is_empty() {
@@ -68,8 +69,10 @@ impl WriteQuery {
             errors.push(Error::forbidden(&path, "may not be specified for non-apply patch"));
         }
         errors.extend(validate_field_manager(field_manager, &Path::new("fieldManager")));
+
         let dry_run: Vec<&str> = query.all("dryRun").collect();
         errors.extend(wrong_dry_run(&dry_run));
+
         let field_validation = match query.text("fieldValidation") {
             "" | "Warn" => FieldValidation::Warn,
             "Ignore" => FieldValidation::Ignore,
@@ -83,6 +86,7 @@ impl WriteQuery {
                 FieldValidation::Warn
             }
         };
+
         invalid(write.kind(), &errors)?;
         Ok(Self {
             dry_run: !dry_run.is_empty(),
@@ -184,6 +188,7 @@ impl ListOptions {
         // kube-apiserver reports a malformed number before other errors.
         let timeout = number("timeoutSeconds")?;
         let limit = number("limit")?;
+
         let labels =
             LabelSelector::parse(query.text("labelSelector")).map_err(Status::bad_request)?;
         let fields =
@@ -192,6 +197,7 @@ impl ListOptions {
         let mut matching = query.text("resourceVersionMatch");
         let mut send_initial_events = query.flag("sendInitialEvents");
         let continue_token = query.text("continue").to_owned();
+
         let from_the_start = resource_version.is_empty() || resource_version == "0";
         // A request to the deprecated `/watch/` path without `watch=1` is validated as a list.
         let watch = watch && query.flag("watch") == Some(true);
@@ -200,12 +206,14 @@ impl ListOptions {
             matching = "NotOlderThan";
             send_initial_events = Some(true);
         }
+
         let errors = if watch {
             watch_option_errors(matching, send_initial_events, &continue_token)
         } else {
             list_option_errors(matching, &resource_version, send_initial_events, &continue_token)
         };
         invalid("ListOptions", &errors)?;
+
         Ok(Self {
             labels,
             fields,
@@ -238,6 +246,7 @@ fn list_option_errors(
 ) -> ErrorList {
     let mut errors = ErrorList::default();
     let path = Path::new("resourceVersionMatch");
+
     if !matching.is_empty() {
         if resource_version.is_empty() {
             let detail = "resourceVersionMatch is forbidden unless resourceVersion is provided";
@@ -256,6 +265,7 @@ fn list_option_errors(
             errors.push(Error::forbidden(&path, detail));
         }
     }
+
     if send_initial_events.is_some() {
         let path = Path::new("sendInitialEvents");
         errors.push(Error::forbidden(&path, "sendInitialEvents is forbidden for list"));
@@ -270,10 +280,12 @@ fn watch_option_errors(
 ) -> ErrorList {
     let mut errors = ErrorList::default();
     let path = Path::new("resourceVersionMatch");
+
     if send_initial_events.is_some() && matching != "NotOlderThan" {
         let detail = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
         errors.push(Error::forbidden(&path, detail));
     }
+
     if !matching.is_empty() {
         if send_initial_events.is_none() {
             let detail =

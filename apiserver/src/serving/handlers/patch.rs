@@ -176,6 +176,7 @@ async fn apply(
 ) -> Result<HandlerReply, Status> {
     let ApplyConfiguration { object: applied, repeated_keys } = &applied;
     let context = call.context(options, &call.name).with_raw_json(RawJson::Maps);
+
     // Errors in the applied fields take precedence over a wrong name or duplicate keys.
     let apply = |live: Option<&Value>| {
         let updated = context.applied(live, applied, options.force)?;
@@ -183,6 +184,7 @@ async fn apply(
         check_duplicate_keys(repeated_keys, options, &call.request)?;
         Ok(updated)
     };
+
     let create = || async {
         let object = apply(None)?.object;
         context.authorize_create_of(&object).await?;
@@ -196,14 +198,17 @@ async fn apply(
         }
         context.create_applied_with(object, LabelSource::of(applied)).await
     };
+
     let may_create =
         call.subresource.is_none() || call.resource.strategy.traits().is_created_by_status_apply;
     let create = may_create.then_some(create);
+
     let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     if let Some(write_recorder) = write_recorder {
         write_recorder.record_write(code, &written);
     }
+
     if code == 201 {
         call.log_create(options);
     }

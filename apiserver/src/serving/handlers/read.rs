@@ -177,6 +177,7 @@ impl ResourceRequest {
             let below = &list.entries[ahead.clone()];
             ahead.start += below.partition_point(|entry| entry.key.as_str() < from.as_str());
         }
+
         let candidates = &list.entries[ahead.clone()];
         let limit = page_size(options);
         let unfiltered = is_unfiltered(options);
@@ -187,6 +188,7 @@ impl ResourceRequest {
             } else {
                 self.select_matching(candidates, options, limit).await?
             };
+
         let rest = if self.selects_one_name(options) { 0 } else { candidates.len() - examined };
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
         if rest > 0
@@ -210,12 +212,14 @@ impl ResourceRequest {
         let prefix = self.resource.key_prefix_in(&self.namespace);
         let limit = page_size(options);
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
+
         let mut entries = Vec::new();
         let mut from = prefix.clone() + start.unwrap_or_default();
         // If one name is selected, this is its key, which sorts first among the keys that begin so.
         let selected_prefix = self.filter(options).prefix;
         let selects_one_name = self.selects_one_name(options);
         let mut step = if selects_one_name { 1 } else { limit.min(BACKEND_BATCH_MAX.get()) };
+
         loop {
             let (read, key_after) =
                 list.read(&selected_prefix, from, step).await.map_err(failure)?;
@@ -225,6 +229,7 @@ impl ResourceRequest {
             if selects_one_name {
                 break;
             }
+
             let next = read.get(examined).map(|entry| &entry.key).or(key_after.as_ref());
             let Some((last, next)) = read[..examined].last().zip(next) else { break };
             from = next.as_str().to_owned();
@@ -235,6 +240,7 @@ impl ResourceRequest {
                 }
                 break;
             }
+
             step = (2 * step).min(BACKEND_BATCH_MAX.get());
             work::announce(read.iter().map(|entry| CpuCost::scanning(entry.bytes)).sum()).await;
         }
@@ -318,6 +324,7 @@ impl ResourceRequest {
             }
             return Box::pin(self.continued_page(token, options)).await;
         }
+
         let revision = match version {
             "" => None,
             text => Some(parse_uint(text).map_err(|why| {
@@ -326,11 +333,13 @@ impl ResourceRequest {
             })?),
         };
         let revision = revision.filter(|revision| *revision > 0).map(Revision);
+
         let exactly = match options.resource_version_match {
             Some(ResourceVersionMatch::Exact) => true,
             Some(ResourceVersionMatch::NotOlderThan) => false,
             None => options.limit.is_some(),
         };
+
         let list = match revision {
             Some(revision) if exactly => {
                 return Box::pin(self.page_at(revision, None, options)).await;

@@ -114,6 +114,7 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
                 created => return Ok((201, created?)),
             }
         }
+
         let uid_before =
             context.store.cache.peek(&key).map(|entry| entry.object.metadata.uid.clone());
         let updated = context.update(&propose).await;
@@ -127,6 +128,7 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
             return Ok((200, updated?));
         }
     }
+
     let resource = context.resource.group_resource();
     Err(Status::conflict(resource, context.name, errors::MODIFIED))
 }

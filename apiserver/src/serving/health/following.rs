@@ -139,6 +139,7 @@ impl ReplicaSync {
         if !backend.is_shared() || self.0.set(receiver).is_err() {
             return;
         }
+
         let raw = Arc::downgrade(raw);
         let backend = Arc::downgrade(backend);
         let look = move || {
@@ -150,6 +151,7 @@ impl ReplicaSync {
             let cached = sample_store.cache.progress();
             Some((failure, stored, cached, raw, backend.failing()))
         };
+
         tokio::spawn(async move {
             let mut detector = StallDetector::new(Instant::now());
             while let Some((failure, stored, cached, raw, failing)) = look() {
@@ -157,6 +159,7 @@ impl ReplicaSync {
                 let pause = sender.borrow().stall_if_paused(now);
                 let has_caught_up = pause.is_none() || raw.catch_up().await.is_ok();
                 drop(raw);
+
                 detector.add_sample(failure.or(pause), stored, cached, Instant::now());
                 sender.send_if_modified(|polled| {
                     if has_caught_up {
@@ -164,6 +167,7 @@ impl ReplicaSync {
                     }
                     std::mem::replace(&mut polled.stall, detector.stall.clone()) != detector.stall
                 });
+
                 if detector.stall.is_some() || cached < stored {
                     tokio::time::sleep(STALLED_POLL_INTERVAL).await;
                 } else {
@@ -241,6 +245,7 @@ impl StallDetector {
         if is_current {
             self.awaited = (stored, now);
         }
+
         let is_late = now - self.awaited.1 > LAG_MAX;
         let late = || ReplicaStall::Behind(format!("the caches are more than {LAG_MAX:?} behind"));
         match failure.or_else(|| is_late.then(late)) {
@@ -254,6 +259,7 @@ impl StallDetector {
             }
             None => self.current_polls = self.current_polls.saturating_add(is_current.into()),
         }
+
         if self.current_polls >= POLLS_TO_RECOVER {
             self.stall = None;
         }

@@ -56,8 +56,10 @@ impl HealthIndicators {
                 }
             }
         }
+
         // Sorted by all labels, as in kube-apiserver.
         total.sort_unstable();
+
         let mut text = String::new();
         for (name, about, kind, lines) in [
             (

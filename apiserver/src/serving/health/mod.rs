@@ -176,6 +176,7 @@ impl HealthChecks {
         if !check.is_empty() {
             return self.respond_to_single_check(sources, endpoint, check);
         }
+
         let checks = self.checks(endpoint);
         let excluded: Vec<&str> = request.query.all("exclude").collect();
         let mut lines = String::new();
@@ -195,6 +196,7 @@ impl HealthChecks {
                 lines.push_str(&format!("[+]{name} ok\n"));
             }
         }
+
         let mut unknown: Vec<String> = excluded
             .iter()
             .filter(|name| !checks.clone().any(|check| check == **name))
@@ -207,6 +209,7 @@ impl HealthChecks {
                 unknown.join(",")
             ));
         }
+
         if failed {
             return HandlerReply::text(500, format!("{lines}{} check failed\n", endpoint.name()));
         }

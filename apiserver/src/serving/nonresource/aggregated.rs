@@ -164,6 +164,7 @@ async fn send_to_aggregated_server(
             "a path with the segment \".\" or \"..\" is not passed on to an aggregated API server";
         return Err(Status::bad_request(why).into());
     }
+
     let is_webhook_call = request.connection.own_user.is_some();
     let remote = if is_webhook_call {
         let stored = stored_api_service(server, api_service);
@@ -172,10 +173,12 @@ async fn send_to_aggregated_server(
         server.aggregator.listing().remote(api_service).cloned()
     };
     let remote = remote.ok_or_else(|| forwarding_failure(&ForwardError::Unavailable))?;
+
     let body = read_body(&mut request.body).await?;
     if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
         Arc::make_mut(&mut request.user).uid.clear();
     }
+
     let registered_watch = if request.info.verb == "watch" {
         // Release the watch's seats at once. This server cannot tell when the initial events end,
         // and the aggregated server does the work for them.
@@ -184,10 +187,12 @@ async fn send_to_aggregated_server(
     } else {
         None
     };
+
     request.record.audit.waits_for(AwaitedStep::AggregatedServer, Instant::now());
     if let Some(upgrading) = PendingUpgrade::of(&mut request) {
         return Box::pin(upgrade(server, request, upgrading, &remote)).await;
     }
+
     let AuthorizedRequest { record, parts, user, connection, info, deadline, .. } = request;
     let is_discovery =
         !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
@@ -203,24 +208,28 @@ async fn send_to_aggregated_server(
             remote.forward(&*catalog, sender, request).await
         }
     });
+
     let response = if is_discovery {
         let response = call_within(DISCOVERY_MAX, forwarding).await;
         response.unwrap_or_else(|_| Err(ForwardError::Unreachable(Cause::Deadline.to_string())))
     } else {
         in_own_task(forwarding).await
     };
+
     let (mut head, body) = response.map_err(|error| forwarding_failure(&error))?.into_parts();
     let body = CheckedBody::new(body, head.version);
     head.version = http::Version::default();
     if deadline.is_some() {
         head.extensions.insert(UnfinishedBody);
     }
+
     // Keep the backend connection checked out until the body ends, so that no other request is
     // blocked behind this body on the same HTTP/2 connection.
     let loan = head.extensions.remove::<Arc<Loan>>();
     let body = BodyDataStream::new(body).inspect(move |_| {
         let _kept_with_the_body = (&loan, &registered_watch);
     });
+
     let stopped = record.stop_token(&server.stop).cancelled_owned();
     let body = match deadline {
         None if info.verb == "watch" => Body::from_stream(body.take_until(stopped)),

@@ -78,6 +78,7 @@ pub(super) async fn aggregated(
         MediaType::Yaml => AGGREGATED_YAML,
         MediaType::Protobuf => AGGREGATED_PROTOBUF,
     };
+
     let mut response = if request.header(&IF_NONE_MATCH) == document.etag {
         raw_response(304, content_type, Bytes::new())
     } else {
@@ -96,6 +97,7 @@ pub(super) async fn aggregated(
             }
         }
     };
+
     let headers = response.headers_mut();
     insert(headers, ETAG, &document.etag);
     headers.append(VARY, HeaderValue::from_static("Accept"));
@@ -123,11 +125,13 @@ pub(super) fn root(documents: &Documents, health: &HealthChecks) -> Value {
     ]
     .map(str::to_owned)
     .into();
+
     paths.extend(documents.paths());
     for endpoint in [HealthEndpoint::Healthz, HealthEndpoint::Livez, HealthEndpoint::Readyz] {
         let checks = health.checks(endpoint);
         paths.extend(checks.map(|check| format!("/{}/{check}", endpoint.name())));
     }
+
     paths.sort_unstable();
     json!({ "paths": paths })
 }

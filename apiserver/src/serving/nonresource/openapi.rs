@@ -43,11 +43,13 @@ pub(crate) async fn v2(
     let Some((content_type, encoding)) = negotiate(&request, V2_PROTOBUF) else {
         return Ok(reply_with_vary(empty_response(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
+
     let file = static_document(documents.openapi.v2(encoding, now).await?);
     let headers = &request.parts.headers;
     if !file.is_requested_in_full(headers) {
         return Ok(reply_with_vary(file.answer(headers, content_type), &VARIES_BY));
     }
+
     let body = file.bytes.clone();
     let mut response = response::compressed_and_cached(
         documents,

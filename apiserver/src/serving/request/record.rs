@@ -107,6 +107,7 @@ impl RequestContext {
             "" => ["curl", "Wget", "Mozilla/5.0"].iter().any(|start| agent.starts_with(start)),
             value => api::strconv::parse_bool(value).unwrap_or(false),
         };
+
         Self {
             audit_id,
             turn: OnceLock::new(),

@@ -77,6 +77,7 @@ impl GzipEncoder {
         // Flushing aligns the output to a byte boundary, so that an uncompressed block or a new
         // encoder's output can come next.
         deflate.flush()?;
+
         let compressed_bytes = deflate.get_ref().len();
         out.append(deflate.get_mut());
         // A short last piece is no evidence of incompressible data, because a few bytes never
@@ -88,6 +89,7 @@ impl GzipEncoder {
             self.misses = 0;
             return Ok(());
         }
+
         self.misses += 1;
         if self.misses.is_multiple_of(MISSES_BEFORE_PAUSE) {
             let is_first = self.misses == MISSES_BEFORE_PAUSE;

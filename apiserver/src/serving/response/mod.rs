@@ -321,6 +321,7 @@ pub(crate) fn in_media_type(
             {
                 return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
             }
+
             // Append the newline in place if the buffer has no other owner, and copy the buffer
             // otherwise.
             let mut out = text.try_into_mut().unwrap_or_else(|shared| {

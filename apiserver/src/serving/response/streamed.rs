@@ -53,6 +53,7 @@ pub(crate) async fn stream_if_large(
     mut source: impl ChunkSource,
 ) -> HandlerReply {
     let record = &request.record;
+
     let mut first =
         Vec::with_capacity(source.expected_bytes().min(CHUNK_BYTES.get() + SPARE_BYTES));
     // HTTP/1.0 ends a stream only by closing the connection, and a truncated YAML list is still
@@ -67,10 +68,12 @@ pub(crate) async fn stream_if_large(
     } else {
         CHUNK_BYTES.get()
     };
+
     source.fill(&mut first, first_bytes).await;
     if first.len() <= first_bytes {
         return HandlerReply::Raw(Box::new(with_body(record, 200, content_type, first.into())));
     }
+
     let gzip = record.accepts_gzip().then(GzipEncoder::default);
     let sender = Box::new(ChunkSender { source, chunk: first, gzip, deadline: request.deadline });
     let state = (sender, Arc::clone(cpu), StreamJob::of(request));
@@ -80,6 +83,7 @@ pub(crate) async fn stream_if_large(
         let chunk = cpu.run_response(&job, pin!(sender.next())).await?;
         io::Result::Ok(chunk.map(|chunk| (chunk, (sender, cpu, job))))
     });
+
     let mut response = with_body(record, 200, content_type, Body::from_stream(chunks));
     response.extensions_mut().insert(UnfinishedBody);
     response.extensions_mut().insert(BodyDeadline(request.deadline));

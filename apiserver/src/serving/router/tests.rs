@@ -232,6 +232,7 @@ async fn axum_adds_no_method_and_no_header() {
 #[tokio::test]
 async fn every_verb_of_every_built_in_subresource_has_a_route() {
     let ready = start("", Shutdown::default()).await;
+
     let mut checked = 0;
     for api in ["/api/v1", "/apis/apps/v1", "/apis/certificates.k8s.io/v1"] {
         let discovery = succeed(&ready, request("admin", "GET", api, &Value::Null)).await;
@@ -253,5 +254,6 @@ async fn every_verb_of_every_built_in_subresource_has_a_route() {
             }
         }
     }
+
     assert!(checked > 50, "{checked}");
 }

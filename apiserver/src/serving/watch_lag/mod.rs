@@ -90,6 +90,7 @@ impl WatchLag {
         if lags.0.is_empty() {
             return None;
         }
+
         // Any resource's cache will do, because each one reports the revision of the whole storage
         // backend.
         let store =
@@ -108,8 +109,10 @@ impl WatchLag {
             record,
             unknown: Mutex::new(names.collect()),
         });
+
         tracing::warn!("watches lag: --watch-lag={lags}");
         lag.start_ownership_trackers(&catalog.now());
+
         let following = Arc::clone(&lag);
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             let mut served = None;

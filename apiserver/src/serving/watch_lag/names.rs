@@ -21,6 +21,7 @@ pub(super) fn delay(
         }
         Some(if name.contains('.') { 4 } else { 3 })
     };
+
     let specificity = |resources: &Lagging| match resources {
         Lagging::All => Some(0),
         Lagging::BuiltIn => resource.is_typed().then_some(1),
@@ -32,6 +33,7 @@ pub(super) fn delay(
         Lagging::Owned => is_owned.then_some(2),
         Lagging::Named(name) => named(name),
     };
+
     let applying = lags.0.iter().filter_map(|lag| Some((specificity(&lag.resources)?, lag.delay)));
     applying.max_by_key(|(specificity, _)| *specificity).map_or(Duration::ZERO, |(_, delay)| delay)
 }
@@ -66,6 +68,7 @@ mod tests {
         let deployments = ("apps", "v1", "deployments");
         let events = ("", "v1", "events");
         let new_events = ("events.k8s.io", "v1", "events");
+
         for (flag, (group, version, plural), seconds) in [
             ("1s", pods, 1),
             ("1s,2s", pods, 2),

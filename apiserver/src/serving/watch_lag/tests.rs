@@ -100,6 +100,7 @@ impl LaggingServer {
         let (code, mut body) =
             self.send(user, "GET", &format!("{path}?watch=1&{query}"), &Value::Null).await;
         assert_eq!(code, 200);
+
         let start = self.start;
         tokio::spawn(async move {
             let mut watched = WatchTranscript { events: Vec::new(), version: String::new() };
@@ -111,6 +112,7 @@ impl LaggingServer {
                     watched.events.push(format!("{time} {end}"));
                     return watched;
                 };
+
                 let bytes = frame.into_data().unwrap();
                 for event in serde_json::Deserializer::from_slice(&bytes).into_iter::<Value>() {
                     let event = event.unwrap();
@@ -340,9 +342,11 @@ async fn record_writes_logs_each_effective_write_and_each_delayed_event_once() {
     let folder = tempfile::tempdir().unwrap();
     let flags = format!("--watch-lag=owned=1s --record-writes={}", folder.path().display());
     let server = LaggingServer::new(&flags).await;
+
     let _watches =
         (server.watch("admin", CONFIG_MAPS, "").await, server.watch("user", CONFIG_MAPS, "").await);
     server.create_child(CONFIG_MAPS, "child", true).await;
+
     let secrets = "/api/v1/namespaces/lag/secrets";
     let one = &format!("{secrets}/a");
     let plain = json!({ "metadata": { "name": "a" }, "stringData": { "key": "content" } });
@@ -361,12 +365,14 @@ async fn record_writes_logs_each_effective_write_and_each_delayed_event_once() {
     ] {
         drop(server.send("admin", method, path, body).await);
     }
+
     server.sleep_until_tenths(1).await;
     server.ready.server.write_record.as_ref().unwrap().close().await;
     let path = folder.path().read_dir().unwrap().next().unwrap().unwrap().path();
     std::fs::File::open(&path).unwrap().lock().unwrap();
     let text = std::fs::read_to_string(path).unwrap();
     assert!(!text.contains("content") && !text.contains("Y29udGVudA"), "{text}");
+
     let facts = text.lines().map(|line| serde_json::from_str(line).unwrap());
     let mut writes = Vec::new();
     let mut held = Vec::new();
@@ -386,6 +392,7 @@ async fn record_writes_logs_each_effective_write_and_each_delayed_event_once() {
             Fact::Truncated => panic!("{text}"),
         }
     }
+
     let expected = [
         "lag Created []",
         "child Created []",
@@ -442,6 +449,7 @@ async fn log_creates_records_each_new_object_once_regardless_of_the_verb() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "another server's\n").unwrap();
     let server = LaggingServer::new(&format!("--log-creates={}", file.path().display())).await;
+
     let named = |name| json!({ "metadata": { "name": name } });
     let applied = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "a" } });
     let apply = "/api/v1/namespaces/lag/secrets/a?fieldManager=test";
@@ -459,6 +467,7 @@ async fn log_creates_records_each_new_object_once_regardless_of_the_verb() {
     ] {
         assert_eq!(server.send("admin", method, path, &body).await.0, code, "{method} {path}");
     }
+
     let expected =
         "another server's\nnamespaces\nconfigmaps\nsecrets\nleases.coordination.k8s.io\n";
     assert_eq!(std::fs::read_to_string(&file).unwrap(), expected);

@@ -105,9 +105,11 @@ impl<'a> ManifestLoader<'a> {
                 planned: self.object_with_namespace(manifest),
             });
         };
+
         let planned =
             Exemption::All.covers(self.response_object(manifest, ManifestAction::DryRun)).await;
         let mut planned = planned.unwrap_or_else(|| self.object_with_namespace(manifest));
+
         // Do not compare the rules of an aggregated ClusterRole, because the aggregation controller
         // would overwrite the manifest's rules anyway.
         let is_aggregated =
@@ -124,6 +126,7 @@ impl<'a> ManifestLoader<'a> {
                 metadata::set(object, field, Value::Null);
             }
         }
+
         (stored != planned).then_some(ObjectChange { stored, planned })
     }
 
@@ -185,6 +188,7 @@ impl<'a> ManifestLoader<'a> {
             );
             return Ok(Bytes::new());
         }
+
         // Box the future. Otherwise a program that spawns the startup future would hit rustc's
         // recursion limit.
         let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
@@ -194,12 +198,14 @@ impl<'a> ManifestLoader<'a> {
                 tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
             }
         }
+
         let code = response.status();
         let body =
             response.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
         if code.is_success() {
             return Ok(body);
         }
+
         let status = api::json::parse(&body).unwrap_or_default();
         let message =
             status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
@@ -222,6 +228,7 @@ impl<'a> ManifestLoader<'a> {
                 kind: kind.to_owned(),
             }
         })?;
+
         let root = if resource.kind.group.is_empty() { "api" } else { "apis" };
         let mut path = format!("/{root}/{api_version}");
         let mut object = manifest.object.clone();
@@ -235,6 +242,7 @@ impl<'a> ManifestLoader<'a> {
             metadata::set(&mut object, "namespace", Value::Null);
         }
         path += &format!("/{}", resource.described.plural);
+
         let dry_run = if action == ManifestAction::DryRun { "&dryRun=All" } else { "" };
         let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
@@ -250,6 +258,7 @@ impl<'a> ManifestLoader<'a> {
                 (Method::PATCH, uri, "application/apply-patch+yaml")
             }
         };
+
         Request::builder()
             .method(method)
             .uri(uri)

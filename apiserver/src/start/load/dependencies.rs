@@ -83,6 +83,7 @@ impl<'a> WaitingManifests<'a> {
         let has_account = |name: &str| {
             self.objects.contains_key(&ObjectKey::new(("", "ServiceAccount"), namespace, name))
         };
+
         let is_related = match manifest.group_kind() {
             POD => {
                 has_account(spec["serviceAccountName"].as_str().unwrap_or("default"))
@@ -107,6 +108,7 @@ impl<'a> WaitingManifests<'a> {
             }),
             _ => false,
         };
+
         is_related
             || self.namespace_group_plural(manifest).is_some_and(|[namespace, group, plural]| {
                 self.held.iter().any(|held| held.has_resource(&namespace, &group, &plural, ""))

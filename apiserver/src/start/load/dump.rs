@@ -55,6 +55,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
     if manifest.old_uid.is_none() {
         return Some(manifest);
     }
+
     let stored =
         loader.find(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name());
     unbind_from_missing_node_or_volume(loader, &mut manifest);
@@ -81,6 +82,7 @@ pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> O
         }
         _ => {}
     }
+
     // Skip a dumped object that is not a valid update of the stored one. This happens, for example,
     // if a StatefulSet has replaced its pod since the last startup.
     if stored.is_some()

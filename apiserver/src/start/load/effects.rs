@@ -72,6 +72,7 @@ impl AdmissionSnapshot {
         if tightens_pod_security(change, self.pod_security_defaults) {
             affected.push(held_writes(namespace, "", &["pods", "pods/ephemeralcontainers"]));
         }
+
         let is_affected = |parts: &[&Value], is_mutating: bool, reads_namespace: bool| {
             let [was_selected, is_selected] = [&old, &new].map(|labels| {
                 parts
@@ -87,6 +88,7 @@ impl AdmissionSnapshot {
                 was_selected && is_mutating
             }
         };
+
         for configuration in &self.rules {
             let is_mutating = configuration.text("kind") == "MutatingWebhookConfiguration";
             for webhook in configuration.items("webhooks") {
@@ -95,6 +97,7 @@ impl AdmissionSnapshot {
                 }
             }
         }
+
         for (policy, binding) in self.bound_policies() {
             let constraints = &policy["matchConstraints"];
             let parts = [constraints, &binding["matchResources"]];
@@ -138,6 +141,7 @@ impl AdmissionSnapshot {
             if policy["paramKind"].text("kind") != manifest.kind() {
                 continue;
             }
+
             let reference = &binding["paramRef"];
             let is_selected = if reference["selector"].is_object() {
                 let selector = Selector::from_json(&reference["selector"]);
@@ -146,6 +150,7 @@ impl AdmissionSnapshot {
             } else {
                 reference["name"] == manifest.name()
             };
+
             let rules = policy["matchConstraints"].items("resourceRules");
             let namespace = match reference.text("namespace") {
                 // If `paramRef` has no namespace, parameters are looked up in the request's

@@ -20,6 +20,7 @@ pub(crate) async fn apply_objects(
     if plan.rules().next().is_some() {
         loader.wait_for_namespace_defaults().await;
     }
+
     let mut waits = ControllerWaits::new(run);
     let mut waiting_pods = Vec::new();
     for manifest in &plan.objects {
@@ -32,6 +33,7 @@ pub(crate) async fn apply_objects(
             written => written.map_err(located)?,
         }
     }
+
     wait_until_usable(loader, registry, &plan.objects, run).await?;
     Ok(waiting_pods)
 }

@@ -82,6 +82,7 @@ fn deduplicate_manifests(manifests: Vec<Manifest>) -> Vec<Manifest> {
             | (admission::dynamic::GROUP | api::flowcontrol::GROUP, _) => "",
             _ => manifest.namespace(),
         };
+
         let mut position = kept.len();
         if !manifest.name().is_empty() {
             let key = ObjectKey::new(manifest.group_kind(), namespace, manifest.name());
@@ -93,6 +94,7 @@ fn deduplicate_manifests(manifests: Vec<Manifest>) -> Vec<Manifest> {
             None => kept.push(manifest),
         }
     }
+
     for reference in kept.iter_mut().flat_map(|manifest| &mut manifest.references) {
         reference.target = new_positions[reference.target];
     }
@@ -113,6 +115,7 @@ impl LoadPlan {
         references::find(&mut manifests);
         let mut manifests = deduplicate_manifests(manifests);
         dump::mark_bound_pods_and_claims(&mut manifests);
+
         let aggregated = aggregated_versions(&manifests);
         let mut places = Vec::new();
         for (manifest, depth) in manifests.iter().zip(references::depths(&manifests)) {
@@ -120,6 +123,7 @@ impl LoadPlan {
             let earliest = if is_dependent { LoadRank::Dependent } else { LoadRank::Foundation };
             places.push((rank(manifest).max(earliest), depth));
         }
+
         let mut ranked = Vec::new();
         for (manifest, &place) in manifests.into_iter().zip(&places) {
             let rank = rank(&manifest);
@@ -138,6 +142,7 @@ impl LoadPlan {
             }
             ranked.push((place, manifest));
         }
+
         ranked.sort_by_key(|(place, _)| *place);
         let count = ranked.partition_point(|((rank, _), _)| *rank == LoadRank::Foundation);
         let mut foundations = Vec::from_iter(ranked.into_iter().map(|(_, manifest)| manifest));

@@ -36,6 +36,7 @@ pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestE
             }
             _ => unreachable!("a new kind of source must be read here"),
         };
+
         // An empty source usually means that a command such as `helm template` failed.
         if manifests.len() == before {
             return Err(whole_file_location(&name).error(ManifestFault::NoObjects));
@@ -73,6 +74,7 @@ fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(
         for Remark { line, message } in document.repeated_keys {
             tracing::warn!("{}: {message}; the last value is used", at(line, None));
         }
+
         for object in objects::of(tree) {
             let location = at(document.line, object.items.first().copied());
             let fault = object.fault.map(|fault| fault.to_string());
@@ -80,6 +82,7 @@ fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(
             if let Some(why) = fault.or_else(|| metadata_type_error(&object["metadata"])) {
                 return Err(location.error(ManifestFault::Malformed(why)));
             }
+
             let old_uid = metadata::uid(&object);
             // Drop the fields that the server sets, so that `kubectl get -o yaml` output loads.
             for field in metadata::SERVER_OWNED.into_iter().chain(["resourceVersion"]) {

@@ -91,6 +91,7 @@ impl ManifestIndex<'_> {
         let &(target, to) = candidates.iter().max_by_key(|(_, candidate)| {
             (candidate.namespace() == namespace, candidate.name() == name.unwrap_or(from.name()))
         })?;
+
         // Ignore an owner in another namespace, as happens if a manifest was copied. The garbage
         // collector would delete an object with such a reference.
         if field.starts_with("/metadata/ownerReferences/")
@@ -98,6 +99,7 @@ impl ManifestIndex<'_> {
         {
             return None;
         }
+
         let is_reference = match name {
             Some(name) => name == to.name(),
             None if field.ends_with("controller-uid") => true,
@@ -106,6 +108,7 @@ impl ManifestIndex<'_> {
             // is an object's name.
             None => uuid::Uuid::try_parse(text).is_ok() && !self.names.contains(text),
         };
+
         let [api_version, kind, namespace, name] =
             [to.api_version(), to.kind(), to.namespace(), to.name()].map(str::to_owned);
         is_reference.then_some(UidReference { field, target, api_version, kind, namespace, name })
@@ -143,9 +146,11 @@ pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manif
         }
         uids.insert(field.as_str(), uid);
     }
+
     if manifest.owners().is_empty() {
         return resolved;
     }
+
     let mut owners = Vec::new();
     for (at, owner) in resolved.owners().iter().enumerate() {
         owners.extend(match uids.get(format!("/metadata/ownerReferences/{at}/uid").as_str()) {

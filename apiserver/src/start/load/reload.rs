@@ -132,9 +132,11 @@ impl PendingManifestLoader {
         let mut waiting = WaitingManifests::new(&loader);
         let mut failed_webhooks = BTreeSet::new();
         let mut waits = ControllerWaits::new(self.run);
+
         let mut unsettled = std::mem::take(&mut self.unsettled);
         unsettled.retain(|manifest| loader.stored_uid(manifest).is_some());
         self.wait_until_all_usable(&loader, &unsettled).await?;
+
         let mut applied: Vec<Manifest> = Vec::new();
         for mut next in std::mem::take(&mut self.pending) {
             if applied.last().is_some_and(is_namespace_or_crd)
@@ -145,6 +147,7 @@ impl PendingManifestLoader {
             if next.check_for_deletion(&loader) {
                 continue;
             }
+
             // Skip a manifest whose webhook has already failed in this pass, so that a hanging
             // webhook costs only one timeout per pass.
             if next.webhooks.is_disjoint(&failed_webhooks) {
@@ -161,9 +164,11 @@ impl PendingManifestLoader {
                 }
                 failed_webhooks.extend(next.webhooks.iter().cloned());
             }
+
             waiting.add(&next.manifest, next.change.as_ref());
             self.pending.push(next);
         }
+
         self.wait_until_all_usable(&loader, &applied).await?;
         self.restrict_access_while_pending().await;
         Ok(())
@@ -206,10 +211,12 @@ impl PendingManifestLoader {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
         };
+
         // Later passes can skip the dry run below, because the first pass has set `pending.change`.
         if must_wait && self.calls_webhooks {
             return held_up();
         }
+
         let uid = loader.stored_uid(&pending.manifest);
         let adapted = Box::pin(dump::adapt(loader, &pending.manifest)).await;
         let Some(mut manifest) = adapted else { return Ok(()) };
@@ -228,6 +235,7 @@ impl PendingManifestLoader {
             self.record_for_early_rules(&manifest, change.stored.is_null());
             self.write(loader, &manifest, &mut pending.webhooks, waits).await?;
         }
+
         if needs_deferred_object { held_up() } else { Ok(()) }
     }
 
@@ -259,6 +267,7 @@ impl PendingManifestLoader {
                 .wait_until_usable(loader, manifest, waits)
                 .await
                 .map_err(ApplyFailure::Rejected)?;
+
         let exemption =
             Exemption::Loaded { rules: self.rules.clone(), calls_webhooks: self.calls_webhooks };
         let (written, webhooks) =
@@ -266,6 +275,7 @@ impl PendingManifestLoader {
         let lacks_answer = !webhooks.is_empty();
         *unanswered = webhooks;
         self.is_inconclusive |= lacks_answer && self.run == StartMode::Trial;
+
         let is_replaced = || {
             metadata::uid(&manifest.object)
                 .is_some_and(|uid| Some(uid) != loader.stored_uid(manifest))

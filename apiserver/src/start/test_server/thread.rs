@@ -61,6 +61,7 @@ async fn serve(
         workers: ConnectionThreads::default(),
         tokens: Some(Box::new(users)),
     };
+
     let starting = Box::pin(start::start_with(settings, Shutdown::default(), setup));
     match stop.run_until_cancelled(starting).await {
         Some(Ok((ready, mut started))) => {

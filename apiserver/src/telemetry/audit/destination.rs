@@ -78,6 +78,7 @@ pub(super) fn open(
         LogPath::File(path) => path,
     };
     let failed = |source| OpenAuditLogError { path: path.clone(), source };
+
     // Check whether the pipe has a reader. Keep this handle open until `file` below has opened the
     // pipe again, because the reader would otherwise see EOF in between.
     let pipe = if os::is_pipe(path) { Some(os::open_pipe(path).map_err(failed)?) } else { None };
@@ -85,6 +86,7 @@ pub(super) fn open(
         tracing::warn!("--audit-log-path {} has no reader; events wait for one", path.display());
         return Ok(Box::new(PipeWithoutReader { path: path.clone(), file: None }));
     }
+
     let opened = file(path).map_err(failed)?;
     match &flags.rotation {
         // Rotate only regular files: rotation would replace a pipe or device with a file.

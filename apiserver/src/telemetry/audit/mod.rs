@@ -103,6 +103,7 @@ impl Audit {
         clock: Arc<dyn Clock>,
     ) -> Result<Option<Arc<Self>>, String> {
         let policy = flags.policy_file.as_deref().map(policy_file::read).transpose()?;
+
         // Requests reserve queue slots in the order of `sinks`. Put the webhook first, so that a
         // request that waits for a slow webhook does not hold a slot in the log's queue.
         let mut sinks = Vec::new();
@@ -115,6 +116,7 @@ impl Audit {
             let output = destination::open(log, &clock).map_err(|error| error.to_string())?;
             sinks.push(log_sink(log, output, &metrics));
         }
+
         if sinks.is_empty() {
             return Ok(None);
         }

@@ -124,6 +124,7 @@ mod tests {
         let seconds = Duration::from_secs;
         parts.took(Part::ApfQueueWait, seconds(1));
         parts.took(Part::Authorization, seconds(100));
+
         for (on, took) in [
             (WriteDependency::MutatingWebhook, 2),
             (WriteDependency::MutatingWebhook, 4),
@@ -133,6 +134,7 @@ mod tests {
         ] {
             parts.waited(on, seconds(took));
         }
+
         assert_eq!(parts.outside_sli(), seconds(1 + 2 + 4 + 16));
         let latencies = parts.annotations(seconds(200));
         for (name, took) in

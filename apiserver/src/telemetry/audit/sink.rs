@@ -80,6 +80,7 @@ impl AuditSinks {
             });
             placed.push((Vec::from_iter(slots), event));
         }
+
         let enqueue = move || {
             for (slots, event) in placed {
                 for (slot, encoding, metrics) in slots {
@@ -176,6 +177,7 @@ impl AuditSink {
             AuditMode::Batch(batch) => batch.buffer_size,
             AuditMode::Blocking | AuditMode::BlockingStrict => WAITING_MAX,
         };
+
         let (queue, waiting) = mpsc::channel(length);
         let closed = CancellationToken::new();
         let encoding = backend.encoding();
@@ -185,6 +187,7 @@ impl AuditSink {
             writing.await;
             drop(done);
         });
+
         let [small_event_capacity, large_event_capacity] =
             [(); 2].map(|()| Arc::new(Semaphore::new(WAITING_KILOBYTES_MAX as usize)));
         Self {

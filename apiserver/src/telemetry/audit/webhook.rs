@@ -121,9 +121,11 @@ impl AuditBatchSender {
         if events.is_empty() {
             return;
         }
+
         let lines: Vec<&str> = events.iter().map(|waiting| &*waiting.line.text).collect();
         let is_long = is_large(lines.iter().map(|line| line.len()).sum());
         let list = Bytes::from(blocking::run(is_long, || line::list(lines)));
+
         let mut sent = self.receiver.send(list.clone()).await;
         let mut pause = self.flags.initial_backoff;
         for _ in 1..TRIES {
@@ -134,6 +136,7 @@ impl AuditBatchSender {
             self.closing.run_until_cancelled(tokio::time::sleep(pause)).await;
             (sent, pause) = (self.receiver.send(list.clone()).await, pause.mul_f64(PAUSE_FACTOR));
         }
+
         if let Err(why) = &sent {
             self.metrics.failed("webhook", events.len() as u64);
             tracing::error!(
@@ -142,6 +145,7 @@ impl AuditBatchSender {
                 "audit events were not sent to the webhook"
             );
         }
+
         events.into_iter().for_each(|waiting| waiting.report_result(sent.is_ok()));
     }
 }

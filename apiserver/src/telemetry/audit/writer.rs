@@ -48,6 +48,7 @@ pub(super) async fn run(
         }
         AuditMode::Blocking | AuditMode::BlockingStrict => (Duration::ZERO, None),
     };
+
     loop {
         let mut events = Vec::new();
         let next = async {
@@ -61,6 +62,7 @@ pub(super) async fn run(
             let room = at_once - events.len();
             queue.recv_many(&mut events, room).await;
         }
+
         if events.is_empty() {
             return backend.finish().await;
         }

@@ -237,13 +237,16 @@ impl Observer for AdmissionMetrics {
             CallEnding::Cancelled => (503, call.fails_closed, None),
             CallEnding::Internal => (0, true, Some("apiserver_internal_error")),
         };
+
         let code = code.min(CODE_MAX).to_string();
         let name = ("name", call.name);
         let operation = ("operation", call.operation.name());
         let kind = ("type", if call.is_mutating { "admit" } else { "validating" });
         let rejected = rejected_label(is_rejected);
+
         self.observe(WEBHOOK_SECONDS, labels([name, operation, rejected, kind]), call.took);
         self.count(WEBHOOK_CALLS, labels([("code", &*code), name, operation, rejected, kind]));
+
         match error_type {
             Some(error_type) if is_rejected => {
                 let error_type = ("error_type", error_type);
@@ -368,10 +371,12 @@ mod tests {
                 took: Duration::ZERO,
             });
         };
+
         let configured = BTreeSet::from(["kept"]);
         ["kept", "deleted"].into_iter().for_each(call);
         observer.configured(&configured);
         assert!(metrics.text().contains(r#"name="deleted""#));
+
         (0..PRUNE_THRESHOLD).for_each(|number| call(&format!("deleted-{number}")));
         observer.configured(&configured);
         call("kept");

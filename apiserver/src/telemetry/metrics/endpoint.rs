@@ -116,11 +116,13 @@ impl Endpoint {
             is_watch: info.is_resource_request && info.verb == "watch",
             ..Self::empty()
         };
+
         if target != RouteKind::Other {
             endpoint.group.clone_from(&info.api_group);
             endpoint.version.clone_from(&info.api_version);
             endpoint.resource.clone_from(&info.resource);
         }
+
         match target {
             RouteKind::Resource { is_built_in, is_named, removed_release } => {
                 endpoint.subresource.clone_from(&info.subresource);

@@ -60,6 +60,7 @@ impl MetricsRenderer {
         {
             read.entry(metric).or_default().push((labels, value));
         }
+
         for metric in self.metrics.iter() {
             let Some(series) = read.get_mut(metric.name.trim_start_matches(PREFIX)) else {
                 continue;
@@ -70,10 +71,12 @@ impl MetricsRenderer {
             }
             series.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         }
+
         let families = Arc::clone(&self.families);
         let metrics = Arc::clone(&self.metrics);
         let mut registry = Registry::default();
         registry.register_collector(Box::new(ScrapeCollector { families, metrics, read }));
+
         let mut text = String::new();
         // Writing to a `String` cannot fail.
         let _written = encode(&mut text, &registry);

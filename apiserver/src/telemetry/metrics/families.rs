@@ -149,6 +149,7 @@ impl MetricFamilies {
             gauges: BTreeMap::new(),
             histograms: BTreeMap::new(),
         };
+
         for metric in releases::metrics(release) {
             match metric.kind {
                 Kind::Counter => {

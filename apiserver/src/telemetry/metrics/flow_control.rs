@@ -88,6 +88,7 @@ impl PriorityLevelSeries {
                 labels(Some(("success", success))),
             )
         };
+
         Self {
             nominal: gauge("nominal_limit_seats"),
             lower: gauge("lower_limit_seats"),

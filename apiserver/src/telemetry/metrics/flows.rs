@@ -172,6 +172,7 @@ impl FlowSeries {
         let mut series = |name, extra_label, value: Option<SeriesValue>| {
             value.map(|value| report(name, extra_label, value)).is_some()
         };
+
         let estimated = self.histogram(ESTIMATE_BOUNDS, |shard| &shard.estimated);
         series("work_estimated_seats", None, estimated);
         let watches = self.histogram(WATCHES_BOUNDS, |shard| &shard.watches);
@@ -182,6 +183,7 @@ impl FlowSeries {
             series("current_inqueue_requests", None, Some(self.gauge(|shard| &shard.waiting)));
             series("current_inqueue_seats", None, Some(self.gauge(|shard| &shard.waiting_seats)));
         }
+
         let not_accommodated = self.counter(|shard| &shard.not_accommodated);
         series("request_dispatch_no_accommodation_total", None, not_accommodated);
         if series("dispatched_requests_total", None, self.counter(|shard| &shard.dispatched)) {
@@ -189,6 +191,7 @@ impl FlowSeries {
             let seats = self.gauge(|shard| &shard.executing_seats);
             series("current_executing_seats", None, Some(seats));
         }
+
         for (place, execute) in ["false", "true"].into_iter().enumerate() {
             let waited = self.histogram(WAIT_BOUNDS, |shard| &shard.waited[place]);
             series("request_wait_duration_seconds", Some(("execute", execute)), waited);
@@ -258,9 +261,11 @@ mod tests {
         flow.waited(Duration::ZERO, true);
         flow.rejected(RejectReason::TimeOut);
         flow.executed(ExecutionType::Watch, Duration::ZERO);
+
         let readings = flows.read();
         let of_flows = METRICS.iter().filter(|metric| metric.labels.contains(&"flow_schema"));
         assert_eq!(readings.len(), of_flows.clone().count());
+
         for metric in of_flows {
             let name = metric.name.strip_prefix(PREFIX).unwrap();
             let reading = readings.iter().find(|reading| reading.metric == name).unwrap();

@@ -120,6 +120,7 @@ impl Counting {
         controller: Option<Arc<FlowController>>,
     ) -> Metrics {
         let Self { families, flows } = self;
+
         let mut build = about.build;
         build.sort_unstable();
         families.gauge("kubernetes_build_info", build).get().set(1.0);
@@ -127,8 +128,10 @@ impl Counting {
             let labels = labels([("name", name), ("stage", stage)]);
             families.gauge("kubernetes_feature_enabled", labels).get().set(enabled.into());
         }
+
         count_metrics(&families);
         process::start_timing_cel_rules(&families);
+
         let ratios = RatioHistograms { in_flight, controller };
         let exposition = MetricsRenderer::new(Arc::clone(&families), flows, ratios);
         Metrics {

@@ -61,9 +61,11 @@ pub(super) fn read(start_seconds: f64) -> Vec<SeriesSnapshot> {
             Some(SeriesValue::Counter(calls.without_san)),
         ),
     ];
+
     let unlabelled = unlabelled.into_iter().filter_map(|(metric, value)| {
         Some(SeriesSnapshot { metric, labels: MetricLabels::new(), value: value? })
     });
+
     let by_host = calls.by_host_and_code.into_iter().map(|((host, code), count)| {
         let code = code.map_or_else(|| "<error>".to_owned(), |code| code.to_string());
         SeriesSnapshot {

@@ -179,18 +179,22 @@ impl RequestMetrics {
             count: families.counter(count, labels([("result", result)])),
             duration: families.histogram(duration, labels([("result", result)])),
         };
+
         let authentication =
             |result| attempts("authentication_attempts", "authentication_duration_seconds", result);
         let authorization = |result| {
             attempts("authorization_attempts_total", "authorization_duration_seconds", result)
         };
+
         // Create the series for failed reads with the value 0. Without it, Prometheus rules that
         // compute the error ratio return no data. kube-apiserver always has this series, because
         // its own `/readyz` polls fail during startup.
         families.counter(TOTAL, with_code(500, Endpoint::readiness_labels())).get().inc_by(0);
+
         let [admin, client, proxy, kubelet, account] = KNOWN_USERS;
         let user =
             |name| families.counter("authenticated_user_requests", labels([("username", name)]));
+
         Self {
             filters: ["authentication", impersonation, "priorityandfairness", "authorization"]
                 .map(filter),
@@ -229,6 +233,7 @@ impl RequestMetrics {
         if !(endpoint.is_counted() || ended) {
             return;
         }
+
         let mut series = self.endpoint(endpoint);
         let codes = series.series_for_code(&self.families, endpoint, answer.code);
         if ended {
@@ -237,12 +242,14 @@ impl RequestMetrics {
         if !endpoint.is_counted() {
             return;
         }
+
         codes.total.get().inc();
         series.record_deprecated_api_use();
         series.durations.get().observe(answer.took.as_secs_f64());
         if let Some(without_waiting) = &series.without_waiting {
             without_waiting.get().observe(answer.took.saturating_sub(answer.waited).as_secs_f64());
         }
+
         if let Some(bytes) = answer.bytes
             && endpoint.records_response_size()
         {

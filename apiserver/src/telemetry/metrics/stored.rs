@@ -42,6 +42,7 @@ pub(super) fn read(served: &Served) -> Vec<SeriesSnapshot> {
             }
         })
     });
+
     let api_services = served.stores.find(API_SERVICES.0, API_SERVICES.1).into_iter();
     let api_services = api_services.flat_map(|store| {
         store.peek_in("").into_iter().filter_map(move |entry| {
@@ -115,6 +116,7 @@ impl Metrics {
         let families = Arc::clone(&self.families);
         let store = catalog.now().stores.find(API_SERVICES.0, API_SERVICES.1).cloned();
         let watched = store.map(|store| (store.cache.subscribe_with_state().events, store));
+
         async move {
             let Some((mut events, store)) = watched else { return };
             loop {
@@ -125,6 +127,7 @@ impl Metrics {
                     events = store.cache.subscribe_with_state().events;
                     continue;
                 };
+
                 let before = event
                     .previous
                     .as_ref()

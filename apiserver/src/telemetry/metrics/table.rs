@@ -476,6 +476,7 @@ mod tests {
     fn metrics_have_the_recorded_kinds_labels_and_bounds() {
         let recorded: Value =
             serde_json::from_str(include_str!("../../../tests/data/metrics.json")).unwrap();
+
         // Missing from the recording, because they are hidden or nothing had triggered them yet.
         let later = [
             LEGACY_OBJECTS,
@@ -489,6 +490,7 @@ mod tests {
             "apiserver_terminated_watchers_total",
             "apiserver_validation_declarative_validation_panics_total",
         ];
+
         for metric in SERVER.iter().filter(|metric| !later.contains(&metric.name)) {
             let expected = &recorded[metric.name];
             assert_eq!(metric.exposed_type(), expected["type"], "{}", metric.name);

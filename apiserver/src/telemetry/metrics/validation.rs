@@ -122,11 +122,13 @@ mod tests {
             "metadata": {"name": "a"},
             "spec": {"type": "Foo", "limited": {"limitResponse": {"type": "Reject"}}},
         });
+
         let log = logged(&metrics, |observer| {
             let context = Context { gates: Gates::default(), observer };
             let errors = validate_create_observed("PriorityLevelConfiguration", &level, context);
             assert!(errors.iter().any(|error| error.field == "spec.limited"), "{errors:?}");
         });
+
         let text = metrics.text();
         let identifier = "prioritylevelconfiguration_create";
         for line in [
@@ -135,6 +137,7 @@ mod tests {
         ] {
             assert!(text.contains(&line), "{line} is not in\n{text}");
         }
+
         for part in [
             "ERROR",
             "extra error(s) found {Type=\"Forbidden\", Field=\"spec.limited\", Origin=\"\"}",

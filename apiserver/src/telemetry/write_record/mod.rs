@@ -100,11 +100,13 @@ impl WriteRecord {
             held.pop_first();
         }
         drop(held);
+
         let event = match (change.kind, &change.previous) {
             (EventKind::Delete, _) => Change::Deleted,
             (EventKind::Put, None) => Change::Added,
             (EventKind::Put, Some(_)) => Change::Modified,
         };
+
         let at = self.millis(committed);
         let until = self.millis(due);
         let object = Names::of(resource, &change.current.object);

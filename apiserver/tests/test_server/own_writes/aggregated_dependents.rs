@@ -33,11 +33,13 @@ impl MockAggregatedServer {
         let pending = Arc::clone(&single_failures);
         let watch_response = Arc::new(Mutex::new(None::<String>));
         let fixed_watch = Arc::clone(&watch_response);
+
         let mock = Mock::start(move |seen| {
             let due = pending.lock().keys().copied().find(|part| seen.target().contains(part));
             if let Some(status) = due.and_then(|part| pending.lock().remove(part)) {
                 return response(status, r#"{"message": "not now"}"#);
             }
+
             let mut stored = stored.lock();
             let name = seen.target().split('?').next().unwrap().rsplit('/').next().unwrap();
             let body = match name {
@@ -68,12 +70,14 @@ impl MockAggregatedServer {
                     json!({"metadata": metadata})
                 }
             };
+
             stored.retain(|_, metadata| {
                 metadata["deletionTimestamp"].is_null() || metadata["finalizers"] != json!([])
             });
             response("200 OK", &body.to_string())
         });
         let mock = mock.await;
+
         let (server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
         wait_for_code(&mut admin, ROOT, 200).await;
         (Self { mock, objects, failure, watch_response, single_failures }, server, admin)

@@ -57,6 +57,7 @@ async fn dependents_are_deleted_only_once_the_aggregated_server_says_their_owner
     });
     let mock = mock.await;
     let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
+
     let kept = ["live", "unserved", "unrouted", "failing", "garbled", "orphaning"];
     let collected = ["gone", "unlisted", "replaced", "waiting"];
     for name in kept.into_iter().chain(collected) {
@@ -64,6 +65,7 @@ async fn dependents_are_deleted_only_once_the_aggregated_server_says_their_owner
             json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": name, "uid": "1"});
         create(&mut admin, SECRETS, name, json!({"metadata": {"ownerReferences": [owner]}})).await;
     }
+
     for name in collected {
         wait_until_gone(&mut admin, &format!("{SECRETS}/{name}")).await;
     }
@@ -72,6 +74,7 @@ async fn dependents_are_deleted_only_once_the_aggregated_server_says_their_owner
         .until_async(orphan, |object| object["metadata"]["ownerReferences"].is_null())
         .await;
     let_controllers_work(&mut admin).await;
+
     for name in kept {
         assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.0, 200, "{name}");
     }

@@ -160,6 +160,7 @@ async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
     let name = "faults.rehearsal.apiserver.test";
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "gone", "uid": "1"});
     let orphan = json!({"metadata": {"ownerReferences": [owner]}});
+
     let builder = TestServer::builder()
         .flags(["--authorization-mode=Webhook", "--authorization-webhook-config-file"])
         .flag(kubeconfig.path())
@@ -171,6 +172,7 @@ async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
         ))
         .manifest_text(manifest("rehearsal.apiserver.test/v1", "B", "a", orphan));
     let (_server, mut admin) = start_from(builder).await;
+
     let is_of_faults =
         |review: &Value| review["spec"]["resourceAttributes"]["resource"] == "faults";
     wait_for("the review of the deletion")
@@ -255,6 +257,7 @@ async fn a_webhook_from_a_reload_stops_aggregation_when_a_policy_no_longer_does(
         response("200 OK", &json!({"status": status}).to_string())
     });
     let mock = mock.await;
+
     let kubeconfig = kubeconfig_of(&mock);
     let webhook = json!({"type": "Webhook", "name": "a", "webhook": {"timeout": "20s",
         "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
@@ -265,12 +268,15 @@ async fn a_webhook_from_a_reload_stops_aggregation_when_a_policy_no_longer_does(
         let config = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration", "authorizers": authorizers});
         std::fs::write(&file, config.to_string()).unwrap();
     };
+
     configure(&[&rbac]);
     let (server, mut admin) =
         start_from(TestServer::builder().flag("--authorization-config").flag(file.path())).await;
+
     let mut alice = holder_of_whole(&server, &mut admin).await;
     require(&mut admin, "a", rules("UPDATE", &["clusterroles"]), "false").await;
     create(&mut admin, ROLES, "part", part()).await;
+
     configure(&[&webhook, &rbac]);
     wait_for_code(&mut alice, "/api/v1/nodes", 200).await;
     admin.delete(BINDINGS).await;

@@ -11,6 +11,7 @@ async fn a_simulated_update_is_authorized_with_the_verb_of_the_real_controller()
     let (_server, mut admin) =
         start_from(TestServer::builder().simulate_nodes(1).flags(flags).flag(kubeconfig.path()))
             .await;
+
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     for plural in ["replicasets", "deployments"] {
@@ -20,6 +21,7 @@ async fn a_simulated_update_is_authorized_with_the_verb_of_the_real_controller()
     }
     let balancer = json!({"spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}});
     create(&mut admin, "/api/v1/namespaces/default/services", "a", balancer).await;
+
     // The Deployment adopts the ReplicaSet with a patch, and gives it a revision with an update.
     for expected in [
         ["patch", "replicasets", ""],
@@ -48,11 +50,13 @@ async fn a_service_lists_the_pod_addresses_of_its_own_families() {
         .flags(["--emulated-version=1.33", "--feature-gates=MultiCIDRServiceAllocator=false"])
         .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}");
     let (_server, mut admin) = start_from(builder).await;
+
     let path = |rest: &str| format!("{NAMESPACES}/default/{rest}");
     wait_for_field(&mut admin, &path("pods/a"), "/status/phase", &json!("Running")).await;
     let pod = admin.get(&path("pods/a")).await.1;
     let [v4, v6] = [0_usize, 1].map(|index| &pod["status"]["podIPs"][index]["ip"]);
     assert!(v6.is_string(), "{pod}");
+
     let slices =
         "/apis/discovery.k8s.io/v1/endpointslices?labelSelector=kubernetes.io/service-name=a";
     for (method, target, policy, expected) in [
@@ -68,6 +72,7 @@ async fn a_service_lists_the_pod_addresses_of_its_own_families() {
             .await;
         wait_for_field(&mut admin, &path("endpoints/a"), "/subsets/0/addresses/0/ip", v6).await;
     }
+
     // A webhook behind such an address is skipped.
     assert!(simulation::is_simulated_address(v6.as_str().unwrap().parse().unwrap()));
 }

@@ -32,6 +32,7 @@ impl Client {
         let user = &kubeconfig["users"][0]["user"];
         let pem = |data: &Value| STANDARD.decode(data.as_str().unwrap()).unwrap();
         let certificate = |data| CertificateDer::from_pem_slice(&pem(data)).unwrap();
+
         let mut roots = RootCertStore::empty();
         roots.add(certificate(&cluster["certificate-authority-data"])).unwrap();
         // This panics unless the server's start has installed a default provider.
@@ -46,6 +47,7 @@ impl Client {
                     .unwrap()
             }
         };
+
         let address = cluster["server"].as_str().unwrap().strip_prefix("https://").unwrap();
         let socket = TcpStream::connect(address).await.unwrap();
         let connector = TlsConnector::from(Arc::new(config));

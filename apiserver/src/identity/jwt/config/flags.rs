@@ -29,6 +29,7 @@ pub(super) fn configuration(flags: &OidcFlags, authority: String) -> Authenticat
         prefix: Some(prefix),
         ..PrefixedClaimOrExpression::default()
     };
+
     let groups = Some(&flags.groups_claim).filter(|claim| !claim.is_empty());
     let authenticator = JwtAuthenticator {
         issuer: Issuer {
@@ -47,6 +48,7 @@ pub(super) fn configuration(flags: &OidcFlags, authority: String) -> Authenticat
         },
         ..JwtAuthenticator::default()
     };
+
     AuthenticationConfiguration {
         jwt: vec![authenticator],
         ..AuthenticationConfiguration::default()

@@ -168,6 +168,7 @@ impl AuthenticationConfig {
         if let Some(text) = errors.aggregate() {
             return Err(ConfigError::Invalid(text));
         }
+
         let issuer = |authenticator: &JwtAuthenticator| {
             IssuerConfig::new(authenticator, algorithms, &expressions).map_err(ConfigError::Invalid)
         };
@@ -200,6 +201,7 @@ impl IssuerConfig {
             let prefix = mapping.prefix.as_deref().unwrap_or_default();
             attribute_source(&mapping.claim, prefix, &mapping.expression, expressions)
         };
+
         let uid = &claim_mappings.uid;
         let extra = claim_mappings.extra.iter();
         let extra = extra
@@ -208,6 +210,7 @@ impl IssuerConfig {
         let user_rules = authenticator.user_validation_rules.iter();
         let user_rules = user_rules
             .map(|each| compile_rule(&each.expression, &each.message, Subject::User, expressions));
+
         Ok(Self {
             issuer: JwtIssuer {
                 url: issuer.url.clone(),

@@ -48,6 +48,7 @@ anonymous:
 "
     ))
     .unwrap();
+
     let [one, two] = config.issuers.as_slice() else { panic!("{config:?}") };
     assert_eq!(one.discovery_url, "https://one.example.com/.well-known/openid-configuration");
     assert_eq!(one.issuer.audiences, ["a", "b"]);
@@ -56,6 +57,7 @@ anonymous:
     assert_eq!(one.issuer.groups, Some(Source::claim("roles", "")));
     assert_eq!(one.issuer.uid, Some(Source::claim("id", "")));
     assert_eq!(one.issuer.algorithms, SigningAlgorithm::ALL);
+
     assert_eq!(two.discovery_url, "https://discovery.example.com/two");
     assert_eq!((two.issuer.groups.as_ref(), two.issuer.uid.as_ref()), (None, None));
     assert_eq!(config.anonymous, Some(Anonymous::OnPaths(vec!["/livez".to_owned()])));
@@ -94,6 +96,7 @@ fn malformed_files_are_rejected() {
 fn errors_match_kube_apiserver() {
     let username = "  claimMappings: { username: { claim: sub, prefix: '' } }\n";
     let issuer = "- issuer: { url: 'https://x', audiences: [a] }\n";
+
     for (lines, error) in [
         (
             "- issuer: {}\n",
@@ -152,6 +155,7 @@ fn errors_match_kube_apiserver() {
     ] {
         assert_eq!(validation_error(lines), error);
     }
+
     let anonymous = "anonymous: { enabled: false, conditions: [{ path: /x }] }\n";
     assert_eq!(
         read(&format!("{HEAD}{anonymous}")).unwrap_err(),
@@ -239,6 +243,7 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
             "claimMappings": {"username": {"claim": "sub", "prefix": ""}},
             "userValidationRules": [{"expression": rule}]})
     };
+
     for (egress, has_egress, rule, is_loaded) in [
         ("cluster", true, "true", true),
         ("", false, deep.as_str(), true),
@@ -250,6 +255,7 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
         let second = issuer("https://b", "", "true");
         let text = format!("{HEAD}jwt: [{first}, {second}]");
         assert!(read(&text).is_err());
+
         let config = AuthenticationConfig::from_text_for_version(
             text.as_bytes(),
             Path::new("authn.yaml"),

@@ -39,11 +39,13 @@ pub(super) fn validate(
     let restrictions = ErrorList::default();
     let mut rules = JwtConfigValidator { errors, restrictions, occasion, disallowed, expressions };
     let mut unsupported = BTreeMap::new();
+
     let root = Path::new("jwt");
     if configuration.jwt.len() > ISSUERS_MAX {
         rules.errors.push(Error::too_many(&root, configuration.jwt.len(), ISSUERS_MAX));
         return (rules.errors, unsupported);
     }
+
     let mut urls = BTreeSet::new();
     let mut discovery_urls = BTreeSet::new();
     for (index, authenticator) in configuration.jwt.iter().enumerate() {
@@ -51,6 +53,7 @@ pub(super) fn validate(
         rules.validate_authenticator(authenticator, &path);
         unsupported
             .extend(std::mem::take(&mut rules.restrictions).aggregate().map(|why| (index, why)));
+
         let Issuer { url, discovery_url, .. } = &authenticator.issuer;
         let path = path.child("issuer");
         rules.check_unique(&mut urls, url, &path.child("url"));
@@ -58,6 +61,7 @@ pub(super) fn validate(
             rules.check_unique(&mut discovery_urls, discovery_url, &path.child("discoveryURL"));
         }
     }
+
     if let Some(anonymous) = &configuration.anonymous
         && !anonymous.enabled
         && !anonymous.conditions.is_empty()
@@ -140,8 +144,10 @@ impl JwtConfigValidator<'_> {
             }
             self.validate_url(&issuer.url, &url);
         }
+
         self.validate_discovery_url(issuer, &path.child("discoveryURL"));
         self.validate_audiences(issuer, path);
+
         let authority = &issuer.certificate_authority;
         if !authority.is_empty() && !holds_certificates(authority) {
             let all = certificates(authority);
@@ -152,6 +158,7 @@ impl JwtConfigValidator<'_> {
             let at = path.child("certificateAuthority");
             self.record_error(Error::invalid(&at, "<omitted>", NO_CERTIFICATES), is_restriction);
         }
+
         if !issuer.egress_selector_type.is_empty() {
             let detail = "egress selectors are not supported by this server";
             let at = path.child("egressSelectorType");
@@ -187,6 +194,7 @@ impl JwtConfigValidator<'_> {
             return self
                 .report_required(&audiences, &format!("at least one {audiences} is required"));
         }
+
         let mut seen = BTreeSet::new();
         for (index, audience) in issuer.audiences.iter().enumerate() {
             let path = audiences.index(index);
@@ -195,6 +203,7 @@ impl JwtConfigValidator<'_> {
             }
             self.check_unique(&mut seen, audience, &path);
         }
+
         let given = &issuer.audience_match_policy;
         if count > 1 && given != MATCH_ANY {
             let detail = "audienceMatchPolicy must be MatchAny for multiple audiences";
@@ -228,6 +237,7 @@ impl JwtConfigValidator<'_> {
         let mut claims = BTreeSet::new();
         let mut expressions = BTreeSet::new();
         let mut verifies = false;
+
         for (index, rule) in rules.iter().enumerate() {
             let path = path.index(index);
             match (rule.claim.is_empty(), rule.expression.is_empty()) {
@@ -270,6 +280,7 @@ impl JwtConfigValidator<'_> {
         }
         let name = self.validate_claim_or_expression(username, &path.child("username"));
         self.validate_claim_or_expression(groups, &path.child("groups"));
+
         let at = path.child("uid");
         if !uid.claim.is_empty() && !uid.expression.is_empty() {
             self.report_invalid(&at, "", BOTH);
@@ -277,6 +288,7 @@ impl JwtConfigValidator<'_> {
             let compiled = self.expressions.mapping(&uid.expression);
             self.expression_or_report_error(compiled, &uid.expression, &at.child("expression"));
         }
+
         let verifies = self.validate_extra_mappings(extra, &path.child("extra")) || verifies;
         // An expression that exceeds this server's limits was not compiled, so assume that it
         // checks `email_verified`.
@@ -323,6 +335,7 @@ impl JwtConfigValidator<'_> {
         let mut verifies = false;
         for (index, mapping) in extra.iter().enumerate() {
             let path = path.index(index);
+
             let at = path.child("key");
             let key = &mapping.key;
             self.validate_domain_prefixed_path(key, &at);
@@ -337,6 +350,7 @@ impl JwtConfigValidator<'_> {
             if !self.check_unique(&mut keys, key, &at) {
                 continue;
             }
+
             let at = path.child("valueExpression");
             let text = &mapping.value_expression;
             if text.is_empty() {

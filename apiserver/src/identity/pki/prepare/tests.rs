@@ -56,6 +56,7 @@ fn the_serving_certificate_covers_every_name_of_the_server() {
     ];
     let made = prepare(data.path(), &flags.map(str::to_owned));
     let names = names(&made.certificate.text);
+
     for name in [
         "localhost",
         "kubernetes",
@@ -135,6 +136,7 @@ fn user_provided_files_are_used_instead_of_generating_new_ones() {
     let made = prepare(theirs.path(), &[]);
     let pki = theirs.path().join("pki");
     let flag = |name: &str, file: &str| format!("--{name}={}", pki.join(file).display());
+
     let given = prepare(
         ours.path(),
         &[
@@ -145,6 +147,7 @@ fn user_provided_files_are_used_instead_of_generating_new_ones() {
             flag("service-account-signing-key-file", "sa.key"),
         ],
     );
+
     assert_eq!((&given.certificate, &given.key), (&made.certificate, &made.key));
     let authorities = &given.client_authorities;
     assert_eq!(authorities.path, pki.join("ca.crt"));
@@ -154,6 +157,7 @@ fn user_provided_files_are_used_instead_of_generating_new_ones() {
     assert_eq!(given.signing_key, made.signing_key);
     assert_eq!(given.token_keys.len(), 1);
     assert_eq!(given.token_keys[0].path, pki.join("ca.key"));
+
     for made in ["sa.key", "apiserver.crt", "apiserver.key"] {
         assert!(!ours.path().join("pki").join(made).exists(), "{made}");
     }
@@ -222,6 +226,7 @@ fn user_files_in_the_cert_dir_are_not_used_for_signing_or_overwritten() {
         &["sa.key"],
         &["client-admin.crt", "client-admin.key"],
     ];
+
     for names in lists {
         let data = tempfile::tempdir().unwrap();
         let theirs = tempfile::tempdir().unwrap();
@@ -229,9 +234,11 @@ fn user_files_in_the_cert_dir_are_not_used_for_signing_or_overwritten() {
             let text = if name.ends_with("crt") { &certificate } else { &key };
             std::fs::write(theirs.path().join(name), text).unwrap();
         }
+
         let before = contents(theirs.path());
         let flags = [format!("--cert-dir={}", theirs.path().display())];
         let pki = prepare(data.path(), &flags);
+
         assert_eq!(contents(theirs.path()), before, "{names:?}");
         assert_eq!(pki.certificate.text, certificate);
         assert!(pki.made_authority != certificate && pki.signing_key.text != key, "{names:?}");
@@ -304,6 +311,7 @@ fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
         params.serial_number = Some(serial.into());
         params
     };
+
     let [key, other_key] = [(); 2].map(|()| KeyPair::generate().unwrap());
     let [root, renewed] =
         [1, 2].map(|serial| params("root", serial).self_signed(&key).unwrap().pem());
@@ -311,6 +319,7 @@ fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
     let issuer = rcgen::Issuer::new(params("root", 1), &key);
     let below = params("below", 3).signed_by(&other_key, &issuer).unwrap().pem();
     let generated = prepare(data.path(), &[]).made_authority;
+
     let flags = |clients: &str, proxies: &str, names: &str| {
         let files = [("client-ca-file", clients), ("requestheader-client-ca-file", proxies)];
         let [clients, proxies] = files.map(|(flag, text)| {
@@ -319,6 +328,7 @@ fn overlapping_client_and_front_proxy_cas_require_allowed_names() {
         });
         config(data.path(), &[clients, proxies, format!("--requestheader-allowed-names={names}")])
     };
+
     let apart = Pki::prepare(&flags(&root, &other, ""), None, NOW).unwrap();
     assert!(Pki::prepare(&flags(&root, &below, ""), None, NOW).is_ok());
     for (clients, proxies) in

@@ -43,22 +43,26 @@ pub(crate) async fn evict(mut call: ResourceRequest) -> Result<HandlerReply, Req
         call.read_input(&kind, WriteVerb::Create).await?;
     call.check_body_namespace(&object)?;
     unstored::clear_system_fields(&mut object);
+
     // Admission sees a dry run only if the query asks for it; `deleteOptions.dryRun` in the body
     // does not count here.
     let request = call.attributes("eviction", &kind, query.dry_run);
     let manager = call.request.field_manager(&query.field_manager);
     let manager = unstored::is_shown(&request).then_some(&*manager);
     let mut object = Box::pin(unstored::mutate(&request, object, manager)).await?;
+
     if metadata::text(&object, "name") != call.name {
         return Err(
             Status::bad_request("name in URL does not match name in Eviction object").into()
         );
     }
+
     let options = delete_options(&object, query.dry_run)?;
     if query.dry_run && object["deleteOptions"].is_object() {
         object["deleteOptions"]["dryRun"] = json!(["All"]);
     }
     call.server.registry.admission.validate(&request, &object).await?;
+
     // Finish the eviction even if the client disconnects. Otherwise the pod could keep running
     // after it was counted against its PodDisruptionBudget or marked as a `DisruptionTarget`.
     let _committing =
@@ -103,6 +107,7 @@ async fn charge_budget_and_delete_pod(
         let pod = entry.object.value(&call.resource);
         let disruption = call.count_disruption(&pod, options.dry_run).await?;
         let is_counted = matches!(disruption, BudgetEffect::Counted(_));
+
         match call.delete_evicted(&entry, options, is_counted).await {
             // The pod has changed, so start over. It may now be ready, in which case its eviction
             // counts against the PodDisruptionBudget.
@@ -184,16 +189,19 @@ impl ResourceRequest {
         if !eviction::disrupts(pod) {
             return Ok(BudgetEffect::None);
         }
+
         let served = self.server.served();
         let store = served.stores.find("policy", "poddisruptionbudgets");
         let store = store.ok_or_else(budgets_disabled_error)?;
         let seen = store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
         undo::finished(store).await;
+
         let budgets = store.peek_in(&self.namespace);
         let budgets = budgets.iter().map(|each| each.object.value(&store.resource));
         let budgets: Vec<Value> =
             budgets.filter(|budget| eviction::covers(budget, pod)).take(2).collect();
+
         match budgets.as_slice() {
             [] => Ok(BudgetEffect::Counted(None)),
             [budget] if eviction::spares(budget, pod) => {
@@ -221,6 +229,7 @@ impl ResourceRequest {
         let mut context =
             WriteContext::internal(registry, store, FIELD_MANAGER, budget, Subresource::STATUS);
         context.options.dry_run = dry_run;
+
         let now = self.server.clock.timestamp().to_string();
         let status_before = Mutex::new(Value::Null);
         let propose = |live: &Value| {
@@ -233,6 +242,7 @@ impl ResourceRequest {
             eviction::charge(&mut object, &self.name, &now).map_err(budget_violation_error)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
+
         let written = SERVER.writes(context.update(propose)).await?;
         let Written::Stored(budget) = written else { return Ok(None) };
         let status_before = status_before.into_inner();

@@ -19,6 +19,7 @@ pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(),
         .map(Timestamp::from_object)
         .transpose()
         .map_err(Status::bad_request)?;
+
     let mut found = ErrorList::default();
     for (name, least, detail) in [
         ("tailLines", 0, "must be greater than or equal to 0"),
@@ -28,12 +29,14 @@ pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(),
         let low = number(name)?.filter(|value| *value < least);
         found.extend(low.map(|value| Error::invalid(&Path::new(name), value, detail)));
     }
+
     if has_seconds && time.is_some() {
         found.push(Error::forbidden(
             &"[]",
             "at most one of `sinceTime` or `sinceSeconds` may be specified",
         ));
     }
+
     if query.first("stream").is_some() && !features.on(Gate::PodLogsQuerySplitStreams) {
         found.push(Error::forbidden(&Path::new("stream"), "may not be specified"));
     } else if let Some(stream) = query.first("stream").filter(|stream| *stream != "All") {
@@ -45,5 +48,6 @@ pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(),
             found.push(Error::forbidden(&"[]", detail));
         }
     }
+
     errors::invalid_as(GroupResource { group: "", resource: "PodLogOptions" }, pod, &found)
 }

@@ -70,10 +70,12 @@ impl ResourceRequest {
         let options = WriteQuery::read(&self.request.query, write)?;
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
+
         let release = self.server.catalog.features().release();
         let type_def =
             codec::internal::type_in(release, kind).ok_or_else(Status::unknown_resource)?;
         let kinds = &self.server.served().resources;
+
         let read_as = |kind: &GroupVersionKind| {
             let typed = body::Typed { kind, type_def: &type_def };
             body::read(&text, media_type, &typed, kinds, options.field_validation)
@@ -84,6 +86,7 @@ impl ResourceRequest {
             body::set_type_meta(&mut read.object, kind);
             Ok::<_, Status>(read)
         })?;
+
         read.warnings.into_iter().for_each(|warning| self.request.record.warn(warning));
         type_def.prune(&mut read.object);
         self.request.record.audit.note_object(&read.object, || read.object.clone());

@@ -87,12 +87,15 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
     let text = read_body(&mut call.request.body).await?;
     // The body is not parsed yet; the audit log includes it only if it is JSON.
     call.request.record.audit.note_request_text(|| text.clone());
+
     if patch_type == PatchType::Apply {
         return Ok(apply(&call, &text, accepted).await?);
     }
+
     let options = WriteQuery::read(&call.request.query, WriteVerb::Patch)?;
     let patch =
         api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
+
     let context = call.context(&options, &call.name);
     let manager = FieldManager::of(&context)?;
     let patcher = ObjectPatcher {
@@ -105,6 +108,7 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
         needs_version: call.resource.is_typed(),
         decode: &|value| decode_scale(value, &manager.type_def),
     };
+
     let propose = |live: &Value| {
         let (value, problems) = patcher.patched(live)?;
         problems.into_iter().for_each(|warning| call.request.record.warn(warning));
@@ -194,6 +198,7 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
     if !context.resource.is_typed() {
         return Ok(());
     }
+
     let uid = metadata::text(live, "uid");
     if let Some(why) = precondition_failure("UID", metadata::uid(scale).as_deref(), uid) {
         let resource = &format!("{}/scale", context.resource.described.plural);
@@ -203,6 +208,7 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
             &why,
         ));
     }
+
     let metadata = Metadata::of(scale);
     let mut found = object_meta::validate(&metadata, NameRule::DnsSubdomain);
     found.extend(object_meta::validate_finalizer_names(&metadata));
@@ -213,6 +219,7 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
             "must be greater than or equal to 0",
         ));
     }
+
     let features = *context.registry.features();
     let validation = context.registry.validation();
     let found = TaggedPart::Scale.add_tag_errors(found, (scale, None), features, validation);
@@ -233,6 +240,7 @@ async fn run_admission(
 ) -> Result<Value, Status> {
     let old = scale_of(context.resource, live);
     metadata::set(scale, "namespace", live["metadata"]["namespace"].clone());
+
     let kind = kind();
     let options = &context.options;
     let request = Attributes {
@@ -252,13 +260,16 @@ async fn run_admission(
             context.name,
         )
     };
+
     let admission = &context.registry.admission;
     let mutation = Attributes { old: Some(before), ..request };
     if let Some(mutated) = admission.mutate_unstored(&mutation, scale).await? {
         *scale = mutated;
     }
+
     validate(context, scale, live)?;
     let parent = convert::parent_after_write(context.resource, live, scale, managers)?;
+
     // Rebuild the Scale from the parent, so that validating admission sees the real status and not
     // a status that the client sent.
     let result = scale_of(context.resource, &parent);
@@ -266,6 +277,7 @@ async fn run_admission(
     if ![0, version(&old)].contains(&version(&result)) {
         return Err(conflict(context));
     }
+
     admission.validate(&request, &result).await?;
     Ok(parent)
 }

@@ -33,10 +33,12 @@ pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status>
     let limit = |option| query.text(option).parse().unwrap_or(usize::MAX);
     let follows = is_set("follow") && !is_set("previous");
     let changes = if follows { subscribe(call, &mut pod) } else { None };
+
     let container = query.first("container").filter(|name| !name.is_empty());
     let container = container.unwrap_or(pod["spec"]["containers"][0].text("name"));
     let status = container_status(&pod, container);
     let named = format!("container {container:?} in pod {:?}", call.name);
+
     let state = &status["state"];
     let previous = &status["lastState"]["terminated"];
     let run = if is_set("previous") {
@@ -53,6 +55,7 @@ pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status>
     } else {
         state.get("running").or(state.get("terminated")).unwrap_or(previous)
     };
+
     let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
     let text = log_text(&pod);
     let mut log = SimulatedLog {
@@ -68,6 +71,7 @@ pub(super) fn of(call: &ResourceRequest, mut pod: Value) -> Result<Body, Status>
         wants_only_stderr: query.text("stream") == "Stderr",
     };
     log.skip_filtered_text(Timestamp::from_object(started).unwrap_or_default());
+
     let chunks = stream::unfold(log, |mut log| async move {
         Some((Ok::<_, Infallible>(log.next_chunk().await?), log))
     });

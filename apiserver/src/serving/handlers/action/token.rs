@@ -40,20 +40,24 @@ pub(crate) async fn create(mut call: ResourceRequest) -> Result<HandlerReply, Re
     // Set the default lifetime first, so that admission sees it and the client's field manager owns
     // the field.
     object["spec"]["expirationSeconds"] = json!(lifetime(&object["spec"]));
+
     // This read also brings the caches up to date for admission. Its error is returned later,
     // because admission errors take precedence.
     let account = call.entry(Freshness::Consistent).await;
     let request = call.attributes("token", &kind, options.dry_run);
     let manager = call.request.field_manager(&options.field_manager);
     let mut object = Box::pin(unstored::mutate(&request, object, Some(&manager))).await?;
+
     check_body_name(&call, &object)?;
     let uid = account?.object.metadata.uid.clone();
     check_given_uid(&call, &object, &uid)?;
     check_attestations(&object["spec"])?;
+
     let now = call.server.clock.timestamp();
     fill_in_token_request(&call, &mut object, &uid, now);
     check_expiration_seconds(lifetime(&object["spec"]))?;
     call.server.registry.admission.validate(&request, &object).await?;
+
     issue(&call, &mut object, uid, now)?;
     Ok(object_reply(201, &object, accepted))
 }
@@ -97,10 +101,12 @@ fn issue(
         warn_after_seconds: None,
     };
     extend_mounted_token_lifetime(call, &mut token);
+
     let expires = Timestamp::from_unix_seconds(now.unix_seconds().saturating_add(seconds));
     let issued = call.server.keys.issue(&token, now.unix_seconds());
     let Issued { token, id } = issued.map_err(Status::other)?;
     call.request.record.annotate(ISSUED, format!("JTI={id}"));
+
     request["spec"]["expirationSeconds"] = json!(seconds);
     request["status"] = json!({
         "token": token,
@@ -209,6 +215,7 @@ impl ResourceRequest {
         if !reference.is_object() {
             return Ok(None);
         }
+
         let name = text("name");
         let wanted = text("uid");
         let version = text("apiVersion");
@@ -224,6 +231,7 @@ impl ResourceRequest {
                 return Err(Status::bad_request(why));
             }
         };
+
         if name.is_empty() {
             return Err(Status::bad_request("Name parameter required."));
         }
@@ -233,6 +241,7 @@ impl ResourceRequest {
         else {
             return Err(Status::not_found(resource, name));
         };
+
         let uid = found.object.metadata.uid.clone();
         if !wanted.is_empty() && wanted != uid {
             let why = format!(
@@ -245,6 +254,7 @@ impl ResourceRequest {
                 &why,
             ));
         }
+
         let bound = ObjectRef { name: name.to_owned(), uid };
         Ok(Some(match plural {
             "pods" => BoundObject::Pod { pod: bound, node: self.node_of_bound_pod(&found.object)? },

@@ -19,6 +19,7 @@ pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOp
     else {
         return;
     };
+
     let settings = &call.server.settings;
     let enabled = &settings.config.controllers;
     // In cluster mode, assume that a kube-controller-manager runs, even if it holds no Lease.
@@ -28,6 +29,7 @@ pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOp
     if has_collector || options.dry_run {
         return;
     }
+
     let remedy = if settings.collects_garbage {
         "or delete again with --cascade=background"
     } else {
@@ -37,10 +39,12 @@ pub(super) fn warn(call: &ResourceRequest, deleted: &Deleted, options: &DeleteOp
         "this deletion waits for a garbage collector to remove the finalizer {finalizer}, but the \
          controller garbage-collector is off: start the server with --controllers='*', {remedy}"
     );
+
     let resource = call.resource.described.plural.as_str();
     if LOGGED.admit(resource).is_some() {
         tracing::warn!(resource, name = %object.metadata.name, "{warning}");
     }
+
     // To match kube-apiserver's response, there is no warning if the client set no propagation
     // policy, or if all controllers are off, as under envtest.
     if options.propagation.is_some() && has_any_controller(enabled) {

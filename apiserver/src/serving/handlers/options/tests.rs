@@ -55,6 +55,7 @@ fn unsafe_deletion_excludes_other_options() {
         DeleteOptions::check(body)
     };
     let unreadable = "ignoreStoreReadErrorWithClusterBreakingPotential";
+
     assert_eq!(
         check(
             serde_json::json!({ unreadable: true, "gracePeriodSeconds": 0, "preconditions": {} })
@@ -67,6 +68,7 @@ fn unsafe_deletion_excludes_other_options() {
              true: cannot be set together with .preconditions]"
         )
     );
+
     let alone = check(serde_json::json!({ unreadable: true })).unwrap();
     assert!(alone.only_unreadable);
     assert_eq!(
@@ -76,6 +78,7 @@ fn unsafe_deletion_excludes_other_options() {
              not allowed with DELETECOLLECTION, try again after removing the option"
         )
     );
+
     assert!(check(serde_json::json!({ unreadable: false })).unwrap().for_many().is_ok());
 }
 

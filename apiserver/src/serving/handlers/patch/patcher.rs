@@ -48,11 +48,13 @@ impl ObjectPatcher<'_> {
         } else {
             patch::managed::copy_without_managed_fields(live)
         };
+
         let Patched { value, mut problems } = self.apply_patch(target)?;
         // The error message quotes the patched document. Instead of keeping a copy, apply the patch
         // again if an error occurs.
         let rejected = |why: String| decoding_error(&self.document_for_error(live), &why);
         let (object, mut further) = self.decode_patched(value).map_err(rejected)?;
+
         if self.patch_type == PatchType::Strategic && !further.is_empty() {
             let patched = self.apply_patch(live.clone())?.value;
             let paths = unknown_fields(self.type_def, &patched, further.len());
@@ -60,6 +62,7 @@ impl ObjectPatcher<'_> {
                 paths.iter().map(|path| format!("unknown field {}", go_quote(path))).collect();
         }
         problems.extend(further);
+
         match self.field_validation {
             FieldValidation::Strict if !problems.is_empty() => {
                 Err(rejected(format!("strict decoding error: {}", problems.join(", "))))
@@ -147,6 +150,7 @@ fn check_kind(own: &GroupVersionKind, value: &Value) -> Result<(), String> {
             return Err(not_text(name, kind_of(other)));
         }
     }
+
     let kind = Some(value.text("kind")).filter(|kind| !kind.is_empty()).unwrap_or(&own.kind);
     let api_version = value.text("apiVersion");
     if api_version.is_empty() {
@@ -161,6 +165,7 @@ fn check_kind(own: &GroupVersionKind, value: &Value) -> Result<(), String> {
             ))
         };
     }
+
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let said = GroupVersionKind::new(group, version, kind);
     if said == *own { Ok(()) } else { Err(no_kind(&said)) }

@@ -60,9 +60,11 @@ pub(in super::super) async fn respond_with_list(
             resource.program_type(true)
         )));
     }
+
     let entries = presenter.sort_table_rows(entries).await;
     let syntax = presenter.syntax(request.record.pretty());
     let encoder = |syntax| ListEncoder::new(resource, form, entries.clone(), &meta, syntax);
+
     if !form.is_audited {
         let content_type = match syntax {
             ListSyntax::Json | ListSyntax::IndentedJson => MediaType::Json.name(),
@@ -73,6 +75,7 @@ pub(in super::super) async fn respond_with_list(
             response::stream_if_large(cpu, request, content_type, encoder(syntax).await).await
         );
     }
+
     // The audit log needs the whole list, as JSON without the final newline.
     let mut json = encoder(ListSyntax::Json).await.encode_all().await;
     json.pop();
@@ -328,6 +331,7 @@ impl ObjectPresenter<'_> {
             self.push_item_json(object, &mut json);
             api::json::parse(&json).unwrap_or_default()
         };
+
         match syntax {
             ListSyntax::Json => {
                 if !is_first {

@@ -377,6 +377,7 @@ impl<'a> ObjectPresenter<'a> {
         if !self.resource.is_typed() {
             value.sort_all_objects();
         }
+
         match self.form.accepted.transform {
             Transform::None => text::to_vec(&value),
             Transform::Table(version) => {

@@ -105,6 +105,7 @@ fn presenter(
 fn assert_fast_and_slow_rendering_agree(resource: &Resource, object: &Object) {
     let table = Transform::Table(MetaVersion::V1);
     let metadata = Transform::PartialObjectMetadata(MetaVersion::V1);
+
     // Rendering the first Table caches the row's fields, so the later Tables exercise that cache.
     for (transform, include_object) in [
         (table, IncludeObject::Metadata),
@@ -118,12 +119,14 @@ fn assert_fast_and_slow_rendering_agree(resource: &Resource, object: &Object) {
         let plain = presenter.item_from_value(object);
         assert_eq!(String::from_utf8(fast), String::from_utf8(plain), "{resource:?}");
     }
+
     let presenter = presenter(resource, metadata, IncludeObject::Metadata);
     // The first call encodes the metadata from JSON. After `object.message` has cached the protobuf
     // encoding, the second call takes the metadata from there.
     let from_text = presenter.message(object).unwrap().into_owned();
     drop(object.message(resource));
     assert_eq!(*presenter.message(object).unwrap(), from_text);
+
     let plain = protobuf::known::write_text(&presenter.item_from_value(object));
     let message = presenter.message(object).unwrap();
     let kind = meta_kind(MetaVersion::V1, "PartialObjectMetadata");

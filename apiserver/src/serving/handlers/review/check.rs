@@ -20,6 +20,7 @@ pub(super) fn validate(
 ) -> Result<(), Status> {
     let features = *registry.features();
     let handwritten = check(review, object, features.release());
+
     let with_tags = |part: TaggedPart, errors| {
         part.add_tag_errors(errors, (object, None), features, registry.validation())
     };
@@ -30,11 +31,13 @@ pub(super) fn validate(
             with_tags(TaggedPart::AccessReview, handwritten)
         }
     };
+
     if let Some(aggregate) = errors.aggregate() {
         // The kind is empty, to match kube-apiserver's error message.
         let group = GroupResource { group: review.group(), resource: "" };
         return Err(Status::invalid(group, "", &aggregate, errors.causes()));
     }
+
     let lacks = |field| text(&object["spec"], field).is_empty();
     Err(Status::bad_request(match review {
         ReviewKind::Token if lacks("token") => {
@@ -58,6 +61,7 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
         ReviewKind::SelfSubjectAccess | ReviewKind::SubjectAccess => None,
         ReviewKind::LocalSubjectAccess(namespace) => Some(namespace.as_str()),
     };
+
     let spec = &object["spec"];
     let resource = object_field(spec, "resourceAttributes");
     let other = object_field(spec, "nonResourceAttributes");
@@ -72,15 +76,18 @@ fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
         };
         errors.push(Error::invalid(&path, attributes_for_error(other), detail));
     }
+
     let is_nobody = text(spec, "user").is_empty() && !spec["groups"].is_array();
     if *review != ReviewKind::SelfSubjectAccess && is_nobody {
         let why = "at least one of user or group must be specified";
         errors.push(Error::invalid(&Path::new("spec.user"), "", why));
     }
+
     if let Some(resource) = resource {
         check_selectors(resource, &mut errors);
     }
     check_metadata(namespace, &object["metadata"], &mut errors);
+
     if let Some(namespace) = namespace {
         if let Some(named) = resource.map(|resource| text(resource, "namespace"))
             && named != namespace
@@ -148,6 +155,7 @@ fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: 
     if !of_labels && key.is_empty() {
         errors.push(Error::required(&key_path, "must be specified"));
     }
+
     let has_values = values.is_some_and(|values| !values.is_empty());
     match text(requirement, "operator") {
         "In" | "NotIn" if !has_values => {
@@ -160,6 +168,7 @@ fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: 
         }
         _ => {}
     }
+
     if !of_labels {
         return;
     }

@@ -56,6 +56,7 @@ async fn serve(
     let options = options::WriteQuery::read(&request.query, options::WriteVerb::Create)?;
     let media_type = body_type(&request.parts.headers)?;
     let text = read_body(&mut request.body).await?;
+
     let kind = review.group_version_kind();
     let release = server.catalog.features().release();
     let type_def = codec::internal::type_in(release, &kind).ok_or_else(Status::unknown_resource)?;
@@ -63,10 +64,12 @@ async fn serve(
     let resources = &server.served().resources;
     let Body { mut object, warnings, .. } =
         body::read(&text, media_type, &read_as, resources, options.field_validation)?;
+
     warnings.into_iter().for_each(|warning| request.record.warn(warning));
     type_def.prune(&mut object);
     normalize_metadata(&review, &mut object)?;
     request.record.audit.note_object(&object, || object.clone());
+
     if let Some(Value::Object(spec)) = object.get_mut("spec")
         && spec.shift_remove("authorizationOptions").is_some_and(|options| !options.is_null())
         && server.catalog.features().on(Gate::ConditionalAuthorization)
@@ -75,12 +78,14 @@ async fn serve(
             "spec.authorizationOptions is not supported by this server",
         ));
     }
+
     let manager = request.field_manager(&options.field_manager);
     let writer = Writer { manager: &manager, now: server.clock.timestamp() };
     let object = with_managed_fields(&review, object, writer, release);
     let object =
         Box::pin(validate_with_admission(server, &request, &review, object, options.dry_run))
             .await?;
+
     let answer = Box::pin(evaluate_review(server, &request.user, &review, object)).await;
     let answer = object_or_metadata(answer, &kind, accepted.transform)?;
     let text = codec::json::to_vec(&answer).into();
@@ -137,6 +142,7 @@ async fn validate_with_admission(
     dry_run: bool,
 ) -> Result<Value, Status> {
     let registry = &server.registry;
+
     let checked = |mut object: Value| {
         if !registry.features().on(Gate::AuthorizeWithSelectors)
             && let Some(Value::Object(resource)) = object.pointer_mut("/spec/resourceAttributes")
@@ -146,9 +152,11 @@ async fn validate_with_admission(
         }
         check::validate(review, &object, registry).map(|()| object)
     };
+
     if registry.features().on(Gate::ExcludeAdmissionWebhookVirtualResources) {
         return checked(object);
     }
+
     let resource = unstored::resource_of(registry, &review.group_version_kind())?;
     let name = metadata::text(&object, "name").to_owned();
     let target = admission::Attributes::new(
@@ -162,6 +170,7 @@ async fn validate_with_admission(
     if !unstored::is_shown(&attributes) {
         return checked(object);
     }
+
     let object =
         checked(registry.admission.mutate_unstored(&attributes, &object).await?.unwrap_or(object))?;
     registry.admission.validate(&attributes, &object).await?;
@@ -202,6 +211,7 @@ async fn evaluate_review(
             });
         }
     };
+
     if let Value::Object(members) = &mut object {
         members.shift_remove("status");
     }
@@ -269,10 +279,12 @@ fn verb_and_target<'s>(
     fn text<'a>(value: &'a Value, member: &str) -> &'a str {
         value[member].as_str().unwrap_or_default()
     }
+
     let Some(resource) = spec.get("resourceAttributes") else {
         let other = &spec["nonResourceAttributes"];
         return (text(other, "verb"), Target::NonResource { path: text(other, "path") });
     };
+
     let target = ResourceTarget {
         group: text(resource, "group"),
         version: Some(text(resource, "version"))

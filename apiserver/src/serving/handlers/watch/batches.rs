@@ -70,6 +70,7 @@ pub(super) fn encode(
     if can_share && let Some(bytes) = reuse_cached_batch(watch, events) {
         return bytes;
     }
+
     let mut out = Vec::with_capacity(expected_bytes);
     let mut encoded = Vec::with_capacity(events.len());
     for event in events {
@@ -84,6 +85,7 @@ pub(super) fn encode(
             encoded.push(EncodedEvent { event_type, entry: Arc::downgrade(entry), length });
         }
     }
+
     let bytes = Bytes::from(out);
     // Bookmarks and errors are specific to one watch, so a batch that contains any is not cached.
     let has_only_objects = encoded.len() == events.len();

@@ -50,10 +50,12 @@ pub(super) async fn next(
                 return end_with_fault(stream, end).await;
             }
         };
+
         let input = tokio::select! {
             () = faults.changed() => continue,
             input = stream.next_input() => input?,
         };
+
         let is_counted = batching == EventBatching::OneByOne && stream.is_object_next();
         let chunk = stream.step(input, batching).await;
         if is_counted {

@@ -198,6 +198,7 @@ impl WatchContext {
             None => call.server.min_request_timeout.mul_f64(1.0 + fastrand::f64()),
         };
         let counted = call.server.flow_control.register_watch(&call.request.info, &options.fields);
+
         Self {
             server: Arc::clone(&call.server),
             user: Arc::clone(&call.request.user),

@@ -259,6 +259,7 @@ impl WatchStream {
     /// Encodes the next batch of pending events; `None` if none of them can be encoded.
     async fn batch(&mut self, batching: EventBatching) -> Option<Bytes> {
         let BatchPlan { count, bytes, cost } = self.plan_batch(batching);
+
         // Yield to other tasks. Otherwise a client that reads fast would monopolize the thread
         // until it has all initial events.
         if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
@@ -267,6 +268,7 @@ impl WatchStream {
         }
         self.bytes_in_a_row += bytes;
         work::announce(cost).await;
+
         let events = &self.pending.make_contiguous()[..count];
         let out = batches::encode(&mut self.watch, events, bytes);
         for pending in self.pending.drain(..count) {
@@ -275,6 +277,7 @@ impl WatchStream {
                 server.metrics.watch_listed(resource, scope, received.elapsed());
             }
         }
+
         if self.pending.is_empty() {
             // Free the capacity that the initial events needed, since watches are long-lived.
             self.pending.shrink_to(IDLE_QUEUE_CAPACITY);

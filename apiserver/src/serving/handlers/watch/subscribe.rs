@@ -47,6 +47,7 @@ impl WatchContext {
                 None
             }
         };
+
         let cpu = Arc::clone(&self.server.cpu);
         // The state is boxed, because `unfold` moves it for every chunk.
         let state = Box::new((WatchStream::new(self, pending, seats, cursor), faults, cpu, job));
@@ -83,6 +84,7 @@ impl WatchContext {
             WatchStart::Any | WatchStart::After(_) => Freshness::Any,
         };
         cache.wait_until(freshness).await?;
+
         let resets = cache.resets();
         let subscription = match start {
             WatchStart::After(revision) if !wants_initial_events => {
@@ -97,6 +99,7 @@ impl WatchContext {
             }
             _ => cache.subscribe_matching_with_state(filter),
         };
+
         registry::internal::crd_changes::end_watches_if_retired(&self.store);
         Ok((subscription, resets))
     }
@@ -135,6 +138,7 @@ impl WatchContext {
             WatchStart::After(revision) => revision,
             WatchStart::Latest | WatchStart::Any => Revision(0),
         };
+
         if wants_initial_events && let Some(list) = initial {
             let entries = list.entries.to_vec();
             let entries =
@@ -147,6 +151,7 @@ impl WatchContext {
                 pending.push_back(PendingEvent::InitialEventsEnd(revision));
             }
         }
+
         // With `--watch-lag`, this moves the changes that are not due yet out of the backlog.
         let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.store));
         let changes = ChangeQueue::new(events, &mut backlog, delay);
@@ -155,6 +160,7 @@ impl WatchContext {
                 pending.extend(self.event_for_change(change).await?);
             }
         }
+
         Ok(WatchCursor {
             // The existing objects already include every change up to `revision`.
             skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },

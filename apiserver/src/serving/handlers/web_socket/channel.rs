@@ -65,6 +65,7 @@ pub(super) async fn send<IO>(
         .max_frame_size(Some(CLIENT_MESSAGE_BYTES_MAX))
         .max_message_size(Some(CLIENT_MESSAGE_BYTES_MAX));
     let mut socket = WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await;
+
     let mut events = pin!(events);
     let code = loop {
         let next = tokio::select! {
@@ -82,6 +83,7 @@ pub(super) async fn send<IO>(
             break code;
         }
     };
+
     let _given_up = timeout(CLOSE_MAX, close(&mut socket, code)).await;
 }
 

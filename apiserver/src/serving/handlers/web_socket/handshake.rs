@@ -48,6 +48,7 @@ impl WebSocketHandshake {
         if !upgradable {
             return Err(HandshakeError::NotUpgradable);
         }
+
         let text = |name: HeaderName| header_text(headers, &name).trim();
         let key = text(SEC_WEBSOCKET_KEY);
         if key.is_empty() {
@@ -59,10 +60,12 @@ impl WebSocketHandshake {
         if !is_url(text(ORIGIN)) {
             return Err(HandshakeError::Origin);
         }
+
         let protocols = text(SEC_WEBSOCKET_PROTOCOL);
         if protocols.contains(',') {
             return Err(HandshakeError::SeveralProtocols);
         }
+
         let value = |text: &str| HeaderValue::from_str(text).ok();
         Ok(Self {
             accept: value(&derive_accept_key(key.as_bytes())).ok_or(HandshakeError::NoKey)?,

@@ -35,6 +35,7 @@ pub(super) fn answer(
         (Ok(_), None) => return handshake::HandshakeError::NotUpgradable.response(),
         (Err(refusal), _) => return refusal.response(),
     };
+
     let watching = request.record.watching.lock().take();
     let record = Arc::clone(&request.record);
     let is_patient = request.connection.write_timeout_waiver.is_granted();
@@ -49,5 +50,6 @@ pub(super) fn answer(
         // log.
         drop(record);
     });
+
     handshake.response()
 }

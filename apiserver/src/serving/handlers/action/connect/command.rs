@@ -25,6 +25,7 @@ pub(super) async fn serve(
 ) -> Result<HandlerReply, RequestFailure> {
     let upgrading = PendingUpgrade::of(&mut call.request);
     let mut upgrading = upgrading.ok_or_else(|| Status::bad_request("Upgrade request required"))?;
+
     let features = call.server.catalog.features();
     let pod = format!("{}/{}", call.namespace, call.name);
     let translates = features.on(match connect {
@@ -34,6 +35,7 @@ pub(super) async fn serve(
     if translates {
         call.server.metrics.streams().routed(connect.subresource());
     }
+
     let target = if connect == ConnectSubresource::PortForward {
         if translates {
             upgrading.upgrade.unwrap_tunnel();
@@ -53,6 +55,7 @@ pub(super) async fn serve(
             .chain(command.map(|argument| ("command", argument)));
         with_query(&format!("/{}/{pod}/{container}", connect.subresource()), parameters.collect())
     };
+
     let slot = call.server.relays.slot(&call.request)?;
     let outgoing = backend_request(&call.request, &target)?;
     let reply = slot.upgrade(&mut call.request, upgrading, kubelet, outgoing).await;

@@ -37,6 +37,7 @@ pub(super) async fn serve(
     let mut parameters = parameters(&call.request.query);
     parameters.extend(since_time.as_deref().map(|time| ("sinceTime", time)));
     let target = with_query(&path, parameters);
+
     let url = go_quote(&format!("https://{}{target}", kubelet.authority()));
     let failed = |why: String| Status::other(format!("Get {url}: {why}"));
     let request = Request::get(target).body(Empty::<Bytes>::new());
@@ -47,6 +48,7 @@ pub(super) async fn serve(
         }
         failed(why.to_string())
     })?;
+
     let (head, body) = chunks(response).into_parts();
     match head.status.as_u16() {
         200..=206 => {}
@@ -125,6 +127,7 @@ fn kubelet_error_status(code: u16, text: &str, pod: &str) -> Status {
             ("", why)
         }
     };
+
     let details =
         Details { name: pod.to_owned(), kind: "pods/log".to_owned(), ..Details::default() };
     let code = if code < 400 { 500 } else { code };

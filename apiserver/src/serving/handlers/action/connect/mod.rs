@@ -149,6 +149,7 @@ async fn options_after_admission(
 ) -> Result<Value, RequestFailure> {
     let kind = connect.options_kind(&call.resource.kind.kind);
     let features = call.server.catalog.features();
+
     if connect == ConnectSubresource::Log {
         let asks_to_skip_tls =
             call.request.query.flag("insecureSkipTLSVerifyBackend") == Some(true);
@@ -156,15 +157,18 @@ async fn options_after_admission(
         super::log_options::check(&call.request.query, &call.name, features)?;
         return Ok(connect.options(&kind, call)?);
     }
+
     if call.request.query.first("dryRun").is_some() {
         // The backend would not honour a dry run.
         return Err(Status::bad_request("dryRun is not supported").into());
     }
+
     let options = connect.options(&kind, call)?;
     let request = call.attributes(connect.subresource(), &kind, false);
     let request = registry::admission::Attributes { operation: Operation::Connect, ..request };
     let changed =
         Box::pin(call.server.registry.admission.admit_unstored(&request, &options)).await?;
+
     if connect != ConnectSubresource::Proxy
         && features.on(Gate::AuthorizePodWebsocketUpgradeCreatePermission)
     {
@@ -213,6 +217,7 @@ async fn connect_to_pod(
     if container.is_empty() {
         container = pod["spec"]["containers"][0].text("name");
     }
+
     let is_simulated = call.server.catalog.is_simulated();
     let node = match (pod["spec"].text("nodeName"), connect) {
         // As in kube-apiserver, an unscheduled pod has an empty log.
@@ -236,6 +241,7 @@ async fn connect_to_pod(
             })?
         }
     };
+
     let flags = kubelet_flags(&call).ok_or_else(|| {
         if is_simulated {
             simulated_target_error("pod", &call.name, connect)
@@ -244,6 +250,7 @@ async fn connect_to_pod(
         }
     })?;
     let kubelet = node.kubelet(flags).await?;
+
     match connect {
         ConnectSubresource::Log => log::serve(&mut call, &kubelet, container).await,
         _ => command::serve(&mut call, connect, &kubelet, container, options).await,
@@ -287,6 +294,7 @@ fn check_container(pod: &Value, pod_name: &str, container: &str) -> Result<(), S
         containers.filter_map(|container| container["name"].as_str().map(str::to_owned)).collect()
     };
     let containers = names("containers");
+
     if !container.is_empty() {
         let lists = ["initContainers", "ephemeralContainers"];
         let known = containers.into_iter().chain(lists.into_iter().flat_map(names));
@@ -296,6 +304,7 @@ fn check_container(pod: &Value, pod_name: &str, container: &str) -> Result<(), S
         let why = format!("container {container} is not valid for pod {pod_name}");
         return Err(Status::bad_request(why));
     }
+
     let must = format!("a container name must be specified for pod {pod_name}");
     match containers.as_slice() {
         [_] => Ok(()),

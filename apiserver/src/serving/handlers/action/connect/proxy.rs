@@ -114,6 +114,7 @@ async fn forward(
             Status::bad_request("a path with the segment \".\" or \"..\" is not proxied").into()
         );
     }
+
     let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let prefix = escape_path(prefix);
     if path.is_empty() && upgrading.is_none() && matches!(parts.method, Method::GET | Method::HEAD)
@@ -122,6 +123,7 @@ async fn forward(
         // the trailing slash.
         return Ok(redirect_to(&format!("{prefix}/{query}")));
     }
+
     let path = escape_path(if path.is_empty() { "/" } else { path });
     let host =
         parts.uri.authority().map_or(call.request.header(&HOST), Authority::as_str).to_owned();
@@ -131,6 +133,7 @@ async fn forward(
             outgoing.headers_mut().insert(name, value);
         }
     }
+
     let slot = call.server.relays.slot(&call.request)?;
     let reply = match upgrading {
         Some(upgrading) => slot.upgrade(&mut call.request, upgrading, backend, outgoing).await,
@@ -141,6 +144,7 @@ async fn forward(
             response.map(|response| slot.reply(response))
         }
     };
+
     Ok(reply.map_err(|error| match error {
         Error::AddressNotAllowed => Status::bad_request(error.to_string()),
         Error::NoSuchHost(host) => Status::bad_request(format!("lookup {host}: no such host")),
@@ -205,6 +209,7 @@ async fn service_backend(call: &ResourceRequest) -> Result<Backend, Status> {
     let target = ProxyTarget::parse(&call.name, "service")?;
     let name = target.name;
     let mut port_name = target.port.to_owned();
+
     if let Ok(number) = target.port.parse::<i64>() {
         let service = object(call, name).await?;
         let mut ports = service.member("spec").items("ports").iter();
@@ -216,6 +221,7 @@ async fn service_backend(call: &ResourceRequest) -> Result<Backend, Status> {
         })?;
         found.text("name").clone_into(&mut port_name);
     }
+
     let served = call.server.served();
     let endpoints = served.object("", "endpoints", &call.namespace, name).unwrap_or_default();
     let subsets = endpoints.items("subsets");
@@ -227,6 +233,7 @@ async fn service_backend(call: &ResourceRequest) -> Result<Backend, Status> {
         };
         ready.extend(subset.items("addresses").iter().map(|address| (address, port.int("port"))));
     }
+
     match ready.first() {
         Some((address, _)) if is_simulated(call, address) => {
             return Err(simulated_target_error("service", name, ConnectSubresource::Proxy));
@@ -234,6 +241,7 @@ async fn service_backend(call: &ResourceRequest) -> Result<Backend, Status> {
         Some(_) if kubelet_flags(call).is_none() => return Err(unreachable_error(NO_CONNECTIONS)),
         _ => {}
     }
+
     ready.retain(|(address, _)| !is_simulated(call, address));
     fastrand::shuffle(&mut ready);
     let pod = |name: &str| served.object("", "pods", &call.namespace, name);

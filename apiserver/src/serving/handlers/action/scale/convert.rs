@@ -44,6 +44,7 @@ pub(super) fn parent_after_write(
             "the spec replicas field {path:?} cannot be empty"
         )));
     }
+
     match resource.strategy.scale() {
         Some(paths) => {
             check_ancestors_are_objects(live, paths.spec_replicas.members())?;
@@ -51,11 +52,13 @@ pub(super) fn parent_after_write(
         }
         None => object["spec"]["replicas"] = count.into(),
     }
+
     let entries = match replicas_path(resource, resource.api_version()) {
         Some(path) => managers.entries_after(scale, resource.api_version(), &path),
         None => live["metadata"].items("managedFields").to_vec(),
     };
     set_managed_fields(&mut object, entries);
+
     let version = metadata::text(scale, "resourceVersion");
     if !version.is_empty() {
         metadata::set(&mut object, "resourceVersion", version.into());

@@ -49,11 +49,13 @@ impl<'a> FieldManager<'a> {
                 &Value::Null,
             ));
         }
+
         let scale = self.with_endpoint(|endpoint| {
             managed::apply(endpoint, Some(live), applied, self.writer, force)
         });
         let mut scale = scale.map_err(errors::apply)?;
         self.type_def.prune(&mut scale);
+
         let [old, new] = [live, &scale].map(managed::copy_without_managed_fields);
         // Applying `replicas: 0` always counts as a change, because the live Scale omits the field
         // when it is 0.

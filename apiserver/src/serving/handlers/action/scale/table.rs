@@ -29,6 +29,7 @@ pub(super) fn of(
     let cells =
         json!([scale["metadata"]["name"], replicas(&scale), scale["status"]["replicas"], age]);
     let metadata = json!({ "resourceVersion": scale["metadata"]["resourceVersion"] });
+
     let object = match IncludeObject::parse(call.request.query.text("includeObject"))? {
         IncludeObject::None => Value::Null,
         IncludeObject::Metadata => {
@@ -36,6 +37,7 @@ pub(super) fn of(
         }
         IncludeObject::Object => scale,
     };
+
     Ok(json!({
         "kind": "Table",
         "apiVersion": version.group_version(),
