@@ -118,32 +118,39 @@ impl ClientChain {
         let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
             && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX.get();
 
-        let verify = move |chain: Vec<CertificateDer<'static>>| {
-            let leaf = chain.first()?;
-            let now = unix_now();
-            let parsed =
-                Certificate::parse(leaf).ok().map(|parsed| (parsed.not_before, parsed.not_after));
-            let (not_before, not_after) = parsed.unzip();
-            let certificate = ClientCertificate::new(Holder::of(leaf), tls.verify(&chain));
-            let certificate = ClientCertificate { not_after, ..certificate };
-            certificate.set_refused_proxy(tls.is_refused_proxy(&chain));
-            let start =
-                not_before.filter(|start| certificate.earliest_expiry().is_none() && *start > now);
-            let is_kept = is_usual || certificate.earliest_expiry().is_some();
-            Some(Self { certificate, start, chain: if is_kept { chain } else { Vec::new() } })
-        };
-
         if is_usual {
-            return verify(sent.to_vec());
+            return Self::verify_on_this_thread(&tls, sent.to_vec(), is_usual);
         }
 
         let permit = UNUSUAL.acquire().await;
         let chain = sent.to_vec();
         let verified = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            verify(chain)
+            Self::verify_on_this_thread(&tls, chain, is_usual)
         });
         verified.await.ok()?
+    }
+
+    /// A chain that no CA accepts is kept for later verification only if its size `is_usual`.
+    fn verify_on_this_thread(
+        tls: &ServerTls,
+        chain: Vec<CertificateDer<'static>>,
+        is_usual: bool,
+    ) -> Option<Self> {
+        let leaf = chain.first()?;
+        let now = unix_now();
+        let parsed =
+            Certificate::parse(leaf).ok().map(|parsed| (parsed.not_before, parsed.not_after));
+        let (not_before, not_after) = parsed.unzip();
+
+        let certificate = ClientCertificate::new(Holder::of(leaf), tls.verify(&chain));
+        let certificate = ClientCertificate { not_after, ..certificate };
+        certificate.set_refused_proxy(tls.is_refused_proxy(&chain));
+
+        let start =
+            not_before.filter(|start| certificate.earliest_expiry().is_none() && *start > now);
+        let is_kept = is_usual || certificate.earliest_expiry().is_some();
+        Some(Self { certificate, start, chain: if is_kept { chain } else { Vec::new() } })
     }
 
     /// Completes when a CA that used to accept the chain stops accepting it. To detect this, the

@@ -112,9 +112,9 @@ impl ReloadedFiles for CertificateFiles {
     }
 }
 
-/// Adds to the TLS configuration the list of front proxy CAs that [`reload`] refused to trust, so
-/// that their certificates can be recognized. Returns a new configuration even if only this list
-/// has changed.
+/// Pairs the result of [`reload`] with the list of front proxy CAs that it refused to trust. The
+/// caller adds this list to the TLS configuration, so that certificates from these CAs can be
+/// recognized. Returns a new configuration even if only the list has changed.
 fn with_refused_proxy_cas(
     settings: &Settings,
     old: Pki,

@@ -50,7 +50,9 @@ pub(super) fn serve(
         let (completed, ()) = tokio::join!(completing, ready.run());
 
         if let Some((lag, console)) = warned {
-            lag.warnings().iter().for_each(|warning| console.show(warning));
+            for warning in &lag.warnings() {
+                console.show(warning);
+            }
         }
         completed
     })

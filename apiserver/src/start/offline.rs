@@ -36,7 +36,9 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
 
     let config = &settings.config;
     let files = ConfigFiles::read(&settings)?;
-    config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(StartError::file)?;
+    if let Some(flags) = &config.etcd {
+        outgoing::etcd(flags).map_err(StartError::file)?;
+    }
     let pki = Pki::from_configured_files(config).map_err(StartError::certificate)?;
     let keys = TokenKeys::new(config, &pki).map_err(StartError::certificate)?;
     secure_serving::tls(&settings, &pki).map_err(StartError::certificate)?;

@@ -99,8 +99,9 @@ impl ObjectCounts {
 
         for (group, resources) in self.latest.load().iter() {
             let still = |plural| counts.get(group).is_some_and(|now| now.contains_key(plural));
-            let gone = resources.keys().filter(|plural| !still(*plural));
-            gone.for_each(|plural| metrics.forget_objects(group, plural));
+            for plural in resources.keys().filter(|plural| !still(*plural)) {
+                metrics.forget_objects(group, plural);
+            }
         }
         self.latest.store(Arc::new(counts));
     }

@@ -149,8 +149,8 @@ async fn by_name() -> (Mock, Value) {
         };
 
         if let Some(patch) = patch {
-            (answer["patch"], answer["patchType"]) =
-                (json!(STANDARD.encode(patch)), json!("JSONPatch"));
+            answer["patch"] = json!(STANDARD.encode(patch));
+            answer["patchType"] = json!("JSONPatch");
         }
         let review = admission_review(&answer);
         response("200 OK", &review.to_string())

@@ -175,19 +175,29 @@ fn parse_providers(
 
     let path = format!("{path}.{provider}.keys");
     require_non_empty(&path, &list.keys)?;
-    let key = |(index, Key { name, secret }): (usize, &Key)| {
-        require_non_empty(&format!("{path}[{index}].name"), name.as_bytes())?;
-        let wrong = |why: &str| format!("{path}[{index}].secret: {why}");
-        let secret = STANDARD.decode(secret.replace(['\r', '\n'], ""));
-        let secret = secret.map_err(|_| wrong("secrets must be base64 encoded"))?;
-        let cipher = Cipher::new(provider, &secret).ok_or_else(|| {
-            let lengths = if provider == "secretbox" { "[32]" } else { "[16 24 32]" };
-            let length = secret.len();
-            wrong(&format!(
-                "secret is not of the expected length, got {length}, expected one of {lengths}"
-            ))
-        })?;
-        Ok(EncryptionProvider::Key { prefix: format!("{ENCRYPTED}{provider}:v1:{name}:"), cipher })
-    };
-    list.keys.iter().enumerate().map(key).collect()
+    let keys = list.keys.iter().enumerate();
+    keys.map(|(index, key)| parse_key(&path, index, provider, key)).collect()
+}
+
+/// Parses the key at `index` in the list of keys at `path`.
+fn parse_key(
+    path: &str,
+    index: usize,
+    provider: &str,
+    key: &Key,
+) -> Result<EncryptionProvider, String> {
+    let Key { name, secret } = key;
+    require_non_empty(&format!("{path}[{index}].name"), name.as_bytes())?;
+
+    let wrong = |why: &str| format!("{path}[{index}].secret: {why}");
+    let secret = STANDARD.decode(secret.replace(['\r', '\n'], ""));
+    let secret = secret.map_err(|_| wrong("secrets must be base64 encoded"))?;
+    let cipher = Cipher::new(provider, &secret).ok_or_else(|| {
+        let lengths = if provider == "secretbox" { "[32]" } else { "[16 24 32]" };
+        let length = secret.len();
+        wrong(&format!(
+            "secret is not of the expected length, got {length}, expected one of {lengths}"
+        ))
+    })?;
+    Ok(EncryptionProvider::Key { prefix: format!("{ENCRYPTED}{provider}:v1:{name}:"), cipher })
 }

@@ -492,7 +492,9 @@ mod tests {
         let target = ResourceTarget { group: api_group, resource, namespace, ..Default::default() };
         let attributes = Attributes { user: &user, verb, target: Target::Resource(target) };
         let mut policy = PolicyObjects::default();
-        default_policy().for_each(|object| policy.add(&object.unwrap()).unwrap());
+        for object in default_policy() {
+            policy.add(&object.unwrap()).unwrap();
+        }
         RbacIndex::build(&policy).authorize(&attributes).is_allowed()
     }
 

@@ -218,7 +218,8 @@ impl KeySource {
                 };
 
                 let keys = fetcher.keys(&known).await;
-                (*jwks_uri, *has_failed) = (Some(known), keys.is_err());
+                *jwks_uri = Some(known);
+                *has_failed = keys.is_err();
                 keys
             }
         }

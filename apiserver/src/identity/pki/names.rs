@@ -37,8 +37,9 @@ pub(super) fn server(config: &Config, hosts: &[&str]) -> Subject<'static> {
     names.extend(SERVICE_NAMES.map(str::to_owned));
     let mut addresses = vec![IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
     let given = [config.service_address, config.advertise_address, Some(config.bind_address)];
-    let given = given.into_iter().flatten().filter(|address| !address.is_unspecified());
-    given.for_each(|address| push_if_absent(&mut addresses, address));
+    for address in given.into_iter().flatten().filter(|address| !address.is_unspecified()) {
+        push_if_absent(&mut addresses, address);
+    }
 
     // A machine's name can end in a dot. Clients expect none in a certificate.
     let hosts = hosts.iter().map(|host| host.trim_end_matches('.'));

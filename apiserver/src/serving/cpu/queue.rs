@@ -225,7 +225,9 @@ mod tests {
         let start = Instant::now();
         let mut queue = FairCpuQueue::new(cores, start);
         for (index, (lane, _)) in lanes.iter().enumerate() {
-            (0..8).for_each(|_| queue.enqueue(*lane, WorkProgress::New, index, start));
+            for _ in 0..8 {
+                queue.enqueue(*lane, WorkProgress::New, index, start);
+            }
         }
         let mut now = start;
         let mut running: Vec<(Instant, usize)> = Vec::new();

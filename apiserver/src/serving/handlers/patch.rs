@@ -226,7 +226,9 @@ fn check_duplicate_keys(
             "error strict decoding patch: error converting YAML to JSON: {message}"
         ))),
         (FieldValidation::Warn, Some(_)) => {
-            repeated_keys.lines.iter().for_each(|line| request.record.warn(line.clone()));
+            for line in &repeated_keys.lines {
+                request.record.warn(line.clone());
+            }
             Ok(())
         }
         (FieldValidation::Strict | FieldValidation::Warn | FieldValidation::Ignore, _) => Ok(()),

@@ -159,7 +159,9 @@ mod tests {
         let modified = Timestamp::from_unix_seconds(1_000_000_000).unwrap();
         let file = StaticDocument::new("0123456789".into(), "\"tag\"".to_owned(), modified);
         let mut map = HeaderMap::new();
-        headers.iter().for_each(|(name, value)| insert(&mut map, name.clone(), value));
+        for (name, value) in headers {
+            insert(&mut map, name.clone(), value);
+        }
         file.requested_content(&map)
     }
 

@@ -295,7 +295,9 @@ mod tests {
     #[test]
     fn excess_warnings_are_dropped() {
         let record = record("/", "x");
-        (0..1_000).for_each(|number| record.warn(format!("{number:064}")));
+        for number in 0..1_000 {
+            record.warn(format!("{number:064}"));
+        }
         assert_eq!(record.warnings().len(), WARNINGS_BYTES_MAX / 64);
     }
 }

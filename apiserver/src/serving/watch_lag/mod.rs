@@ -157,7 +157,9 @@ impl WatchLag {
     /// miss owned objects that were deleted before it.
     fn start_ownership_trackers(&self, served: &Served) {
         if let Some(ownerships) = &self.ownerships {
-            served.stores.iter().for_each(|store| drop(ownerships.of(store)));
+            for store in served.stores.iter() {
+                drop(ownerships.of(store));
+            }
         }
     }
 

@@ -140,7 +140,9 @@ impl Audit {
             AuditStages::Usual { streams: request.info.is_long_running() },
         );
         let notes = request.notes;
-        annotations.into_iter().for_each(|(key, value)| notes.annotate(key, value));
+        for (key, value) in annotations {
+            notes.annotate(key, value);
+        }
         let Some(event) = notes.event(audit::Stage::RequestReceived, None) else { return Ok(()) };
         self.metrics.event();
         if self.sink.emit(event).await {
@@ -222,7 +224,9 @@ impl UnidentifiedRequestGuard<'_> {
 
 impl Drop for UnidentifiedRequestGuard<'_> {
     fn drop(&mut self) {
-        self.request.iter().for_each(|request| self.audit.begin_rejected(request));
+        if let Some(request) = &self.request {
+            self.audit.begin_rejected(request);
+        }
     }
 }
 

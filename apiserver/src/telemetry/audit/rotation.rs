@@ -103,10 +103,11 @@ impl BackupCleaner {
     fn start(backups: Arc<LogBackups>) -> io::Result<Self> {
         let (wake, woken) = mpsc::sync_channel(1);
         let thread = thread::Builder::new().name("audit-backups".to_owned()).spawn(move || {
-            woken
-                .iter()
-                .filter_map(|()| backups.delete_and_compress().err())
-                .for_each(|error| warn_of_failed_cleanup(&error));
+            for () in &woken {
+                if let Err(error) = backups.delete_and_compress() {
+                    warn_of_failed_cleanup(&error);
+                }
+            }
         })?;
         Ok(Self { wake, thread })
     }
@@ -342,7 +343,9 @@ mod tests {
         // This backup is a named pipe, so compressing it blocks until the test writes to it.
         let pipe = log.folder.path().join("sub/audit-2026-11-30T00-00-00.000.log");
         assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-        (0..3).for_each(|_| log.rotating.write("12345678\n").unwrap());
+        for _ in 0..3 {
+            log.rotating.write("12345678\n").unwrap();
+        }
         fs::write(pipe, "slow").unwrap();
         assert_eq!(log.names().iter().filter(|name| name.ends_with(COMPRESSED)).count(), 3);
     }

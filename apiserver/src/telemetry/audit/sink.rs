@@ -84,7 +84,9 @@ impl AuditSinks {
         let enqueue = move || {
             for (slots, event) in placed {
                 for (slot, encoding, metrics) in slots {
-                    drop(encoding.encode(&event, &metrics).map(|line| slot.put(line)));
+                    if let Some(line) = encoding.encode(&event, &metrics) {
+                        drop(slot.put(line));
+                    }
                 }
             }
         };
@@ -97,7 +99,9 @@ impl AuditSinks {
 
     /// Flushes the queues and closes them.
     pub(super) async fn close(&self) {
-        self.0.iter().for_each(|sink| sink.closing.cancel());
+        for sink in &self.0 {
+            sink.closing.cancel();
+        }
         join_all(self.0.iter().map(|sink| sink.closed.cancelled())).await;
     }
 }
@@ -330,7 +334,9 @@ mod tests {
         let poll = || emitted.as_mut().now_or_never();
         let (polled, step) = work::run_step(work::RunsOn::Connection, false, poll);
         assert!(polled.is_none() && step.needs_turns);
-        (0..2).for_each(|_| open.send(true).unwrap());
+        for _ in 0..2 {
+            open.send(true).unwrap();
+        }
         assert!(sink.emit(event()).await && emitted.await);
         assert!(written.recv().await.unwrap().len() < written.recv().await.unwrap().len());
     }
@@ -349,7 +355,9 @@ mod tests {
     #[tokio::test]
     async fn the_last_events_of_an_abandoned_request_keep_their_order_through_a_shutdown() {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
-        (0..2).for_each(|_| open.send(true).unwrap());
+        for _ in 0..2 {
+            open.send(true).unwrap();
+        }
         sink.emit_without_waiting([large_event(Stage::ResponseStarted), event()]);
         sink.close().await;
         for stage in ["ResponseStarted", "ResponseComplete"] {
@@ -376,7 +384,9 @@ mod tests {
             assert!(sink.emit(event()).await);
             tokio::task::yield_now().await;
         }
-        (0..10).for_each(|_| open.send(true).unwrap());
+        for _ in 0..10 {
+            open.send(true).unwrap();
+        }
         sink.close().await;
         let mut lines = 0;
         while written.try_recv().is_ok() {
@@ -388,7 +398,9 @@ mod tests {
     #[tokio::test]
     async fn closing_flushes_the_queue_and_drops_later_events() {
         let (sink, open, mut written) = sink(AuditMode::Batch(BATCH));
-        (0..5).for_each(|_| open.send(true).unwrap());
+        for _ in 0..5 {
+            open.send(true).unwrap();
+        }
         for _ in 0..5 {
             sink.emit_without_waiting([event()]);
         }
@@ -404,9 +416,13 @@ mod tests {
     async fn a_batch_is_written_when_it_is_full_or_its_timeout_expires() {
         let batch = BatchFlags { max_size: 3, max_wait: Duration::from_secs(30), ..BATCH };
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
-        (0..9).for_each(|_| open.send(true).unwrap());
+        for _ in 0..9 {
+            open.send(true).unwrap();
+        }
         let begin = tokio::time::Instant::now();
-        (0..3).for_each(|_| sink.emit_without_waiting([event()]));
+        for _ in 0..3 {
+            sink.emit_without_waiting([event()]);
+        }
         for _ in 0..3 {
             written.recv().await.unwrap();
         }

@@ -134,7 +134,8 @@ impl AuditBatchSender {
             }
             // On shutdown, skip the rest of the backoff and make one last attempt.
             self.closing.run_until_cancelled(tokio::time::sleep(pause)).await;
-            (sent, pause) = (self.receiver.send(list.clone()).await, pause.mul_f64(PAUSE_FACTOR));
+            sent = self.receiver.send(list.clone()).await;
+            pause = pause.mul_f64(PAUSE_FACTOR);
         }
 
         if let Err(why) = &sent {
@@ -146,6 +147,8 @@ impl AuditBatchSender {
             );
         }
 
-        events.into_iter().for_each(|waiting| waiting.report_result(sent.is_ok()));
+        for waiting in events {
+            waiting.report_result(sent.is_ok());
+        }
     }
 }

@@ -199,11 +199,12 @@ impl<M: Clone> SeriesCache<M> {
         for family in named.filter_map(|metric| families.get(metric.name)) {
             let series = family.snapshot();
             if series.len() > PRUNE_THRESHOLD {
-                series
-                    .iter()
-                    .filter(|(labels, _)| is_gone(labels))
-                    .for_each(|(labels, _)| family.forget(labels));
-                self.0.all().for_each(|cached| cached.lock().clear());
+                for (labels, _) in series.iter().filter(|(labels, _)| is_gone(labels)) {
+                    family.forget(labels);
+                }
+                for cached in self.0.all() {
+                    cached.lock().clear();
+                }
             }
         }
     }
@@ -373,11 +374,14 @@ mod tests {
         };
 
         let configured = BTreeSet::from(["kept"]);
-        ["kept", "deleted"].into_iter().for_each(call);
+        call("kept");
+        call("deleted");
         observer.configured(&configured);
         assert!(metrics.text().contains(r#"name="deleted""#));
 
-        (0..PRUNE_THRESHOLD).for_each(|number| call(&format!("deleted-{number}")));
+        for number in 0..PRUNE_THRESHOLD {
+            call(&format!("deleted-{number}"));
+        }
         observer.configured(&configured);
         call("kept");
         let text = metrics.text();

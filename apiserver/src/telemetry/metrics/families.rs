@@ -56,7 +56,9 @@ impl<M: Clone> MetricFamily<M> {
         if series.len() >= SERIES_MAX {
             let names =
                 labels.iter_mut().filter(|(name, _)| !LOW_CARDINALITY_LABELS.contains(name));
-            names.for_each(|(_, value)| UNEXPECTED.clone_into(value));
+            for (_, value) in names {
+                UNEXPECTED.clone_into(value);
+            }
         }
         series.entry(labels).or_insert_with(|| (self.new)(&self.metric)).clone()
     }

@@ -125,7 +125,9 @@ mod tests {
     fn bucket_bounds_are_inclusive_and_larger_values_count_as_infinite() {
         let histogram = Histogram::new(&[1.0, 2.5]);
         in_many_threads(|| {
-            [0.5, 1.0, 2.0, 9.0].into_iter().for_each(|value| histogram.observe(value));
+            for value in [0.5, 1.0, 2.0, 9.0] {
+                histogram.observe(value);
+            }
         });
         assert_eq!([0, 1, 2].map(|bucket| histogram.count_in(bucket)), [18, 9, 9]);
         assert_eq!(histogram.sum(), 9.0 * 12.5);

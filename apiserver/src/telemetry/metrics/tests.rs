@@ -254,7 +254,9 @@ fn label_cardinality_is_bounded_for_an_unavailable_aggregated_server() {
 #[test]
 fn an_expired_certificate_is_in_the_first_bucket() {
     let metrics = metrics();
-    [-5, 2000].into_iter().for_each(|left| metrics.requests.presented_certificate(left));
+    for left in [-5, 2000] {
+        metrics.requests.presented_certificate(left);
+    }
     let name = "apiserver_client_certificate_expiration_seconds";
     let lines =
         ["bucket{le=\"0\"} 1", "bucket{le=\"1800\"} 1", "bucket{le=\"3600\"} 2", "sum 1995"];

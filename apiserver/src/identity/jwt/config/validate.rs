@@ -51,8 +51,9 @@ pub(super) fn validate(
     for (index, authenticator) in configuration.jwt.iter().enumerate() {
         let path = root.index(index);
         rules.validate_authenticator(authenticator, &path);
-        unsupported
-            .extend(std::mem::take(&mut rules.restrictions).aggregate().map(|why| (index, why)));
+        if let Some(why) = std::mem::take(&mut rules.restrictions).aggregate() {
+            unsupported.insert(index, why);
+        }
 
         let Issuer { url, discovery_url, .. } = &authenticator.issuer;
         let path = path.child("issuer");

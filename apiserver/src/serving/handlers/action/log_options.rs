@@ -15,10 +15,9 @@ pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(),
     let number = |name| query.first(name).map(parse_int).transpose().map_err(Status::bad_request);
     let has_seconds = number("sinceSeconds")?.is_some();
     let time = query.first("sinceTime");
-    time.filter(|text| !text.is_empty())
-        .map(Timestamp::from_object)
-        .transpose()
-        .map_err(Status::bad_request)?;
+    if let Some(text) = time.filter(|text| !text.is_empty()) {
+        Timestamp::from_object(text).map_err(Status::bad_request)?;
+    }
 
     let mut found = ErrorList::default();
     for (name, least, detail) in [

@@ -87,7 +87,9 @@ impl ResourceRequest {
             Ok::<_, Status>(read)
         })?;
 
-        read.warnings.into_iter().for_each(|warning| self.request.record.warn(warning));
+        for warning in read.warnings {
+            self.request.record.warn(warning);
+        }
         type_def.prune(&mut read.object);
         self.request.record.audit.note_object(&read.object, || read.object.clone());
         Ok(SubresourceInput { object: read.object, options, accepted })

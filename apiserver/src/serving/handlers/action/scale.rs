@@ -111,7 +111,9 @@ pub(crate) async fn patch(mut call: ResourceRequest) -> Result<HandlerReply, Req
 
     let propose = |live: &Value| {
         let (value, problems) = patcher.patched(live)?;
-        problems.into_iter().for_each(|warning| call.request.record.warn(warning));
+        for warning in problems {
+            call.request.record.warn(warning);
+        }
         Ok(manager.update(live, value))
     };
     Ok(respond(&call, write(&call, &options, propose).await?, accepted)?)

@@ -65,7 +65,9 @@ async fn serve(
     let Body { mut object, warnings, .. } =
         body::read(&text, media_type, &read_as, resources, options.field_validation)?;
 
-    warnings.into_iter().for_each(|warning| request.record.warn(warning));
+    for warning in warnings {
+        request.record.warn(warning);
+    }
     type_def.prune(&mut object);
     normalize_metadata(&review, &mut object)?;
     request.record.audit.note_object(&object, || object.clone());

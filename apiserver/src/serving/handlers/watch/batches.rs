@@ -109,7 +109,9 @@ pub(super) fn encode(
 fn reuse_cached_batch(watch: &WatchContext, events: &[PendingEvent]) -> Option<Bytes> {
     RECENT.with_borrow(|recent| {
         let batch = recent.iter().find(|batch| batch.matches(watch, events))?;
-        batch.events.iter().for_each(|event| watch.metrics.sent(event.length));
+        for event in &batch.events {
+            watch.metrics.sent(event.length);
+        }
         Some(batch.bytes.clone())
     })
 }

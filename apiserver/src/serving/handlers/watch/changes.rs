@@ -44,7 +44,9 @@ impl ChangeQueue {
                 .take_while(|change| delay.schedule_delivery(change) <= Instant::now())
                 .count();
             let mut held = Box::new(DelayedChanges { delay, changes: VecDeque::new(), bytes: 0 });
-            backlog.drain(due..).for_each(|change| held.push(change));
+            for change in backlog.drain(due..) {
+                held.push(change);
+            }
             held
         });
         Self { channel, held }
