@@ -9,6 +9,7 @@ use ::cel::common::ast::{
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use features::{Change, Release};
 
@@ -312,7 +313,10 @@ impl<'p> Checker<'p> {
         }
         self.formatted = types;
         let max = u64::try_from(items.len()).unwrap_or(UNKNOWN);
-        let ty = Type::list(item_type.unwrap_or_else(Type::anything), max);
+        let ty = match item_type {
+            Some(item_type) => Type::list(item_type, max),
+            None => Type::List(Arc::clone(&types::EMPTY_LIST)),
+        };
         Some(Checked { expr: literals::list(items), ty, cost })
     }
 
@@ -338,8 +342,11 @@ impl<'p> Checker<'p> {
             entries.push((key.expr, value.expr, entry.optional));
         }
         let max = u64::try_from(entries.len()).unwrap_or(UNKNOWN);
-        let [keys, values] = [keys, values].map(|ty| ty.unwrap_or_else(Type::anything));
-        Some(Checked { expr: Expr::Map(entries), ty: Type::map(keys, values, max), cost })
+        let ty = match keys.zip(values) {
+            Some((keys, values)) => Type::map(keys, values, max),
+            None => Type::Map(Arc::clone(&types::EMPTY_MAP)),
+        };
+        Some(Checked { expr: Expr::Map(entries), ty, cost })
     }
 
     /// The type inside an optional; records an error for other types.

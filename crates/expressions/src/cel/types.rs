@@ -110,8 +110,19 @@ pub(super) const GROUP_CHECK: &str = "kubernetes.authorization.GroupCheck";
 pub(crate) const RESOURCE_CHECK: &str = "kubernetes.authorization.ResourceCheck";
 pub(super) const DECISION: &str = "kubernetes.authorization.Decision";
 
-/// The type inside `optional.none()`. It is shown as `dyn`, but does not turn another type into `dyn`.
+// `optional.none()`, `[]` and `{}` take the type of their content from the other operand. They are
+// shown as containers of `dyn`, but they do not turn that operand's type into `dyn`. So their types
+// are told apart by address.
+
+/// The type inside `optional.none()`.
 pub(super) static NOTHING: LazyLock<Arc<Type>> = LazyLock::new(|| Arc::new(Type::anything()));
+/// The type of the literal `[]`.
+pub(super) static EMPTY_LIST: LazyLock<Arc<ListType>> = LazyLock::new(|| {
+    Arc::new(ListType { item: Type::anything(), max: 0, keys: None, declared: false })
+});
+/// The type of the literal `{}`.
+pub(super) static EMPTY_MAP: LazyLock<Arc<MapType>> =
+    LazyLock::new(|| Arc::new(MapType { key: Type::anything(), value: Type::anything(), max: 0 }));
 
 impl Type {
     pub(crate) fn list(item: Self, max: u64) -> Self {
@@ -206,15 +217,28 @@ impl Type {
             (Self::Dyn(_), Self::Map(other)) => self.hides_object_of(&other.value),
             (Self::Dyn(_), Self::Optional(other)) => self.hides_object_of(other),
             (Self::List(own), Self::List(other)) => {
-                own.max > 0 && own.item.hides_object_of(&other.item)
+                !Arc::ptr_eq(own, &EMPTY_LIST) && own.item.hides_object_of(&other.item)
             }
             (Self::Map(own), Self::Map(other)) => {
-                own.max > 0 && own.value.hides_object_of(&other.value)
+                !Arc::ptr_eq(own, &EMPTY_MAP) && own.value.hides_object_of(&other.value)
             }
             (Self::Optional(own), Self::Optional(other)) => {
                 !Arc::ptr_eq(own, &NOTHING) && own.hides_object_of(other)
             }
             _ => false,
+        }
+    }
+
+    /// This type with `dyn` in place of `null`, also inside containers. `None` if it has no `null`.
+    fn with_dyn_for_null(&self) -> Option<Self> {
+        match self {
+            Self::Null => Some(Self::Dyn(1)),
+            Self::List(list) => Some(Self::list(list.item.with_dyn_for_null()?, list.max)),
+            Self::Map(map) => {
+                Some(Self::map(map.key.clone(), map.value.with_dyn_for_null()?, map.max))
+            }
+            Self::Optional(inner) => Some(Self::Optional(Arc::new(inner.with_dyn_for_null()?))),
+            _ => None,
         }
     }
 
@@ -278,14 +302,12 @@ fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
             }
             true
         }
-        // Kubernetes keeps the type `null`, which matches every object.
-        Some(Type::Null) if matches!(given, Type::Object(_)) => {
-            bound[index] = Some(Type::Dyn(1));
-            true
-        }
         Some(before) => {
             let fits = before.accepts(given, &mut []) || given.accepts(&before, &mut []);
-            if fits && let Some(general) = without_object(&before, given) {
+            // If `null` comes first, Kubernetes keeps that type, which matches every object.
+            let nullable = before.with_dyn_for_null();
+            let first = nullable.as_ref().unwrap_or(&before);
+            if fits && let Some(general) = without_object(first, given) {
                 bound[index] = Some(general);
                 return true;
             }
