@@ -45,6 +45,7 @@ pub fn availability(
     let Some(service) = service else {
         return Availability::unavailable("ServiceNotFound", format!("{subject} is not present"));
     };
+
     if service.member("spec").text("type") == "ClusterIP" {
         let wanted = api_service.member("spec").member("service").int("port").unwrap_or(443);
         let ports = service.member("spec").items("ports").iter();
@@ -52,6 +53,7 @@ pub fn availability(
             let message = format!("{subject} is not listening on port {wanted}");
             return Availability::unavailable("ServicePortError", message);
         };
+
         if slices.is_empty() {
             let message = format!("cannot find endpointslices for {subject}");
             return Availability::unavailable("EndpointsNotFound", message);
@@ -63,6 +65,7 @@ pub fn availability(
             return Availability::unavailable("MissingEndpoints", message);
         }
     }
+
     Availability { available: true, reason: "Passed", message: "all checks passed".to_owned() }
 }
 
@@ -87,6 +90,7 @@ pub fn status(status: &Value, availability: &Availability, now: &str) -> Option<
         "reason": reason,
         "message": message,
     });
+
     let mut conditions = status.items("conditions").to_vec();
     let known = conditions.iter_mut().find(|known| known.text("type") == "Available");
     match known {
@@ -102,6 +106,7 @@ pub fn status(status: &Value, availability: &Availability, now: &str) -> Option<
             *known = condition;
         }
     }
+
     let mut status = status.as_object().cloned().unwrap_or_default();
     status.insert("conditions".to_owned(), conditions.into());
     Some(Value::Object(status))
@@ -150,6 +155,7 @@ mod tests {
             let found = availability(&api_service(), service.as_ref(), &slices);
             assert_eq!(found, Availability::unavailable(reason, message.to_owned()));
         }
+
         let found = availability(&api_service(), Some(&service(443)), &[slice("p", true)]);
         assert_eq!((found.available, found.reason), (true, "Passed"));
         let external = json!({ "spec": { "type": "ExternalName" } });

@@ -52,6 +52,7 @@ impl BuiltInKind {
         });
         static UNKNOWN: LazyLock<BuiltInKind> =
             LazyLock::new(|| BuiltInKind::of_row(None, None, Features::default()));
+
         let wanted = object.text("apiVersion").rsplit('/').next();
         let mut versions = KINDS.get(kind).into_iter().flatten().filter(|(own, ..)| *own == group);
         let own = versions.clone().find(|(_, version, _)| Some(*version) == wanted);

@@ -46,6 +46,7 @@ impl BuiltInKind {
             let status = no_status(object);
             object.set("status", status);
         }
+
         self.drop_disabled(object, &Value::Null);
         (self.row.gated_prepare)(object, None, &self.features);
         (self.row.prepare_create)(object);
@@ -63,9 +64,11 @@ impl BuiltInKind {
                 status => object.set("status", status.clone()),
             }
         }
+
         let dropped = self.drop_disabled(object, old);
         (self.row.gated_prepare)(object, Some(old), &self.features);
         (self.row.prepare_update)(object, old);
+
         let Some(tracked) = self.generation() else { return };
         let generation = old.member("metadata").int("generation").unwrap_or(0);
         let changed = (dropped && self.row.generation_counts_dropped)

@@ -18,6 +18,7 @@ pub fn with_names(crd: &Value, taken: &TakenNames, now: &str) -> Option<Value> {
     let mut named = crd.clone();
     let accepted = names::accept(&mut named, taken);
     set_condition(&mut named, &accepted, now);
+
     if !is_true(&named, ESTABLISHED) {
         let waiting = if accepted.is_true {
             Condition::unmet(ESTABLISHED, "Installing", INITIAL_NAMES)
@@ -26,6 +27,7 @@ pub fn with_names(crd: &Value, taken: &TakenNames, now: &str) -> Option<Value> {
         };
         set_condition(&mut named, &waiting, now);
     }
+
     if let Some(approval) = condition::approval(crd) {
         set_condition(&mut named, &approval, now);
     }

@@ -84,6 +84,7 @@ pub fn charge(budget: &mut Value, pod: &str, now: &str) -> Result<(), Refusal> {
     if !is_observed(budget) {
         return Err(Refusal::unsettled(name));
     }
+
     let allowed = status_count(budget, "disruptionsAllowed");
     if allowed < 1 {
         let [healthy, desired] =
@@ -96,6 +97,7 @@ pub fn charge(budget: &mut Value, pod: &str, now: &str) -> Result<(), Refusal> {
             retry_after_seconds: 0,
         });
     }
+
     let status = budget.ensure("status");
     status.set("disruptionsAllowed", allowed - 1);
     status.ensure("disruptedPods").set(pod, now);

@@ -73,6 +73,7 @@ impl GatedFields {
                     is_nullable: field.presence == Presence::Nullable,
                 });
             }
+
             let (shape, is_map) = match &field.shape {
                 Shape::List(list) => (&list.item, false),
                 Shape::Map(value) => (&**value, true),
@@ -142,6 +143,7 @@ impl GatedFields {
         for (_, exception) in self.exceptions.iter().filter(|(gate, _)| gates.contains(gate)) {
             exception(value);
         }
+
         for field in &self.fields {
             if gates.contains(&field.gate) && field.is_used(value) {
                 if field.is_nullable {
@@ -151,6 +153,7 @@ impl GatedFields {
                 }
             }
         }
+
         for Child { name, is_map, gated } in &self.children {
             let remove = |child| gated.remove(child, gates);
             match value.present_mut(name) {

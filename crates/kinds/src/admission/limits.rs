@@ -27,6 +27,7 @@ pub fn fill_limits(pod: &mut Value, range: &Value) {
         defaults.add_missing("limits", item.member("default"));
         defaults.add_missing("requests", item.member("defaultRequest"));
     }
+
     let mut applied = Vec::new();
     if let Some(spec) = pod.present_mut("spec") {
         for (list, what) in [("containers", "container"), ("initContainers", "init container")] {
@@ -41,6 +42,7 @@ pub fn fill_limits(pod: &mut Value, range: &Value) {
             }
         }
     }
+
     if !applied.is_empty() {
         let text = format!("LimitRanger plugin set: {}", applied.join("; "));
         let annotations = pod.ensure("metadata").ensure("annotations");
@@ -91,6 +93,7 @@ pub fn check_changed_limits(
     let (spec, old) = (object.member("spec"), old.map(|old| old.member("spec")));
     let own = |parent: &Value, field: &str| quantities(parent.member("resources").member(field));
     let mut errors = Vec::new();
+
     if kind == "Pod" {
         for item in items(range, "Container") {
             for list in ["containers", "initContainers"] {
@@ -113,6 +116,7 @@ pub fn check_changed_limits(
             check_requests(item, kind, &requests, &mut errors);
         }
     }
+
     let mut seen = BTreeSet::new();
     errors.retain(|error| seen.insert(error.clone()));
     match errors.len() {
@@ -177,6 +181,7 @@ fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<
             _ => {}
         }
     }
+
     for (name, max) in quantities(item.member("max")) {
         let rule = format!("maximum {name} usage per {kind} is {max}");
         match (requests.changed(&name), limits.changed(&name)) {
@@ -188,6 +193,7 @@ fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<
             _ => {}
         }
     }
+
     for (name, max) in quantities(item.member("maxLimitRequestRatio")) {
         let rule = format!("{name} max limit to request ratio per {kind} is {max}");
         let own =
@@ -310,6 +316,7 @@ mod tests {
             let rejection = check_limits("Pod", &pod(&requests, &limits), &range).unwrap_err();
             assert_eq!(rejection.0, message);
         }
+
         let fine = pod(&json!({"cpu": "1"}), &json!({"cpu": "1"}));
         assert!(check_limits("Pod", &fine, &container("max", "1")).is_ok());
     }

@@ -19,6 +19,7 @@ pub fn set_priority(
 ) -> Result<(), Refusal> {
     let Some(spec) = pod.present_mut("spec") else { return Ok(()) };
     let class = resolve_class(spec, find, all)?;
+
     let computed = class.int("value").unwrap_or(0);
     if let Some(own) = spec.int("priority").filter(|own| *own != computed) {
         return Err(Refusal(format!(
@@ -43,6 +44,7 @@ pub fn set_group_priority(
 ) -> Result<(), Refusal> {
     let spec = group.ensure("spec");
     let class = resolve_class(spec, find, all)?;
+
     let computed = class.int("value").unwrap_or(0);
     if let Some(own) = spec.int("priority").filter(|own| *own != computed) {
         return Err(Refusal(format!(
@@ -51,6 +53,7 @@ pub fn set_group_priority(
         )));
     }
     spec.set("priority", computed);
+
     let policy = FieldHistory::of("scheduling.v1beta1.PodGroupSpec", "preemptionPolicy");
     if policy.and_then(|field| field.dropped_by(features, "PodGroup")).is_none() {
         set_preemption_policy(spec, &class, "pod group")?;

@@ -59,10 +59,12 @@ pub(crate) fn add_usage(
     let name = quota.member("metadata").text("name");
     let hard = quantities(status.member("hard"));
     let mut used = quantities(status.member("used"));
+
     let relevant: Vec<&String> = hard.keys().filter(|name| counted.is_named(name)).collect();
     if relevant.is_empty() || !scopes::matches(quota, counted, object) {
         return Ok(None);
     }
+
     if counted.is_core("pods") {
         check_containers(object, &relevant)
             .map_err(|message| Refusal(format!("failed quota: {name}: {message}")))?;
@@ -71,6 +73,7 @@ pub(crate) fn add_usage(
         let unknown = relevant.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(",");
         return Err(Refusal(format!("status unknown for quota: {name}, resources: {unknown}")));
     }
+
     let requested: Amounts = delta
         .iter()
         .filter(|(name, quantity)| hard.contains_key(*name) && quantity.sign().is_gt())
@@ -79,6 +82,7 @@ pub(crate) fn add_usage(
     if requested.is_empty() {
         return Ok(None);
     }
+
     let of =
         |quantities: &Amounts, name: &str| quantities.get(name).copied().unwrap_or(Quantity::ZERO);
     let exceeded: BTreeSet<&String> = requested
@@ -98,6 +102,7 @@ pub(crate) fn add_usage(
             shown(&hard)
         )));
     }
+
     for (name, quantity) in requested {
         let sum = of(&used, &name).plus(quantity);
         used.insert(name, sum);
@@ -115,6 +120,7 @@ fn check_containers(pod: &Value, relevant: &[&String]) -> Result<(), String> {
     if ["limits", "requests"].iter().any(|list| !spec.member("resources").is_blank(list)) {
         return Ok(());
     }
+
     let mut missing: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for container in spec.items("containers").iter().chain(spec.items("initContainers")) {
         for name in &required {
@@ -128,6 +134,7 @@ fn check_containers(pod: &Value, relevant: &[&String]) -> Result<(), String> {
             }
         }
     }
+
     if missing.is_empty() {
         return Ok(());
     }

@@ -16,6 +16,7 @@ pub(super) fn without_covered(all: &[Value]) -> Vec<Value> {
         }
         later.insert(toleration);
     }
+
     let mut kept = Index::default();
     let mut merged = Vec::new();
     for (json, toleration) in candidates.into_iter().rev() {

@@ -71,6 +71,7 @@ fn set_scheduling(spec: &mut Value, scheduling: &Value) -> Result<(), Refusal> {
             )));
         }
     }
+
     spec.add_missing("nodeSelector", scheduling.member("nodeSelector"));
     let all = [spec.items("tolerations"), scheduling.items("tolerations")].concat();
     if !scheduling.is_null() && !all.is_empty() {

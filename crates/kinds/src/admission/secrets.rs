@@ -74,6 +74,7 @@ pub fn check_mountable_secrets(
     if metadata["annotations"][ENFORCE].as_str().map(parse_bool) != Some(Ok(true)) {
         return Ok(());
     }
+
     let listed = |list| -> BTreeSet<_> {
         account.items(list).iter().map(|secret| secret.text("name")).collect()
     };
@@ -83,6 +84,7 @@ pub fn check_mountable_secrets(
     );
     let (of_pod, lists) =
         if only_ephemeral { (&Value::Null, &CONTAINERS[2..]) } else { (spec, &CONTAINERS[..2]) };
+
     let mut mounted =
         of_pod.items("volumes").iter().filter_map(|volume| volume["secret"]["secretName"].as_str());
     let mountable = listed("secrets");
@@ -92,6 +94,7 @@ pub fn check_mountable_secrets(
     if let Some((how, secret)) = in_volume.or_else(|| in_environment(spec, lists, is_unlisted)) {
         return Err(Refusal(format!("{how} secret.secretName=\"{secret}\" {because} secret")));
     }
+
     let mut pulled =
         of_pod.items("imagePullSecrets").iter().map(|secret| secret.text("name")).enumerate();
     match pulled.find(|(_, secret)| !pullable.contains(secret)) {

@@ -89,6 +89,7 @@ fn mount_token(spec: &mut Value, suffix: &str) {
     if name.len() > COPIED_NAME_BYTES_MAX {
         return;
     }
+
     let mut mounted = false;
     for list in ["initContainers", "containers"] {
         for container in spec.items_mut(list) {
@@ -100,6 +101,7 @@ fn mount_token(spec: &mut Value, suffix: &str) {
             }
         }
     }
+
     if mounted && !has_volume {
         spec.push_item("volumes", json!({"name": name, "projected": token_volume()}));
     }

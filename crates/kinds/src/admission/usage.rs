@@ -139,6 +139,7 @@ fn with_held_resources(pod: &Value) -> Cow<'_, Value> {
     if held.is_empty() {
         return spec;
     }
+
     let is_infeasible = status.items("conditions").iter().any(|condition| {
         condition["type"] == "PodResizePending" && condition["reason"] == "Infeasible"
     });
@@ -181,6 +182,7 @@ fn pod_usage(spec: &Value) -> Amounts {
         }
         sums
     };
+
     for (name, quantity) in overhead("requests") {
         let plain = ["cpu", "memory", "ephemeral-storage"].contains(&name.as_str());
         if plain || name.starts_with("hugepages-") {
@@ -188,6 +190,7 @@ fn pod_usage(spec: &Value) -> Amounts {
         }
         usage.insert(format!("requests.{name}"), quantity);
     }
+
     for (name, quantity) in overhead("limits") {
         if ["cpu", "memory", "ephemeral-storage"].contains(&name.as_str()) {
             usage.insert(format!("limits.{name}"), quantity);

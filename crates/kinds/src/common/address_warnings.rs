@@ -43,6 +43,7 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
     else {
         return;
     };
+
     let is_mapped = address_text.contains(':') && address.is_ipv4();
     if is_mapped {
         match length.checked_sub(96) {
@@ -51,6 +52,7 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
             None => address = IpAddr::V6(Ipv6Addr::UNSPECIFIED),
         }
     }
+
     let width = if address.is_ipv4() { 32 } else { 128 };
     let network = format!("{}/{length}", masked(address, length));
     let quoted = go_quote(text);
@@ -65,6 +67,7 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
             ),
         );
     }
+
     let exact = address_text.parse::<IpAddr>();
     let has_zeros = length_text.len() > 1 && length_text.starts_with('0');
     if is_mapped || exact.is_err() || has_zeros {
@@ -74,6 +77,7 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
             format!("non-standard CIDR value {quoted} {}: use {better}", verdict(warnings)),
         );
     }
+
     if let (true, Ok(IpAddr::V6(exact))) = (warnings.list.len() == before, exact) {
         let canonical = format!("{exact}/{length}");
         if canonical != text {

@@ -38,6 +38,7 @@ pub(super) fn network(text: &str) -> Result<(IpAddr, u8), &'static str> {
     if is_mapped(address) {
         return Err("must not have an IPv4-mapped IPv6 address");
     }
+
     let number = match address {
         IpAddr::V4(address) => u128::from(address.to_bits()) << 96,
         IpAddr::V6(address) => address.to_bits(),
@@ -101,6 +102,7 @@ pub(super) fn lenient(text: &str) -> Option<(IpAddr, bool)> {
     if text.contains(':') {
         return Some((IpAddr::V6(text.parse::<Ipv6Addr>().ok()?), false));
     }
+
     let mut octets = [0; 4];
     let mut parts = text.split('.');
     let mut has_zeros = false;

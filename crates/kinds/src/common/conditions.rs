@@ -25,11 +25,13 @@ pub(crate) fn validate(errors: &mut Errors, status: &Value, path: &Path) {
             let path = if has_tags { path.clone() } else { path.child("type") };
             errors.push(Error::duplicate(&path, name));
         }
+
         if has_tags && name.is_empty() {
             errors.push(Error::required(&path.child("type"), "is required"));
         } else {
             checks::qualified_name(errors, &path.child("type"), name);
         }
+
         let status = condition.text("status");
         if has_tags && status.is_empty() {
             errors.push(Error::required(&path.child("status"), ""));
@@ -40,11 +42,13 @@ pub(crate) fn validate(errors: &mut Errors, status: &Value, path: &Path) {
                 &STATUSES,
             ));
         }
+
         if let Some(generation) = condition.int("observedGeneration").filter(|count| *count < 0) {
             let detail = "must be greater than or equal to zero";
             let error = Error::invalid(&path.child("observedGeneration"), generation, detail);
             errors.push(error.with_origin("minimum"));
         }
+
         checks::required(errors, condition, &path, "lastTransitionTime");
         let reason = condition.text("reason");
         if checks::required(errors, condition, &path, "reason") {

@@ -46,6 +46,7 @@ pub(crate) fn validate_create(errors: &mut Errors, object: &Value, names: Names)
             }
         }
     }
+
     errors.extend(found);
     errors.extend(finalizer_names(object));
 }

@@ -48,6 +48,7 @@ pub fn set_condition(crd: &mut Value, condition: &Condition, now: &str) {
     if !crd.is_object() {
         return;
     }
+
     let Condition { name, is_true, reason, message } = condition;
     let status = if *is_true { "True" } else { "False" };
     let before = find(crd, name);
@@ -60,6 +61,7 @@ pub fn set_condition(crd: &mut Value, condition: &Condition, now: &str) {
         "reason": reason,
         "message": message,
     });
+
     let is_new = before.is_none();
     let status = crd.ensure("status");
     if !status.is_object() {

@@ -49,6 +49,7 @@ pub(super) fn accept(crd: &mut Value, taken: &TakenNames) -> Condition {
     if !accepted.is_object() {
         accepted = json!({});
     }
+
     let mut conflict = None;
     for (field, among, reason) in [
         ("plural", &taken.resources, "PluralConflict"),
@@ -64,6 +65,7 @@ pub(super) fn accept(crd: &mut Value, taken: &TakenNames) -> Condition {
             conflict = Some(Condition::unmet(NAMES_ACCEPTED, reason, aggregate(&conflicts)));
         }
     }
+
     copy(&requested, &mut accepted, "categories");
     let status = crd.ensure("status");
     status.set("acceptedNames", in_order(&accepted));

@@ -72,6 +72,7 @@ fn fill(definition: &mut Value) {
     if definition.has("status") && definition["status"].is_blank("storedVersions") {
         record_storage_version(definition);
     }
+
     let Some(spec) = definition.present_mut("spec") else { return };
     if let Some(names) = spec.present_mut("names") {
         let kind = names.text("kind").to_owned();
@@ -80,6 +81,7 @@ fn fill(definition: &mut Value) {
             names.set_default("listKind", format!("{kind}List"));
         }
     }
+
     if !spec.has("conversion") {
         spec.ensure("conversion").set("strategy", "None");
     }

@@ -70,6 +70,7 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
             errors.push(Error::invalid(&Path::new("metadata").child(field), name, detail));
         }
     }
+
     if !group.is_empty() {
         checks::subdomain(errors, &path.child("group"), group);
     } else if version != "v1" {
@@ -78,6 +79,7 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
     }
     let violations = dns_1035_label(version);
     errors.push_invalid(&path.child("version"), version, violations);
+
     let priorities = [("groupPriorityMinimum", 20_000), ("versionPriority", 1000)];
     for (field, max) in priorities {
         let priority = spec.int(field).unwrap_or(0);
@@ -86,6 +88,7 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
             errors.push(Error::invalid(&path.child(field), priority, detail));
         }
     }
+
     let skips = spec.flag("insecureSkipTLSVerify");
     let bundle = !spec.is_blank("caBundle");
     let backend = spec.member("service");
@@ -105,6 +108,7 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
         }
         return;
     }
+
     for field in ["namespace", "name"] {
         checks::required(errors, backend, &path.child("service"), field);
     }

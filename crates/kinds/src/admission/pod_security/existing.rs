@@ -64,6 +64,7 @@ impl PodSecurity {
                 break;
             }
         }
+
         let mut warnings = Vec::new();
         if checked < count {
             warnings.push(format!(
@@ -78,6 +79,7 @@ impl PodSecurity {
                  \"{standard}\""
             ));
         }
+
         let mut summary: Vec<String> =
             found.iter().map(|(reasons, group)| group.summary(reasons)).collect();
         summary.sort_unstable();

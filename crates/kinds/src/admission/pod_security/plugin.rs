@@ -85,6 +85,7 @@ impl PodSecurity {
         if let Some(reason) = self.exemption(place) {
             return Verdict::annotated(EXEMPT, reason);
         }
+
         let (policy, errors) = Policy::of_labels(place.labels, self.defaults);
         if policy.is_privileged() && errors.is_empty() {
             return Verdict::annotated(ENFORCED, policy.enforce.to_string());
@@ -92,10 +93,12 @@ impl PodSecurity {
         if old.is_some_and(|old| !is_significant(pod, old)) {
             return Verdict::default();
         }
+
         let Some(pod) = Pod::of("Pod", pod) else { return Verdict::default() };
         if self.has_exempt_class(pod) {
             return Verdict::annotated(EXEMPT, "runtimeClass");
         }
+
         let mut verdict = audit_verdict(release, policy.audit, pod, &errors);
         verdict.annotations.push((ENFORCED, policy.enforce.to_string()));
         let findings = check_in(release, policy.enforce, pod);
@@ -120,12 +123,14 @@ impl PodSecurity {
         if let Some(reason) = self.exemption(place) {
             return Verdict::annotated(EXEMPT, reason);
         }
+
         let (policy, errors) = Policy::of_labels(place.labels, self.defaults);
         let is_privileged =
             [policy.warn, policy.audit].iter().all(|standard| standard.level == Level::Privileged);
         if is_privileged && errors.is_empty() {
             return Verdict::default();
         }
+
         let Some(pod) = Pod::of(kind, object) else { return Verdict::default() };
         if self.has_exempt_class(pod) {
             return Verdict::annotated(EXEMPT, "runtimeClass");
@@ -150,12 +155,14 @@ impl PodSecurity {
         let name = metadata.text("name");
         let labels = metadata.member("labels");
         let (policy, errors) = Policy::of_labels(labels, self.defaults);
+
         let before = old
             .map(|old| Policy::of_labels(old.member("metadata").member("labels"), self.defaults));
         let is_known = before.as_ref().is_some_and(|(_, before)| *before == errors);
         if !errors.is_empty() && !is_known {
             return Err(errors);
         }
+
         if before.is_some_and(|(before, _)| !is_stricter(policy.enforce, before.enforce)) {
             return Ok(NamespaceVerdict::Fine);
         }
@@ -303,6 +310,7 @@ mod tests {
             let place = Place { user, namespace, labels };
             security().pod(place, &pod(class), None).annotations
         };
+
         let violation =
             "would violate PodSecurity \"baseline:v1.30\": host namespaces (hostPID=true)";
         assert_eq!(
@@ -312,6 +320,7 @@ mod tests {
                 ("enforce-policy", "privileged:latest".to_owned())
             ]
         );
+
         let enforced = ("enforce-policy", "privileged:latest".to_owned());
         assert_eq!(annotations("alice", "n", &Value::Null, ""), [enforced]);
         for (user, namespace, class, message) in [
@@ -324,10 +333,12 @@ mod tests {
                 [("exempt", message.to_owned())]
             );
         }
+
         let place = Place { user: "alice", namespace: "n", labels: &labels };
         let template = json!({ "spec": { "template": pod("") } });
         let verdict = security().template(place, "Deployment", &template);
         assert_eq!(verdict.annotations, [("audit-violations", violation.to_owned())]);
+
         let wrong = json!({ "pod-security.kubernetes.io/enforce": "x" });
         let (key, text) = annotations("alice", "n", &wrong, "").remove(0);
         assert_eq!(key, "error");

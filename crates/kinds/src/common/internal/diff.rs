@@ -102,6 +102,7 @@ fn hunks(mut parts: Vec<Part>) -> Vec<Vec<Part>> {
     if let Some(last) = parts.last_mut().filter(|part| part.is_equal) {
         *last = last.head(CONTEXT);
     }
+
     let mut hunks = Vec::new();
     let mut hunk = Vec::new();
     for part in parts {
@@ -159,6 +160,7 @@ impl<'t> Matcher<'t> {
             }
         }
         runs.sort_unstable();
+
         let end = Run { old: self.old.len(), new: self.new.len(), length: 0 };
         let mut joined: Vec<Run> = Vec::new();
         for run in runs {

@@ -71,12 +71,14 @@ pub(crate) fn kept_in(release: Release, type_name: &str, value: &Value) -> Value
     if type_name == "PodSpec" && HOST_FIELDS.iter().any(|name| entries.contains_key(*name)) {
         return kept_in(release, type_name, &with_host_in_context(value));
     }
+
     let by_name: BTreeMap<String, &Value> =
         entries.iter().map(|(name, value)| (name.to_lowercase(), value)).collect();
     // Templates embed their metadata, so its fields appear at the top level.
     let metadata = value.entries("metadata").filter(|(_, value)| !value.is_null());
     let mut all: Map<String, Value> =
         metadata.map(|(name, value)| (name.clone(), value.clone())).collect();
+
     for Field { name, json_name, field_type, zero, history } in fields {
         if history.is_some_and(|row| !row.is_in(release)) {
             continue;

@@ -25,6 +25,7 @@ pub(super) fn check_conditions(
     if list.len() > CONDITIONS_MAX {
         errors.push(Error::too_many(&path, list.len(), CONDITIONS_MAX));
     }
+
     let mut seen = BTreeSet::new();
     let problems: BTreeMap<_, _> = problems.iter().copied().collect();
     for (index, condition) in list.iter().enumerate() {
@@ -36,6 +37,7 @@ pub(super) fn check_conditions(
         } else if let Some(problem) = problems.get(&index) {
             errors.push(Error::invalid(&at, text, (*problem).to_owned()));
         }
+
         if !checks::required(errors, condition, &path, "name") {
             continue;
         }

@@ -54,12 +54,14 @@ pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
     check_common(errors, spec, &path);
     check_conditions(errors, spec, &path, &problems.of_conditions());
     check_variables(errors, spec, &path, &problems);
+
     if spec.is_blank("validations") && spec.is_blank("auditAnnotations") {
         let detail = "validations or auditAnnotations must contain at least one item";
         for list in ["validations", "auditAnnotations"] {
             errors.push(Error::required(&path.child(list), detail));
         }
     }
+
     for (index, validation) in spec.items("validations").iter().enumerate() {
         let path = path.child("validations").index(index);
         check_validation(errors, validation, &path, index, &problems);
@@ -90,6 +92,7 @@ pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
 pub(super) fn validate_policy_binding(errors: &mut Errors, binding: &Value) {
     let (spec, path) = (binding.member("spec"), Path::new("spec"));
     check_binding(errors, spec, &path);
+
     let actions = spec.items("validationActions");
     let path = path.child("validationActions");
     let mut seen = BTreeSet::new();
@@ -102,12 +105,14 @@ pub(super) fn validate_policy_binding(errors: &mut Errors, binding: &Value) {
             errors.push(Error::duplicate(&path.index(index), Shown::json(action)));
         }
     }
+
     let has = |action: &str| actions.iter().any(|each| each == action);
     if has("Deny") && has("Warn") {
         let detail = "must not contain both Deny and Warn (repeating the same validation failure \
             information in the API response and headers serves no purpose)";
         errors.push(Error::invalid(&path, Shown::json(&actions), detail));
     }
+
     require_policy_name(errors, spec);
     if actions.is_empty() {
         let detail = if errors.features.has(Change::BetaValidationTags) {
@@ -251,6 +256,7 @@ fn check_validation(
     let blank = |field: &str| validation.text(field).trim().is_empty();
     let given = |field: &str| !validation.text(field).is_empty();
     let not_blank = "must be non-empty if specified";
+
     let text = validation.text("expression");
     let at = path.child("expression");
     if blank("expression") {
@@ -258,6 +264,7 @@ fn check_validation(
     } else {
         problems.check(errors, Part::Validation, index, &at, text);
     }
+
     let text = validation.text("messageExpression");
     let at = path.child("messageExpression");
     if !blank("messageExpression") {
@@ -265,6 +272,7 @@ fn check_validation(
     } else if given("messageExpression") {
         errors.push(Error::invalid(&at, text, not_blank));
     }
+
     let text = validation.text("message");
     let at = path.child("message");
     if given("message") && blank("message") {
@@ -272,6 +280,7 @@ fn check_validation(
     } else if text.trim().contains(['\n', '\r']) {
         errors.push(Error::invalid(&at, text, "must not contain line breaks"));
     }
+
     checks::one_of_if_any(errors, validation, path, "reason", &REASONS);
 }
 
@@ -292,6 +301,7 @@ fn check_annotations(
         let detail = format!("must not have more than {ANNOTATIONS_MAX} auditAnnotations");
         errors.push(Error::invalid(path, Shown::json(&shown), detail));
     }
+
     let policy_name = policy.member("metadata").text("name");
     let mut seen = BTreeSet::new();
     for (index, annotation) in list.iter().enumerate() {
@@ -305,6 +315,7 @@ fn check_annotations(
             let violations = format::qualified_name(&name);
             errors.push_invalid(&path.child("key"), &name, violations);
         }
+
         let text = annotation.text("valueExpression");
         let at = path.child("valueExpression");
         if text.trim().is_empty() {
@@ -315,6 +326,7 @@ fn check_annotations(
         } else {
             problems.check(errors, Part::Annotation, index, &at, text);
         }
+
         if !seen.insert(key) {
             errors.push(Error::duplicate(&path.child("key"), key));
         }
@@ -334,6 +346,7 @@ fn check_mutation(
         "ApplyConfiguration" => ("applyConfiguration", "jsonPatch", Part::Apply),
         _ => return checks::one_of(errors, mutation, path, "patchType", &known),
     };
+
     let patch_type = mutation.text("patchType");
     if mutation.has(own) {
         let text = mutation.member(own).text("expression").trim();
@@ -348,6 +361,7 @@ fn check_mutation(
         let detail = format!("must be specified when patchType is {patch_type}");
         errors.push(Error::required(&path.child(own), detail));
     }
+
     if mutation.has(other) {
         let detail = format!("must not be specified when patchType is {patch_type}");
         errors.push(Error::invalid(&path.child(other), &format!("{{{other}}}"), detail));
@@ -420,6 +434,7 @@ mod tests {
                 { "expression": "true", "message": " ", "messageExpression": "1" }],
             "auditAnnotations": [{ "key": "k", "valueExpression": "1" }],
         }));
+
         let texts = messages_of(validate_policy, &object);
         let ends = [
             "undeclared reference to 'params' (in container '')\n | params.x\n | ^",
@@ -433,6 +448,7 @@ mod tests {
             "spec.auditAnnotations[0].valueExpression: Invalid value: \"1\": must evaluate to one \
              of [string null_type] but got int",
         ];
+
         assert_eq!(texts.len(), ends.len(), "{texts:#?}");
         for (text, end) in texts.iter().zip(ends) {
             assert!(text.ends_with(end), "{text}");

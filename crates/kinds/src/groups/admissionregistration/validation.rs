@@ -34,6 +34,7 @@ fn validate_webhook(errors: &mut Errors, webhook: &Value, path: &Path) {
     for (index, rule) in webhook.items("rules").iter().enumerate() {
         validate_rule(errors, rule, &path.child("rules").index(index));
     }
+
     checks::one_of_if_any(errors, webhook, path, "failurePolicy", &["Fail", "Ignore"]);
     checks::one_of_if_any(errors, webhook, path, "matchPolicy", &["Equivalent", "Exact"]);
     if !webhook.has("sideEffects") {
@@ -43,6 +44,7 @@ fn validate_webhook(errors: &mut Errors, webhook: &Value, path: &Path) {
         checks::one_of_if_any(errors, webhook, path, "sideEffects", &["None", "NoneOnDryRun"]);
     }
     checks::one_of_if_any(errors, webhook, path, "reinvocationPolicy", &["IfNeeded", "Never"]);
+
     if let Some(seconds) =
         webhook.int("timeoutSeconds").filter(|seconds| !(1..=30).contains(seconds))
     {
@@ -52,10 +54,12 @@ fn validate_webhook(errors: &mut Errors, webhook: &Value, path: &Path) {
     for field in ["namespaceSelector", "objectSelector"] {
         selector::validate(errors, webhook.member(field), &path.child(field));
     }
+
     let release = errors.features.release();
     let client_path = path.child("clientConfig");
     validate_client_config(errors, webhook.member("clientConfig"), &client_path, release);
     validate_versions(errors, webhook, &path.child("admissionReviewVersions"));
+
     let conditions = Conditions::compile(webhook.member("matchConditions"), false);
     let problems: Vec<_> = conditions.problems().collect();
     match_conditions::check_conditions(errors, webhook, path, &problems);
@@ -133,6 +137,7 @@ fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
     checks::required(errors, rule, path, "resources");
     let items = rule.items("resources");
     let path = path.child("resources");
+
     let mut wildcard_resources = BTreeSet::new();
     let mut wildcard_subresources = BTreeSet::new();
     let mut has_plain = false;
@@ -148,6 +153,7 @@ fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
             has_plain = text != "*";
             continue;
         };
+
         if wildcard_resources.contains(resource) {
             let detail = format!("if '{resource}/*' is present, must not specify {text}");
             errors.push(Error::invalid(&path, text, detail));
@@ -156,6 +162,7 @@ fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
             let detail = format!("if '*/{subresource}' is present, must not specify {text}");
             errors.push(Error::invalid(&path, text, detail));
         }
+
         if subresource == "*" {
             wildcard_resources.insert(resource);
         }
@@ -163,6 +170,7 @@ fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
             wildcard_subresources.insert(subresource);
         }
     }
+
     let has = |wanted: &str| items.iter().any(|item| item == wanted);
     if items.len() > 1 && has("*/*") {
         let detail = "if '*/*' is present, must not specify other resources";

@@ -36,6 +36,7 @@ pub(super) fn default_replica_set(object: &mut Value) {
 pub(super) fn default_stateful_set(object: &mut Value) {
     with_spec(object, |spec| {
         spec.set_default("podManagementPolicy", "OrderedReady");
+
         let strategy = spec.ensure("updateStrategy");
         if strategy.is_blank("type") {
             strategy.set("type", "RollingUpdate");
@@ -46,11 +47,13 @@ pub(super) fn default_stateful_set(object: &mut Value) {
         {
             rolling.set_default("partition", 0);
         }
+
         let retention = spec.ensure("persistentVolumeClaimRetentionPolicy");
         retention.set_default("whenDeleted", "Retain");
         retention.set_default("whenScaled", "Retain");
         spec.set_default("replicas", 1);
         spec.set_default("revisionHistoryLimit", 10);
+
         for claim in spec.items_mut("volumeClaimTemplates") {
             claim.set("kind", "PersistentVolumeClaim");
             claim.set("apiVersion", "v1");

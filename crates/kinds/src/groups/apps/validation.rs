@@ -49,6 +49,7 @@ pub(super) fn validate_deployment(errors: &mut Errors, object: &Value) {
         let detail = "must be greater than minReadySeconds";
         errors.push(Error::invalid(&path.child("progressDeadlineSeconds"), seconds, detail));
     }
+
     // kube-apiserver converts this annotation to a field of an earlier API version.
     let revision = object.member("metadata").member("annotations").text(ROLLBACK_TO);
     let path = path.child("rollback").child("version");
@@ -141,6 +142,7 @@ fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
         "Recreate" if errors.features.on(Gate::StatefulSetRecreateStrategy) => "OnDelete",
         name => name,
     };
+
     match name {
         "" => errors.push(Error::required(path, "")),
         "OnDelete" if !rolling.is_null() => errors.push(Error::invalid(
@@ -180,10 +182,12 @@ pub(super) fn validate_daemon_set(errors: &mut Errors, object: &Value) {
     selector::validate(errors, selected, &path.child("selector"));
     let template_path = path.child("template");
     match_template(errors, selected, spec.member("template"), &template_path);
+
     if !selected.is_null() && selector::is_empty(selected) {
         let detail = "empty selector is invalid for daemonset";
         errors.push(Error::invalid(&path.child("selector"), Shown::plain("{}".to_owned()), detail));
     }
+
     pod_spec::validate_template(errors, spec.member("template"), &template_path);
     always_running(errors, spec.member("template"), &template_path, "DaemonSet");
     daemon_strategy(errors, spec.member("updateStrategy"), &path.child("updateStrategy"));
@@ -296,6 +300,7 @@ fn replicated_template(
         ));
         return;
     }
+
     let path = path.child("template");
     match_template(errors, selected, template, &path);
     if kind == "StatefulSet" && !errors.features.has(Change::StatefulSetTemplateRules) {
@@ -321,6 +326,7 @@ fn with_claims(spec: &Value) -> Value {
     if names.is_empty() {
         return template;
     }
+
     let mut replaced = BTreeSet::new();
     let claims = names
         .iter()

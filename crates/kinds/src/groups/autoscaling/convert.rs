@@ -46,6 +46,7 @@ fn from_hub(hpa: &mut Value) {
     }
     metrics.retain(|metric| cpu_utilization(metric, "target").is_none());
     let metrics = metrics.iter().map(|metric| metrics::to_v1(metric, "target")).collect();
+
     let current = take_list(hpa, "/status", "currentMetrics");
     if let Some(percent) =
         current.iter().rev().find_map(|metric| cpu_utilization(metric, "current"))
@@ -53,6 +54,7 @@ fn from_hub(hpa: &mut Value) {
         hpa["status"][CURRENT] = percent;
     }
     let current = current.iter().map(|metric| metrics::to_v1(metric, "current")).collect();
+
     let conditions = take_list(hpa, "/status", "conditions");
     let behavior = take(hpa, "/spec", "behavior");
     for (name, list) in [(METRICS, metrics), (CURRENT_METRICS, current), (CONDITIONS, conditions)] {
@@ -73,11 +75,13 @@ fn to_hub(hpa: &mut Value) {
     if !metrics.is_empty() {
         hpa["spec"]["metrics"] = Value::Array(metrics);
     }
+
     if let Some(behavior) =
         take_annotation(hpa, BEHAVIOR).filter(Value::is_object).map(with_json_names)
     {
         hpa["spec"]["behavior"] = behavior;
     }
+
     let percent = take(hpa, "/status", CURRENT);
     let current =
         take_metrics_annotation(hpa, CURRENT_METRICS, "current").map(Value::Array).or_else(|| {
@@ -87,6 +91,7 @@ fn to_hub(hpa: &mut Value) {
                 "resource": { "name": "cpu", "current": { "averageUtilization": percent } },
             }]))
         });
+
     for (field, value) in [
         ("currentMetrics", current),
         ("conditions", take_annotation(hpa, CONDITIONS).filter(Value::is_array)),

@@ -18,6 +18,7 @@ pub(super) fn fill(object: &mut Value) {
     if !is_v1 {
         convert::drop_annotations(object);
     }
+
     let Some(spec) = object.present_mut("spec") else { return };
     spec.set_default("minReplicas", 1);
     if is_v1 {
@@ -26,6 +27,7 @@ pub(super) fn fill(object: &mut Value) {
         }
         return;
     }
+
     if spec.is_blank("metrics") {
         let target = json!({"type": "Utilization", "averageUtilization": CPU_PERCENT});
         spec.set(

@@ -74,6 +74,7 @@ pub(super) fn from_v1(flat: &Value, part: &str) -> Value {
         if part == "target" {
             fields.set(part, json!({"type": ""}));
         }
+
         for (pattern, path) in pairs {
             let value = flat.member(source).member(&flat_name(pattern, part));
             if !value.is_null() {
@@ -82,6 +83,7 @@ pub(super) fn from_v1(flat: &Value, part: &str) -> Value {
                     value.clone();
             }
         }
+
         if let Some(target) = fields.present_mut("target") {
             let kind = match source {
                 "object" if !target.has("averageValue") => "Value",

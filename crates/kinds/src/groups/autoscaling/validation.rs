@@ -33,10 +33,12 @@ pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
         let detail = "must be greater than or equal to `minReplicas`";
         errors.push(Error::invalid(&path.child("maxReplicas"), max, detail));
     }
+
     let target = spec.member("scaleTargetRef");
     // ReplicationController is the only scalable kind in the core group.
     let needs_group = target.text("kind") != "ReplicationController";
     validate_reference(errors, target, needs_group, &path.child("scaleTargetRef"));
+
     for (index, metric) in spec.items("metrics").iter().enumerate() {
         validate_metric(errors, metric, &path.child("metrics").index(index));
     }
@@ -45,12 +47,14 @@ pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
         let detail = "must specify at least one Object or External metric to support scaling to zero replicas";
         errors.push(Error::forbidden(&path.child("metrics"), detail));
     }
+
     for direction in ["scaleUp", "scaleDown"] {
         let rules = spec.member("behavior").member(direction);
         if !rules.is_null() {
             validate_behavior(errors, rules, &path.child("behavior").child(direction));
         }
     }
+
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     let least = i64::from(!errors.features.on(Gate::HPAScaleToZero));
     if let Some(min) = min.filter(|min| *min < least) {
@@ -60,6 +64,7 @@ pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
             format!("must be greater than or equal to {least}"),
         ));
     }
+
     let path = path.child("maxReplicas");
     match max {
         ..1 if !errors
@@ -104,11 +109,13 @@ fn validate_metric(errors: &mut Errors, metric: &Value, path: &Path) {
     if expected.is_none() {
         errors.push(Error::not_supported(&type_path, Shown::json(&kind), &known));
     }
+
     let order = ["object", "external", "pods", "resource", "containerResource"];
     let present: Vec<&str> = order.into_iter().filter(|field| metric.has(field)).collect();
     if let Some(first) = present.first() {
         validate_source(errors, first, metric.member(first), &path.child(first));
     }
+
     if let Some(expected) = expected.filter(|expected| !metric.has(expected)) {
         let detail = "must populate information for the given metric source";
         errors.push(Error::required(&path.child(expected), detail));
@@ -127,6 +134,7 @@ fn validate_source(errors: &mut Errors, kind: &str, source: &Value, path: &Path)
         let object = source.member("describedObject");
         validate_reference(errors, object, false, &path.child("describedObject"));
     }
+
     if matches!(kind, "object" | "external" | "pods") {
         let (metric, path) = (source.member("metric"), path.child("metric"));
         if metric.is_blank("name") {
@@ -137,6 +145,7 @@ fn validate_source(errors: &mut Errors, kind: &str, source: &Value, path: &Path)
     } else if source.is_blank("name") {
         errors.push(Error::required(&path.child("name"), "must specify a resource name"));
     }
+
     if kind == "containerResource" {
         if !source.is_blank("name") {
             resources::container_resource(errors, source.text("name"), &path.child("name"));
@@ -148,6 +157,7 @@ fn validate_source(errors: &mut Errors, kind: &str, source: &Value, path: &Path)
             checks::label(errors, &path.child("container"), source.text("container"));
         }
     }
+
     validate_target(errors, target, &target_path);
     let has = |field: &str| target.has(field);
     let average = target_path.child("averageValue");
@@ -222,6 +232,7 @@ fn validate_behavior(errors: &mut Errors, rules: &Value, rules_path: &Path) {
         }
         _ => {}
     }
+
     checks::one_of_if_any(errors, rules, path, "selectPolicy", &["Disabled", "Max", "Min"]);
     let path = path.child("policies");
     if rules.is_blank("policies") {
@@ -234,6 +245,7 @@ fn validate_behavior(errors: &mut Errors, rules: &Value, rules_path: &Path) {
             let path = path.child("type");
             errors.push(Error::not_supported(&path, Shown::json(&kind), &["Percent", "Pods"]));
         }
+
         for field in ["value", "periodSeconds"] {
             let number = policy.int(field).unwrap_or(0);
             if number <= 0 {
@@ -247,6 +259,7 @@ fn validate_behavior(errors: &mut Errors, rules: &Value, rules_path: &Path) {
             errors.push(Error::invalid(&path.child("periodSeconds"), period, detail));
         }
     }
+
     let tolerance = rules.member("tolerance");
     if !tolerance.is_null() && Quantity::of(tolerance).sign() == Ordering::Less {
         let shown = Quantity::of(tolerance).to_string();

@@ -208,6 +208,7 @@ mod tests {
             },
             "status": {"active": [{}, {}], "lastScheduleTime": "2026-11-30T11:00:00Z"},
         });
+
         assert_eq!(
             cells(&CRON_JOB, &object),
             json!([

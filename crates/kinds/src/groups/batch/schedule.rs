@@ -66,6 +66,7 @@ impl Schedule {
         if schedule.is_empty() {
             return Err("empty spec string".to_owned());
         }
+
         let schedule = match schedule.strip_prefix("CRON_TZ=").or(schedule.strip_prefix("TZ=")) {
             Some(rest) => rest.split_once(' ').map_or("", |(_, rest)| rest).trim(),
             None => schedule,
@@ -73,6 +74,7 @@ impl Schedule {
         if schedule.starts_with('@') {
             return parse_descriptor(schedule);
         }
+
         let fields: Vec<&str> = schedule.split_whitespace().collect();
         if fields.len() != FIELDS.len() {
             return Err(format!(
@@ -82,6 +84,7 @@ impl Schedule {
                 fields.join(" ")
             ));
         }
+
         let mut parsed = [CronField::default(); 5];
         for ((text, bounds), field) in fields.into_iter().zip(&FIELDS).zip(&mut parsed) {
             let mut ranges = text.split(',').filter(|range| !range.is_empty());
@@ -122,6 +125,7 @@ impl Bounds {
                 _ => return Err(format!("too many hyphens: {range}")),
             }
         };
+
         let step = match parts[..] {
             [_] => 1,
             [_, step] => {
@@ -132,6 +136,7 @@ impl Bounds {
             }
             _ => return Err(format!("too many slashes: {range}")),
         };
+
         if start < self.min {
             return Err(format!(
                 "beginning of range ({start}) below minimum ({}): {range}",
@@ -149,6 +154,7 @@ impl Bounds {
         if step == 0 {
             return Err(format!("step of range should be a positive number: {range}"));
         }
+
         (start..=end).step_by(step as usize).for_each(|value| field.bits |= 1 << value);
         field.is_star |= is_star && step == 1;
         Ok(())

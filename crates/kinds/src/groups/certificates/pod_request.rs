@@ -22,6 +22,7 @@ pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
         signer_name(errors, spec.text("signerName"), &path.child("signerName"));
     }
     validate_annotations(errors, spec, &path, "unverifiedUserAnnotations");
+
     for [name, uid] in [
         ["podName", "podUID"],
         ["serviceAccountName", "serviceAccountUID"],
@@ -34,6 +35,7 @@ pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
             _ => errors.push(Error::too_long(&path.child(uid), UID_BYTES_MAX)),
         }
     }
+
     let domain = spec.text("signerName").split('/').next().unwrap_or_default();
     let days = if domain == "kubernetes.io" || domain.ends_with(".kubernetes.io") { 1 } else { 91 };
     let seconds = spec.int("maxExpirationSeconds").unwrap_or(0);
@@ -42,6 +44,7 @@ pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
         let detail = format!("must be in the range [{HOUR}, {max}]");
         errors.push(Error::invalid(&path.child("maxExpirationSeconds"), seconds, detail));
     }
+
     errors.extend(stub_error(&stub(request)));
 }
 
@@ -87,6 +90,7 @@ fn stub_error(der: &[u8]) -> Option<Error> {
     if der.len() > STUB_BYTES_MAX {
         return Some(Error::too_long(&path, STUB_BYTES_MAX));
     }
+
     let Ok(stub) = Request::parse(der) else { return invalid(path, "must be a valid PKCS#10 CSR") };
     match stub.key_info.key {
         Key::Rsa { modulus, .. } => {

@@ -27,6 +27,7 @@ pub(super) fn validate_pod_request_status_update(
     if !errors.is_empty() || checks::is_same(status, before) {
         return;
     }
+
     let has_certificate =
         !status.is_blank("certificateChain") || TIMES.iter().any(|field| status.has(field));
     let detail = match (outcome(before), outcome(status)) {
@@ -77,12 +78,14 @@ fn validate_issued(errors: &mut Errors, request: &Value) {
     if text.len() > CHAIN_BYTES_MAX {
         return errors.push(Error::too_long(&CHAIN, CHAIN_BYTES_MAX));
     }
+
     let chain: Vec<_> = pem::blocks(text).into_iter().flatten().collect();
     let leaf = match leaf_for(&stub(request), &chain) {
         Ok(leaf) => leaf,
         Err(detail) => return errors.push(Error::invalid(&CHAIN, text, detail)),
     };
     errors.extend(leaf.extensions.names.iter().flatten().filter_map(name_error));
+
     for field in TIMES.into_iter().filter(|field| !status.has(field)) {
         let rule = match field {
             "beginRefreshAt" => "in the range [notbefore+10min, notafter-10min]",
@@ -93,6 +96,7 @@ fn validate_issued(errors: &mut Errors, request: &Value) {
             format!("must be present and {rule}"),
         ));
     }
+
     if errors.is_empty() {
         errors.extend(time_error(request, &leaf));
     }
@@ -139,12 +143,14 @@ fn time_error(request: &Value, leaf: &Certificate<'_>) -> Option<Error> {
     let [start, end, refresh] =
         TIMES.map(|field| status.text(field).parse().map_or(0, Timestamp::unix_seconds));
     let max = request.member("spec").int("maxExpirationSeconds").unwrap_or(0);
+
     let time =
         |field, detail| Error::invalid(&format!("status.{field}"), status.text(field), detail);
     let lifetime = |rule: &str| {
         let nanoseconds = (end - start).saturating_mul(1_000_000_000);
         Error::invalid(&CHAIN, nanoseconds, format!("leaf certificate lifetime must be {rule}"))
     };
+
     Some(if start != leaf.not_before {
         time("notBefore", "must be set to the NotBefore time encoded in the leaf certificate")
     } else if end != leaf.not_after {

@@ -49,6 +49,7 @@ pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
         |error: &Error| matches!(&*error.field, "metadata.name" | "metadata.generateName");
     errors.extend(validate_generic(request).into_iter().filter(|error| !is_of_name(error)));
     errors.extend(finalizer_names(request));
+
     let (spec, path) = (request.member("spec"), Path::new("spec"));
     if let Err(why) = check_request(&STANDARD.decode(spec.text("request")).unwrap_or_default()) {
         let shown = match spec.text("request") {
@@ -134,6 +135,7 @@ pub(crate) fn signer_name(errors: &mut Errors, signer: &str, path: &Path) {
 pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
     const FINAL: [&str; 3] = ["Approved", "Denied", "Failed"];
     errors.extend(finalizer_names(request));
+
     let path = Path::new("status").child("conditions");
     let conditions = |request: &Value| -> Vec<String> {
         let conditions = request.member("status").items("conditions").iter();
@@ -141,6 +143,7 @@ pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
     };
     let now = conditions(request);
     let before = conditions(old);
+
     let mut seen = BTreeSet::new();
     for (index, condition) in request.member("status").items("conditions").iter().enumerate() {
         let path = path.index(index);
@@ -161,6 +164,7 @@ pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
             errors.push(Error::duplicate(&path.child("type"), kind));
         }
     }
+
     for (one, other) in [("Approved", "Denied"), ("Denied", "Approved")] {
         let position = |kind: &str| now.iter().position(|each| each == kind);
         if position(one).zip(position(other)).is_some_and(|(one, other)| one > other) {
@@ -169,6 +173,7 @@ pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
                 .push(Error::invalid(&path, Shown::json(&one), detail).with_origin("zeroOrOneOf"));
         }
     }
+
     for kind in before.iter().filter(|kind| FINAL.contains(&kind.as_str()) && !now.contains(kind)) {
         let detail = format!("updates may not remove a condition of type {kind:?}");
         errors.push(Error::forbidden(&path, detail));
@@ -185,6 +190,7 @@ fn certificate(errors: &mut Errors, request: &Value, old: &Value) {
     if !before.is_empty() {
         errors.push(Error::forbidden(&path, "updates may not modify existing certificate content"));
     }
+
     let text = STANDARD.decode(now).unwrap_or_default();
     let blocks: Vec<_> =
         pem::blocks(&String::from_utf8_lossy(&text)).into_iter().flatten().collect();
@@ -298,6 +304,7 @@ mod tests {
             let [now, before] = [now, before].map(|status| json!({ "status": status }));
             messages(|errors| decisions(errors, &now, &before))
         };
+
         let approved = conditions(&["Approved"], "True");
         assert!(errors_of(approved.clone(), json!({})).is_empty());
         assert_eq!(

@@ -154,6 +154,7 @@ mod tests {
                 "status": {"conditions": [{"type": condition_type, "status": status}]},
             })
         };
+
         assert_eq!(
             cells(&POD_CERTIFICATE_REQUEST, &object("Denied", "True")),
             json!([
@@ -166,6 +167,7 @@ mod tests {
                 "example.com/a=1,example.com/b=2"
             ])
         );
+
         for (condition_type, status, expected) in [
             ("Issued", "True", "Issued"),
             ("Failed", "True", "Failed"),

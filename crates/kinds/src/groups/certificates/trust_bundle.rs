@@ -47,6 +47,7 @@ fn trust_anchors(errors: &mut Errors, text: &str) {
         errors.push(Error::too_long(&path, BUNDLE_BYTES_MAX));
         return;
     }
+
     let mut reject = |detail: String| errors.push(Error::invalid(&path, "<value omitted>", detail));
     let mut anchors: BTreeMap<Vec<u8>, Vec<String>> = BTreeMap::new();
     for (index, block) in pem::blocks(text).into_iter().flatten().enumerate() {
@@ -60,6 +61,7 @@ fn trust_anchors(errors: &mut Errors, text: &str) {
             Ok(true) => anchors.entry(block.der).or_default().push(index.to_string()),
         }
     }
+
     if anchors.is_empty() {
         reject("at least one trust anchor must be provided".to_owned());
     }

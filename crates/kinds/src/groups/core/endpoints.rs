@@ -34,11 +34,13 @@ fn validate_endpoints(errors: &mut Errors, endpoints: &Value) {
             let detail = "must specify `addresses` or `notReadyAddresses`";
             errors.push(Error::required(&path, detail));
         }
+
         for list in ["addresses", "notReadyAddresses"] {
             for (index, address) in subset.items(list).iter().enumerate() {
                 validate_endpoint(errors, address, &path.child(list).index(index));
             }
         }
+
         let ports = subset.items("ports");
         for (index, port) in ports.iter().enumerate() {
             let path = path.child("ports").index(index);

@@ -82,6 +82,7 @@ pub(crate) fn validate_event_update(errors: &mut Errors, event: &Value, old: &Va
     if event.member("series") != old.member("series") {
         validate_series(errors, event);
     }
+
     for (field, unset) in [
         ("involvedObject", json!({})),
         ("reason", json!("")),
@@ -299,6 +300,7 @@ mod tests {
             "firstTimestamp": "2026-11-30T11:00:00Z", "lastTimestamp": "2026-11-30T11:59:00Z",
             "count": 7,
         });
+
         assert_eq!(
             cells(&CORE, &object),
             json!([

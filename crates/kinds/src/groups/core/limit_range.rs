@@ -111,12 +111,14 @@ fn validate_item(errors: &mut Errors, item: &Value, path: &Path) {
             names.insert(name);
         }
     }
+
     let storage = ["min", "max"].iter().any(|list| item.member(list).has("storage"));
     if kind == "PersistentVolumeClaim" && !storage {
         let detail =
             "either minimum or maximum storage value is required, but neither was provided";
         errors.push(Error::required(&path.child("limits"), detail));
     }
+
     for name in names {
         validate_order(errors, item, name, path);
         validate_overcommit(errors, item, name, path);
@@ -146,6 +148,7 @@ fn validate_overcommit(errors: &mut Errors, item: &Value, name: &str, path: &Pat
     let mut wrong = |list: &str, shown: Quantity, detail: String| {
         errors.push(Error::invalid(&path.child(list).key(name), &shown.to_string(), detail));
     };
+
     if let Some(ratio) = amount("maxLimitRequestRatio") {
         if ratio < Quantity::ONE {
             wrong("maxLimitRequestRatio", ratio, format!("ratio {ratio} is less than 1"));
@@ -162,6 +165,7 @@ fn validate_overcommit(errors: &mut Errors, item: &Value, name: &str, path: &Pat
             );
         }
     }
+
     if let Some((limit, request)) = amount("default").zip(amount("defaultRequest"))
         && !resources::may_overcommit(name)
         && !limit.equals(request)

@@ -73,12 +73,14 @@ fn validate_node(errors: &mut Errors, node: &Value) {
         node.member("spec").items("taints"),
         &Path::new("metadata").child("taints"),
     );
+
     for list in ["capacity", "allocatable"] {
         let path = Path::new("status").child(list);
         for (name, amount) in node.member("status").entries(list) {
             resources::amount(errors, name, amount, &path.child(name));
         }
     }
+
     let swap = node.member("status").member("nodeInfo").member("swap");
     if let Some(bytes) = swap.int("capacity").filter(|bytes| *bytes <= 0) {
         errors.push(Error::invalid(
@@ -87,11 +89,13 @@ fn validate_node(errors: &mut Errors, node: &Value) {
             "must be greater than zero",
         ));
     }
+
     validate_declared_features(errors, node.member("status"));
     let (spec, path) = (node.member("spec"), Path::new("spec").child("podCIDRs"));
     for (index, range) in checks::strings(spec, "podCIDRs") {
         checks::network(errors, &path.index(index), range);
     }
+
     let ranges = spec.texts("podCIDRs");
     let families: Vec<_> = ranges.iter().map(|range| cidr::family(range)).collect();
     if !cidr::is_one_per_family(&families) {
@@ -149,11 +153,13 @@ fn validate_annotations(errors: &mut Errors, annotations: &Value) {
         "" => Ok(Value::Null),
         text => checks::json_in_annotation(text, kind, go_type),
     };
+
     match read(TAINTS, "array", "[]core.Taint") {
         Ok(Value::Array(taints)) => validate_taints(errors, &taints, &path.child(TAINTS)),
         Ok(_) => {}
         Err(why) => errors.push(Error::invalid(&path, TAINTS, why)),
     }
+
     let avoided = match read(AVOID_PODS, "object", "v1.AvoidPods") {
         Ok(avoided) => avoided,
         Err(why) => return errors.push(Error::invalid(&path.child("AvoidPods"), AVOID_PODS, why)),
@@ -203,6 +209,7 @@ fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
             errors.push(Error::duplicate(&path, checks::shown_as("NodeAddress", address)));
         }
     }
+
     // The message for `podCIDRs` uses the singular `podCIDR`.
     for (field, name) in [("podCIDRs", "podCIDR"), ("providerID", "providerID")] {
         if before.is_blank(field) || spec.member(field) == before.member(field) {
@@ -223,6 +230,7 @@ fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
             errors.push(Error::forbidden(&path.child(field), detail));
         }
     }
+
     if spec.text("externalID") != before.text("externalID") {
         errors.push(Error::forbidden(&path.child("externalID"), "may not be updated"));
     }
@@ -360,6 +368,7 @@ mod tests {
                 },
             },
         });
+
         assert_eq!(
             cells(&NODE, &object),
             json!([

@@ -145,6 +145,7 @@ fn validate_volume_create(errors: &mut Errors, object: &Value) {
 
 fn validate_volume(errors: &mut Errors, spec: &Value, path: &Path) {
     validate_volume_modes(errors, spec, path);
+
     let capacity_path = path.child("capacity");
     if spec.is_blank("capacity") {
         errors.push(Error::required(&capacity_path, ""));
@@ -163,11 +164,13 @@ fn validate_volume(errors: &mut Errors, spec: &Value, path: &Path) {
         }
         validate_positive_quantity(errors, value, &path);
     }
+
     let policies = ["Delete", "Recycle", "Retain"];
     let policy = "persistentVolumeReclaimPolicy";
     if !spec.is_blank(policy) {
         checks::one_of_if_any(errors, spec, path, policy, &policies);
     }
+
     let affinity = spec.member("nodeAffinity");
     if !affinity.is_null() {
         affinity::validate_required(
@@ -176,6 +179,7 @@ fn validate_volume(errors: &mut Errors, spec: &Value, path: &Path) {
             &path.child("nodeAffinity"),
         );
     }
+
     volume_source::validate(errors, spec, path, Holder::PersistentVolume);
     let host_path = spec.member("hostPath").text("path");
     let root =
@@ -184,6 +188,7 @@ fn validate_volume(errors: &mut Errors, spec: &Value, path: &Path) {
         let detail = "may not be 'recycle' for a hostPath mount of '/'";
         errors.push(Error::forbidden(&path.child(policy), detail));
     }
+
     if !spec.is_blank("storageClassName") {
         checks::subdomain(errors, &path.child("storageClassName"), spec.text("storageClassName"));
     }
@@ -235,6 +240,7 @@ fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
     {
         csi.take_member("controllerExpandSecretRef");
     }
+
     if now != was {
         let difference =
             internal::difference(errors.features.release(), "PersistentVolumeSource", &was, &now);
@@ -242,6 +248,7 @@ fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
             format!("spec.persistentvolumesource is immutable after creation\n{difference}");
         errors.push(Error::forbidden(&Path::new("spec").child("persistentvolumesource"), detail));
     }
+
     checks::immutable(errors, spec, before, &Path::default(), "volumeMode");
     let [affinity, had] = [spec, before].map(|spec| spec.member("nodeAffinity"));
     if !errors.features.on(Gate::MutablePVNodeAffinity)
@@ -256,6 +263,7 @@ fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
             detail,
         ));
     }
+
     if before.has("volumeAttributesClassName") && !spec.has("volumeAttributesClassName") {
         let path = Path::new("spec").child("volumeAttributesClassName");
         errors.push(Error::forbidden(&path, "update from non-nil value to nil is forbidden"));
@@ -309,6 +317,7 @@ fn volume_warnings(volume: &Value, warnings: &mut Warnings) {
         "deprecated since v1.31; use \"mountOptions\" attribute instead",
         warnings,
     );
+
     let (spec, path) = (volume.member("spec"), Path::new("spec"));
     if spec.text("persistentVolumeReclaimPolicy") == "Recycle" {
         warnings.at(
@@ -317,11 +326,13 @@ fn volume_warnings(volume: &Value, warnings: &mut Warnings) {
              dynamic provisioning.",
         );
     }
+
     let terms = path.child("nodeAffinity").child("required").child("nodeSelectorTerms");
     let required = spec.member("nodeAffinity").member("required");
     for (index, term) in required.items("nodeSelectorTerms").iter().enumerate() {
         node_label::of_term(term, false, &terms.index(index), warnings);
     }
+
     for (source, why) in REMOVED_PLUGINS {
         if spec.has(source) {
             let shown = if source == "storageos" { "storageOS" } else { source };
@@ -439,6 +450,7 @@ mod tests {
             },
             "status": {"phase": "Bound", "reason": "r"},
         });
+
         assert_eq!(
             cells(&PERSISTENT_VOLUME, &object),
             json!([

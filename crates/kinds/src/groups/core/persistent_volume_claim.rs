@@ -92,12 +92,14 @@ fn validate_claim_create(errors: &mut Errors, claim: &Value) {
 /// Upstream: `ValidatePersistentVolumeClaimSpec`.
 pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
     selector::validate(errors, spec.member("selector"), &path.child("selector"));
+
     let modes = spec.items("accessModes");
     let modes_path = path.child("accessModes");
     if modes.is_empty() {
         errors.push(Error::required(&modes_path, "at least 1 access mode is required"));
     }
     validate_modes(errors, modes, &modes_path);
+
     let storage = spec.member("resources").member("requests").member("storage");
     let storage_path = path.child("resources").key("storage");
     if storage.is_null() {
@@ -105,6 +107,7 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
     } else {
         validate_positive_quantity(errors, storage, &storage_path);
     }
+
     if !spec.is_blank("storageClassName") {
         checks::subdomain(errors, &path.child("storageClassName"), spec.text("storageClassName"));
     }
@@ -113,6 +116,7 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
         checks::subdomain(errors, &path.child(class), spec.text(class));
     }
     checks::one_of_if_any(errors, spec, path, "volumeMode", &VOLUME_MODES);
+
     for field in ["dataSource", "dataSourceRef"] {
         let source = spec.member(field);
         let path = path.child(field);
@@ -131,6 +135,7 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
             errors.push(Error::invalid(&path, source.text("kind"), detail));
         }
     }
+
     let [source, reference] = ["dataSource", "dataSourceRef"].map(|field| spec.member(field));
     if !reference.is_blank("namespace") {
         checks::label(
@@ -139,6 +144,7 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
             reference.text("namespace"),
         );
     }
+
     let differ = ["apiGroup", "kind", "name"]
         .iter()
         .any(|part| source.member(part) != reference.member(part));
@@ -162,6 +168,7 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
 fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
     let path = Path::new("spec");
     validate_claim(errors, claim.member("spec"), &path);
+
     let bound = old.member("status").text("phase") == "Bound";
     let mut spec = claim.member("spec").clone();
     let before = old.member("spec");
@@ -182,6 +189,7 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
             );
         }
     }
+
     if !checks::is_same(&spec, before) {
         let difference = internal::difference(
             errors.features.release(),
@@ -193,6 +201,7 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
             volumeAttributesClassName for bound claims\n";
         errors.push(Error::forbidden(&path, detail.to_owned() + &difference));
     }
+
     // To recover from a failed expansion, the request may shrink while it exceeds the capacity.
     let capacity = Quantity::of(old.member("status").member("capacity").member("storage"));
     if requested_storage(claim) < requested_storage(old)
@@ -202,6 +211,7 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
         let detail = "field can not be less than status.capacity";
         errors.push(Error::forbidden(&path, detail));
     }
+
     checks::immutable(errors, claim.member("spec"), before, &Path::default(), "volumeMode");
     let class = "volumeAttributesClassName";
     if !errors.features.on(Gate::VolumeAttributesClass) && claim["spec"][class] != before[class] {
@@ -247,6 +257,7 @@ fn may_set_storage_class(errors: &mut Errors, claim: &Value, old: &Value) -> boo
 fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
     let (status, path) = (object.member("status"), &Path::new("status"));
     conditions::validate_health(errors, status.member("healthStatus"), &path.child("healthStatus"));
+
     const STATES: [&str; 5] = [
         "ControllerResizeInProgress",
         "ControllerResizeInfeasible",
@@ -254,6 +265,7 @@ fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
         "NodeResizeInfeasible",
         "NodeResizePending",
     ];
+
     for list in ["capacity", "allocatedResources", "allocatedResourceStatuses"] {
         let path = path.child(list);
         for (name, value) in status.entries(list) {
@@ -420,16 +432,19 @@ mod tests {
             },
             "status": {"phase": "Pending"},
         });
+
         let columns = ["Status", "Volume", "Capacity", "Access Modes"];
         assert_eq!(
             some_cells(&PERSISTENT_VOLUME_CLAIM, &object, &columns),
             json!(["Pending", "", "", ""])
         );
+
         object["spec"]["volumeName"] = json!("pv");
         assert_eq!(
             some_cells(&PERSISTENT_VOLUME_CLAIM, &object, &columns),
             json!(["Pending", "pv", "0", ""])
         );
+
         object["status"] = json!({
             "phase": "Bound", "capacity": {"storage": "2Gi"},
             "accessModes": ["ReadWriteOncePod", "ReadOnlyMany"],

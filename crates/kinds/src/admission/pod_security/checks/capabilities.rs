@@ -53,6 +53,7 @@ pub(super) fn baseline(pod: Pod<'_>) -> Option<Finding> {
 pub(super) fn restricted(pod: Pod<'_>) -> Option<Finding> {
     let keeping = pod.container_names(|each| !listed(each, "drop").any(|name| name == "ALL"));
     let (adding, added) = added(pod, is_restricted);
+
     let mut details = Vec::new();
     if !keeping.is_empty() {
         let containers = containers(&keeping);

@@ -41,6 +41,7 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Option<Finding> {
     if setters.is_empty() && annotation_noun.is_none() {
         return None;
     }
+
     let types = forbidden_values(types(pod, FIELD), confines);
     let mut values: Vec<&str> = types.into_iter().collect();
     values.extend(annotations.iter().map(String::as_str));
@@ -72,6 +73,7 @@ fn se_linux_with(pod: Pod<'_>, is_allowed: fn(&str) -> bool) -> Option<Finding> 
     if setters.is_empty() {
         return None;
     }
+
     let types = forbidden_values(types(pod, FIELD), is_allowed);
     let mut set = Vec::new();
     if !types.is_empty() {
@@ -80,6 +82,7 @@ fn se_linux_with(pod: Pod<'_>, is_allowed: fn(&str) -> bool) -> Option<Finding> 
     let others = ["user", "role"].into_iter();
     let others = others.filter(|name| pod.in_contexts(FIELD).any(|each| !each.is_blank(name)));
     set.extend(others.map(|name| format!("{name} may not be set")));
+
     let subject = setters.and(None);
     let set = set.join("; ");
     let detail = format!("{subject} set forbidden securityContext.seLinuxOptions: {set}");
@@ -93,6 +96,7 @@ pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Option<Finding> {
         let container = key.strip_prefix(SECCOMP_PREFIX);
         key == SECCOMP_OF_POD || container.is_some_and(|name| names.contains(&name))
     };
+
     let forbidden = pod.annotations().filter(|(key, profile)| {
         let is_allowed = matches!(*profile, "runtime/default" | "docker/default")
             || profile.starts_with("localhost/");
@@ -102,6 +106,7 @@ pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Option<Finding> {
     if forbidden.is_empty() {
         return None;
     }
+
     let noun = plural("annotation", forbidden.len());
     let forbidden: Vec<String> = forbidden.into_iter().collect();
     Some(Finding::new("seccompProfile", format!("forbidden {noun} {}", forbidden.join(", "))))

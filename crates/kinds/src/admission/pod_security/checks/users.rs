@@ -15,6 +15,7 @@ pub(super) fn non_root(pod: Pod<'_>) -> Option<Finding> {
         let detail = format!("{subject} must not set securityContext.runAsNonRoot=false");
         return Some(Finding::new(REASON, detail));
     }
+
     let is_set = |parent: &Value| parent.member("securityContext").has(FIELD);
     let unset = pod.container_names(|each| !is_set(each));
     if is_set(pod.spec) || unset.is_empty() {

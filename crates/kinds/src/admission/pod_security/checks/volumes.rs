@@ -66,6 +66,7 @@ pub(super) fn restricted(pod: Pod<'_>) -> Option<Finding> {
     if volumes.is_empty() {
         return None;
     }
+
     let source = |volume: &&Value| {
         FORBIDDEN.into_iter().find(|source| volume.has(source)).unwrap_or("unknown")
     };

@@ -49,24 +49,28 @@ pub(super) fn prepare_create_job(job: &mut Value) {
     if let Some(template) = job.pointer_mut("/spec/template") {
         drop_zero_deletion_time(template);
     }
+
     let metadata = job.member("metadata");
     let uid = metadata.text("uid").to_owned();
     let name = metadata.text("name").to_owned();
     if job.member("spec").flag("manualSelector") {
         return;
     }
+
     // In Go, labels defaulted from the template share its map, so they get the generated ones too.
     // Equal labels may also be the Job's own: see `Traits::shares_template_labels`.
     let given = job.member("metadata").member("labels").clone();
     let Some(spec) = job.present_mut("spec") else { return };
     let labels = spec.ensure("template").ensure("metadata").ensure("labels");
     let shared = given == *labels && given.as_object().is_some_and(|given| !given.is_empty());
+
     let [old_uid, old_name] = OLD_LABELS;
     for (label, value) in
         [(CONTROLLER_UID, &uid), (JOB_NAME, &name), (old_uid, &uid), (old_name, &name)]
     {
         set_if_absent(labels, label, value);
     }
+
     let wanted = spec.ensure("selector").ensure("matchLabels");
     set_if_absent(wanted, CONTROLLER_UID, &uid);
     if shared {

@@ -24,6 +24,7 @@ pub(super) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
             ));
         }
     };
+
     if !spec.has("completionMode") || spec.text("completionMode") == "NonIndexed" {
         for field in ["backoffLimitPerIndex", "maxFailedIndexes"] {
             if let Some(number) = spec.int(field) {
@@ -35,12 +36,14 @@ pub(super) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
             }
         }
     }
+
     if spec.text("completionMode") != "Indexed" {
         return;
     }
     if !spec.has("completions") {
         errors.push(Error::required(&path.child("completions"), "when completion mode is Indexed"));
     }
+
     at_most(
         errors,
         "parallelism",
@@ -49,6 +52,7 @@ pub(super) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
     );
     at_most(errors, "maxFailedIndexes", spec.int("completions").unwrap_or(i64::MAX), "completions");
     at_most(errors, "maxFailedIndexes", INDEXES_MAX, &INDEXES_MAX.to_string());
+
     if spec.int("completions") > Some(INDEXES_MAX) && spec.has("backoffLimitPerIndex") {
         if !spec.has("maxFailedIndexes") {
             let detail = format!("must be specified when completions is above {INDEXES_MAX}");
@@ -87,6 +91,7 @@ pub(super) fn validate(errors: &mut Errors, job: &Value, old: &Value) {
             errors.push(Error::invalid(&path.child(field), status.text(field), detail));
         }
     };
+
     if !status.is_blank("completedIndexes") && spec.text("completionMode") != "Indexed" {
         reject(
             "completedIndexes",
@@ -99,6 +104,7 @@ pub(super) fn validate(errors: &mut Errors, job: &Value, old: &Value) {
             "cannot set non-null failedIndexes when backoffLimitPerIndex is null".into(),
         );
     }
+
     let Some(completions) = spec.int("completions") else { return };
     let [completed, failed] = ["completedIndexes", "failedIndexes"].map(|field| {
         let is_read = field == "completedIndexes" || spec.has("backoffLimitPerIndex");
@@ -108,6 +114,7 @@ pub(super) fn validate(errors: &mut Errors, job: &Value, old: &Value) {
             Vec::new()
         })
     });
+
     let mut all = [completed, failed].concat();
     all.sort_unstable();
     if let Some(pair) = all.windows(2).find(|pair| pair[1].0 <= pair[0].1)
@@ -136,6 +143,7 @@ pub(super) fn intervals(text: &str, completions: i64) -> Result<Vec<(i64, i64)>,
             Err(format!("non-increasing order, previous: {previous}, current: {current}"))
         }
     };
+
     let mut read: Vec<(i64, i64)> = Vec::new();
     for part in text.split(',').filter(|_| !text.is_empty()) {
         let (first, last) =

@@ -57,11 +57,13 @@ fn validate_failure_rule(errors: &mut Errors, rule: &Value, spec: &Value, path: 
         let detail = "requires the backoffLimitPerIndex to be set";
         errors.push(Error::invalid(&path.child("action"), "FailIndex", detail));
     }
+
     let codes = rule.member("onExitCodes");
     let conditions = rule.items("onPodConditions");
     if !codes.is_null() {
         validate_codes(errors, codes, spec, &path.child("onExitCodes"));
     }
+
     let conditions_path = path.child("onPodConditions");
     if conditions.len() > PATTERNS_MAX {
         errors.push(Error::too_many(&conditions_path, conditions.len(), PATTERNS_MAX));
@@ -72,6 +74,7 @@ fn validate_failure_rule(errors: &mut Errors, rule: &Value, spec: &Value, path: 
         errors.push_invalid(&path.child("type"), kind, format::qualified_name(kind));
         required_one_of(errors, pattern, &path, "status", &STATUSES);
     }
+
     let detail = match (codes.is_null(), conditions.is_empty()) {
         (false, false) => "specifying both OnExitCodes and OnPodConditions is not supported",
         (true, true) => "specifying one of OnExitCodes and OnPodConditions is required",
@@ -93,6 +96,7 @@ fn required_one_of(errors: &mut Errors, parent: &Value, path: &Path, field: &str
 
 fn validate_codes(errors: &mut Errors, codes: &Value, spec: &Value, path: &Path) {
     required_one_of(errors, codes, path, "operator", &OPERATORS);
+
     let template = spec.member("template").member("spec");
     let lists = ["containers", "initContainers"];
     let mut containers = lists.into_iter().flat_map(|list| template.items(list));
@@ -101,6 +105,7 @@ fn validate_codes(errors: &mut Errors, codes: &Value, spec: &Value, path: &Path)
         let detail = "must be one of the container or initContainer names in the pod template";
         errors.push(Error::invalid(&path.child("containerName"), name, detail));
     }
+
     let (values, path) = (codes.items("values"), path.child("values"));
     if values.is_empty() {
         let shown = Shown::json(codes.member("values"));
@@ -108,6 +113,7 @@ fn validate_codes(errors: &mut Errors, codes: &Value, spec: &Value, path: &Path)
     } else if values.len() > CODES_MAX {
         errors.push(Error::too_many(&path, values.len(), CODES_MAX));
     }
+
     let numbers: Vec<i64> = values.iter().filter_map(Value::as_i64).collect();
     let mut seen = BTreeSet::new();
     for (index, number) in numbers.iter().enumerate() {
@@ -133,12 +139,14 @@ fn validate_success(errors: &mut Errors, spec: &Value, path: &Path) {
     if rules.len() > RULES_MAX {
         errors.push(Error::too_many(path, rules.len(), RULES_MAX));
     }
+
     for (index, rule) in rules.iter().enumerate() {
         let path = path.index(index);
         if !rule.has("succeededCount") && !rule.has("succeededIndexes") {
             let detail = "at least one of succeededCount or succeededIndexes must be specified";
             errors.push(Error::required(&path, detail));
         }
+
         let completions = spec.int("completions").unwrap_or(0);
         let mut limits = vec![(completions, "specified completions")];
         if let Some(text) = rule.member("succeededIndexes").as_str() {
@@ -150,6 +158,7 @@ fn validate_success(errors: &mut Errors, spec: &Value, path: &Path) {
             let count = intervals.iter().map(|(first, last)| last - first + 1).sum();
             limits.push((count, "indexes in the specified succeededIndexes field"));
         }
+
         checks::not_negative(errors, rule, &path, &["succeededCount"]);
         for (max, of) in limits {
             if let Some(count) = rule.int("succeededCount").filter(|count| *count > max) {

@@ -66,6 +66,7 @@ impl<'a> Status<'a> {
         let [start, end] = ["startTime", "completionTime"].map(|name| self.value[name].as_str());
         let never_starts = self.spec.flag("suspend") && self.spec.int("completions") == Some(0);
         let uncounted = self.value.member("uncountedTerminatedPods");
+
         let rules = [
             (
                 finished && !(uncounted.is_blank("succeeded") && uncounted.is_blank("failed")),
@@ -143,6 +144,7 @@ impl<'a> Status<'a> {
                 "cannot set more ready pods than active",
             ),
         ];
+
         let broken = rules.into_iter().filter(|(is_broken, ..)| *is_broken);
         broken.map(move |(_, field, detail)| self.error(field, detail))
     }
@@ -159,6 +161,7 @@ impl<'a> Status<'a> {
                 self.error("conditions", "cannot disable the SuccessCriteriaMet=True condition"),
             );
         }
+
         let is_resumed = before.is("Suspended")
             && self
                 .value
@@ -171,6 +174,7 @@ impl<'a> Status<'a> {
             let detail = "startTime cannot be removed for unsuspended job";
             errors.push(Error::required(&Path::new("status").child("startTime"), detail));
         }
+
         // Scaling down an elastic Indexed Job removes indexes, so `succeeded` may decrease.
         let is_elastic = self.spec.text("completionMode") == "Indexed"
             && self.spec.int("completions") == self.spec.int("parallelism");
@@ -184,6 +188,7 @@ impl<'a> Status<'a> {
                 ));
             }
         }
+
         if before.value.has("completionTime") && self.value.has("completionTime") {
             checks::immutable(
                 errors,

@@ -20,6 +20,7 @@ pub(super) fn validate_job(errors: &mut Errors, job: &Value) {
     validate_generated_selector(errors, job);
     let (spec, path) = (job.member("spec"), Path::new("spec"));
     validate_spec(errors, spec, &path);
+
     let selected = spec.member("selector");
     let template = spec.member("template");
     if selected.is_null() {
@@ -44,6 +45,7 @@ fn validate_generated_selector(errors: &mut Errors, job: &Value) {
     if spec.flag("manualSelector") || !spec.has("selector") {
         return;
     }
+
     let uid = metadata.text("uid");
     let name = metadata.text("name");
     let labels = spec.member("template").member("metadata").member("labels");
@@ -59,6 +61,7 @@ fn validate_generated_selector(errors: &mut Errors, job: &Value) {
             errors.push(Error::invalid(&path, checks::shown_map(labels), detail));
         }
     }
+
     let expected: Value =
         expected.into_iter().map(|(k, v)| (k.to_owned(), Value::from(v))).collect();
     if selector::matches(spec.member("selector"), &expected) == Some(false) {
@@ -74,6 +77,7 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
         let detail = "when maxFailedIndexes is specified";
         errors.push(Error::required(&path.child("backoffLimitPerIndex"), detail));
     }
+
     let parallelism = spec.int("parallelism").unwrap_or(1);
     if let Some(count) = scheduling_policy(spec).member("gang").int("minCount")
         && count > parallelism
@@ -86,6 +90,7 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
         ));
     }
     validate_disruption_mode(errors, spec, path);
+
     if spec.has("managedBy") {
         let manager = spec.text("managedBy");
         let path = path.child("managedBy");
@@ -94,12 +99,14 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
             errors.push(Error::too_long(&path, MANAGER_BYTES_MAX));
         }
     }
+
     checks::one_of_if_any(errors, spec, path, "completionMode", &["NonIndexed", "Indexed"]);
     indexes::validate_spec(errors, spec, path);
     policies::validate(errors, spec, path);
     let replacements = ["Failed", "TerminatingOrFailed"];
     let allowed = if spec.has("podFailurePolicy") { &replacements[..1] } else { &replacements };
     checks::one_of_if_any(errors, spec, path, "podReplacementPolicy", allowed);
+
     let (template, path) = (spec.member("template"), path.child("template"));
     pod_spec::validate_template(errors, template, &path);
     let path = path.child("spec").child("restartPolicy");
@@ -183,11 +190,13 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
         conditions.any(|each| each.text("type") == "Suspended" && each.text("status") == "True");
     let is_idle =
         (has_stopped || !status.has("startTime")) && status.int("active").unwrap_or(0) == 0;
+
     let may_reschedule = if errors.features.on(Gate::MutableSchedulingDirectivesForSuspendedJobs) {
         is_idle
     } else {
         !status.has("startTime")
     };
+
     if before.flag("suspend") && may_reschedule {
         let (template, before) = (spec.ensure("template"), before.member("template"));
         for field in ["labels", "annotations"] {
@@ -204,6 +213,7 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
         }
         pod::validation::put_back_node_affinity(pod, before);
     }
+
     if before.flag("suspend")
         && is_idle
         && errors.features.on(Gate::MutablePodResourcesForSuspendedJobs)
@@ -216,6 +226,7 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
             }
         }
     }
+
     // The error shows the template as it was sent.
     if !checks::is_same(spec.member("template"), before.member("template")) {
         let sent = job.member("spec");

@@ -41,10 +41,12 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, status: &Value, path: 
             }
         }
     }
+
     let field = "extendedResourceClaimStatus";
     if status.has(field) {
         validate_extended_claim(errors, spec, status.member(field), &path.child(field));
     }
+
     node_allocatable::validate_pod_status(errors, spec, status, path);
     node_allocatable::validate_extra_resources(errors, spec, status, path);
     validate_volume_health(errors, spec, status, path);
@@ -93,6 +95,7 @@ fn validate_devices(errors: &mut Errors, status: &Value, container: Option<&Valu
         request => format!("claim:{}/{request}", claim.text("name")),
     };
     let claims: BTreeSet<_> = resources.items("claims").iter().map(claim_name).collect();
+
     for (index, allocated) in status.items("allocatedResourcesStatus").iter().enumerate() {
         let path = path.index(index);
         let name = allocated.text("name");
@@ -109,6 +112,7 @@ fn validate_devices(errors: &mut Errors, status: &Value, container: Option<&Valu
         if container.is_some() && !is_known {
             errors.push(Error::invalid(&path.child("name"), name, detail));
         }
+
         let mut seen = BTreeSet::new();
         for (index, device) in allocated.items("resources").iter().enumerate() {
             let path = path.child("resources").index(index);
@@ -142,6 +146,7 @@ fn validate_extended_claim(errors: &mut Errors, spec: &Value, claim: &Value, pat
     if claim.is_blank("requestMappings") {
         errors.push(Error::required(&list, "at least one request mapping is required"));
     }
+
     let mut seen = BTreeSet::new();
     for (index, mapping) in claim.items("requestMappings").iter().enumerate() {
         let name = mapping.text("containerName");
@@ -168,6 +173,7 @@ fn validate_extended_claim(errors: &mut Errors, spec: &Value, claim: &Value, pat
             errors.push(Error::duplicate(&resource_path, resource));
         }
     }
+
     if checks::required(errors, claim, path, "resourceClaimName") {
         checks::subdomain(
             errors,

@@ -157,6 +157,7 @@ pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
     let names = |spec: &Value, list: &str| -> Vec<String> {
         spec.items(list).iter().map(|container| container.text("name").to_owned()).collect()
     };
+
     let mut pod = live.clone();
     let managed_fields = sent.member("metadata").member("managedFields").clone();
     pod.ensure("metadata").set("managedFields", managed_fields);
@@ -164,6 +165,7 @@ pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
         pod.set("spec", spec.clone());
         return pod;
     }
+
     let target = pod.ensure("spec");
     for list in lists {
         if names(spec, list) != names(old, list) {
@@ -182,6 +184,7 @@ pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
     if let Some(resources) = spec.get("resources") {
         target.set("resources", resources.clone());
     }
+
     if target != old {
         let generation = live.member("metadata").int("generation").unwrap_or(0);
         pod.ensure("metadata").set("generation", generation.saturating_add(1));

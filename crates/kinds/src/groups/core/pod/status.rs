@@ -20,6 +20,7 @@ pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: 
         pod_annotations::validate_update(errors, pod, old, &path);
         pod_annotations::validate(errors, pod, &path);
     }
+
     let spec = pod.member("spec");
     let path = Path::new("status");
     let (status, before) = (pod.member("status"), old.member("status"));
@@ -34,6 +35,7 @@ pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: 
             );
         }
     }
+
     let nominated = status.text("nominatedNodeName");
     if !nominated.is_empty() && nominated != before.text("nominatedNodeName") {
         checks::subdomain(errors, &path.child("nominatedNodeName"), nominated);
@@ -44,10 +46,12 @@ pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: 
             errors.push(Error::forbidden(&path.child("nominatedNodeName"), detail));
         }
     }
+
     checks::immutable(errors, status, before, &path, "qosClass");
     validate_state_transitions(errors, spec, status, before, &path);
     validate_claims(errors, spec, status, &path);
     container_status::validate(errors, spec, status, &path);
+
     for list in ["podIPs", "hostIPs"] {
         if status.member(list) != before.member(list) {
             validate_addresses(errors, status, list, &path.child(list));
@@ -123,6 +127,7 @@ fn validate_state_transitions(
         if ended.is_empty() {
             continue;
         }
+
         let has_rules = |each: &Value| !each.is_blank("restartPolicyRules");
         // One container's `restartPolicyRules` can restart all containers.
         if ["containers", "initContainers"]
@@ -131,6 +136,7 @@ fn validate_state_transitions(
         {
             return;
         }
+
         let own: BTreeMap<_, _> = spec
             .items(list)
             .iter()
@@ -167,6 +173,7 @@ pub(super) fn keep_observed_generations(pod: &mut Value, old: &Value) -> bool {
     for condition in before.items("conditions").iter().rev() {
         by_type.entry(condition.text("type")).or_default().push(condition);
     }
+
     let mut is_changed = keep(status, before);
     for condition in status.items_mut("conditions") {
         let former = by_type.get_mut(condition.text("type")).and_then(Vec::pop);

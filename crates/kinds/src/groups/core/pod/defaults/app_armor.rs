@@ -49,6 +49,7 @@ pub(crate) fn profile(annotation: &str) -> Option<Value> {
 /// Annotates each container's effective profile, for kubelets that do not know the fields.
 pub(super) fn copy_to_annotations(pod: &mut Value) {
     let spec = pod.member("spec");
+
     let annotation = |container: &Value| {
         let profile = [container, spec]
             .into_iter()
@@ -65,6 +66,7 @@ pub(super) fn copy_to_annotations(pod: &mut Value) {
         };
         Some(([APP_ARMOR_PREFIX, container.text("name")].concat(), text))
     };
+
     let annotations: Value = spec
         .items("initContainers")
         .iter()
@@ -99,6 +101,7 @@ mod tests {
                 ],
             },
         });
+
         take_from_annotations(&mut pod);
         let profiles: Vec<&Value> = pod["spec"]["containers"]
             .as_array()

@@ -63,6 +63,7 @@ mod tests {
                 } },
             },
         });
+
         merge_label_keys(&mut pod, &Features::default());
         let expected = json!({ "matchExpressions": [
             { "key": "a", "operator": "In", "values": ["1"] },

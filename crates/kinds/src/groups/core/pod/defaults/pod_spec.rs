@@ -45,6 +45,7 @@ fn fill_container(container: &mut Value) {
     let policy = pull_policy(container.text("image"));
     amounts::round_resources(container);
     container.items_mut("ports").for_each(|port| port.set_default("protocol", "TCP"));
+
     for variable in container.items_mut("env") {
         let Some(source) = variable.present_mut("valueFrom") else { continue };
         fill_field_ref(source);
@@ -52,6 +53,7 @@ fn fill_container(container: &mut Value) {
             file_key.set_default("optional", false);
         }
     }
+
     for probe in ["livenessProbe", "readinessProbe", "startupProbe"] {
         if let Some(probe) = container.present_mut(probe) {
             fill_probe(probe);
@@ -64,6 +66,7 @@ fn fill_container(container: &mut Value) {
             }
         }
     }
+
     container.set_default("terminationMessagePath", "/dev/termination-log");
     container.set_default("terminationMessagePolicy", "File");
     container.set_default("imagePullPolicy", policy);

@@ -19,17 +19,20 @@ pub(super) fn fill(volume: &mut Value) {
     if sources == 0 {
         volume.set("emptyDir", json!({}));
     }
+
     for source in ["secret", "configMap", "downwardAPI", "projected"] {
         if let Some(source) = volume.present_mut(source) {
             source.set_default("defaultMode", FILE_MODE);
         }
     }
+
     if let Some(downward) = volume.present_mut("downwardAPI") {
         downward.items_mut("items").for_each(pod_spec::fill_field_ref);
     }
     if let Some(projected) = volume.present_mut("projected") {
         projected.items_mut("sources").for_each(fill_projection);
     }
+
     if let Some(ephemeral) = volume.present_mut("ephemeral")
         && let Some(template) = ephemeral.present_mut("volumeClaimTemplate")
         && let Some(spec) = template.present_mut("spec")
@@ -37,6 +40,7 @@ pub(super) fn fill(volume: &mut Value) {
         spec.set_absent("volumeMode", "Filesystem");
         amounts::round_resources(spec);
     }
+
     fill_source(volume);
 }
 
@@ -73,6 +77,7 @@ pub(crate) fn fill_source(parent: &mut Value) {
         ),
         ("scaleIO", &[("storageMode", json!("ThinProvisioned")), ("fsType", json!("xfs"))]),
     ];
+
     for (source, fields) in defaults {
         // The `azureDisk` fields are pointers in Go, so an empty string counts as set.
         let set = if source == "azureDisk" { Value::set_absent } else { Value::set_default };
