@@ -1,7 +1,7 @@
 //! The logic of the built-in admission plugins.
 //!
 //! These are pure functions: the caller passes in any other objects that a plugin needs. A
-//! [`Refusal`] holds the message that follows `… is forbidden: `.
+//! [`Refusal`] holds the part of the error message that follows `… is forbidden: `.
 
 mod classes;
 mod devices;

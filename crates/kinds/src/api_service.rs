@@ -77,8 +77,8 @@ fn has_ready_endpoint(slice: &Value, port: &str) -> bool {
     slice.items("endpoints").iter().any(is_ready) && slice.items("ports").iter().any(is_wanted)
 }
 
-/// `status` with its `Available` condition updated, or `None` if it is up to date.
-/// `lastTransitionTime` changes only with the condition's status.
+/// Returns `status` with its `Available` condition updated, or `None` if it is up to date.
+/// `lastTransitionTime` changes only when the condition's status does.
 #[must_use]
 pub fn status(status: &Value, availability: &Availability, now: &str) -> Option<Value> {
     let Availability { available, reason, message } = availability;

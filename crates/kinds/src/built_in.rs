@@ -1,4 +1,5 @@
-//! [`BuiltInKind`]: a version of a kind, as one release with its feature gates has it.
+//! [`BuiltInKind`]: one API version of a built-in kind, for a Kubernetes release and its feature
+//! gates.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -18,13 +19,14 @@ pub struct BuiltInKind {
     pub(crate) row: &'static Kind,
     pub(crate) features: Features,
     pub(crate) type_def: Option<Arc<TypeDef>>,
-    /// The compiled validation tags, and the gates that they name.
+    /// The compiled validation tags, and the values of the feature gates that the tags refer to.
     pub(crate) tags: OnceLock<(Validator, BTreeMap<String, bool>)>,
     gated: OnceLock<GatedFields>,
 }
 
 impl BuiltInKind {
-    /// A kind whose type is that of the release in `features`. Nothing is compiled before the first write.
+    /// Creates a kind from `type_def`, which must be its type in the release of `features`. The
+    /// validation tags and the gated fields are compiled on first use.
     #[must_use]
     pub fn new(group: &str, type_def: Arc<TypeDef>, features: Features) -> Self {
         Self::of_row(groups::find(group, &type_def.name), Some(type_def), features)
@@ -54,7 +56,8 @@ impl BuiltInKind {
         })
     }
 
-    /// The paths of the fields that a create would drop, each with the gate that is off.
+    /// The paths of the fields that a create would drop, each with the disabled feature gate that
+    /// causes the drop.
     #[must_use]
     pub fn dropped_fields(&self, object: &Value) -> Vec<(String, Gate)> {
         self.gated().paths(object)

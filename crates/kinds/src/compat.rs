@@ -1,4 +1,4 @@
-//! Deprecated items, which are kept for programs that were written against a release.
+//! Deprecated items, kept so that programs written against an earlier release still compile.
 
 #![expect(deprecated, reason = "they call each other")]
 
@@ -36,7 +36,8 @@ pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
 }
 
 impl BuiltInKind {
-    /// A kind with the default features, in the object's version or else the preferred one.
+    /// Looks up a kind with the default release and feature gates. Uses the object's API version if
+    /// the kind has it, and otherwise the preferred version.
     fn by_name(group: &str, kind: &str, object: &Value) -> &'static Self {
         type Versions = Vec<(&'static str, &'static str, BuiltInKind)>;
         static KINDS: LazyLock<BTreeMap<String, Versions>> = LazyLock::new(|| {
@@ -72,7 +73,7 @@ impl BuiltInKind {
         Traits::of(self).main_writes_status
     }
 
-    /// Whether the other versions cannot express all of the storage version exactly.
+    /// Whether converting an object to another API version and back may change it.
     #[must_use]
     #[deprecated(
         since = "0.1.5",
@@ -281,8 +282,9 @@ pub fn prepare_part_update(
     has_changed || kind.on_read().is_some()
 }
 
-/// The metadata fields that a status update also changes. By default, that is all client-set fields
-/// in the oldest API groups, and none in the others.
+/// The metadata fields that a status update also changes. Unless the kind lists its own, these are
+/// all client-set fields in the core, `apps`, `autoscaling`, `batch` and `policy` groups, and none
+/// in other groups.
 #[must_use]
 #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::metadata_with_status`")]
 pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] {
@@ -340,7 +342,7 @@ pub fn table_of(group: &str, plural: &str) -> &'static Table {
     table::in_release(group, plural, Release::default())
 }
 
-/// The conditions of an object's row; only that of a finished pod has any.
+/// The `conditions` of an object's Table row. Only the row of a finished pod has any.
 #[must_use]
 #[deprecated(since = "0.1.7", note = "use `registry::resources::Printer::row_conditions`")]
 pub fn row_conditions(table: &Table, object: &Value) -> Option<Value> {

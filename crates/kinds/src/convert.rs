@@ -1,5 +1,5 @@
-//! Conversion for kinds that are served in several versions. Objects are stored in one of them, the
-//! hub.
+//! Conversion for kinds that are served in several API versions. Objects are stored in one version,
+//! called the hub.
 
 use features::ResourceHistory;
 

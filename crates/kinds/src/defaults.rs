@@ -22,24 +22,25 @@ use crate::groups::core::pod;
 use crate::traits::Traits;
 
 impl BuiltInKind {
-    /// Sets a kind's defaults, other than those in its type table, which must already be applied. It is
-    /// idempotent. A HorizontalPodAutoscaler must have its `apiVersion`.
+    /// Sets the kind's handwritten defaults. Its type table's defaults must already be applied.
+    /// Calling it twice changes nothing more. A HorizontalPodAutoscaler must have its `apiVersion`.
     pub fn fill(&self, object: &mut Value) {
         (self.row.fill)(object);
         (self.row.gated_defaults)(object, &self.features);
         pod::defaults::volume::fill_image_volumes(object, &self.features);
     }
 
-    /// Sets the defaults that follow from what admission has added.
+    /// Sets the defaults that depend on fields added by admission. kube-apiserver sets them when it
+    /// reads the object back from storage.
     pub fn fill_late(&self, object: &mut Value) {
         (self.row.fill_late)(object, &self.features);
     }
 
-    /// Prepares a new object for validation, which includes its initial status and generation.
+    /// Prepares a new object for validation, and sets its initial status and generation.
     /// Upstream: the strategy's `PrepareForCreate`.
     ///
-    /// `metadata` must have its final name, UID and creation time. The caller allocates cluster IPs and
-    /// node ports.
+    /// `metadata` must have its final name, UID and creation time. The caller allocates cluster IPs
+    /// and node ports.
     pub fn prepare_create(&self, object: &mut Value) {
         if let Some(no_status) = self.row.no_status.filter(|_| !Traits::of(self).main_writes_status)
         {
@@ -55,8 +56,8 @@ impl BuiltInKind {
         }
     }
 
-    /// Prepares an update for validation: restores the old status, and increments the generation if a
-    /// field that it tracks changed. Upstream: the strategy's `PrepareForUpdate`.
+    /// Prepares an update for validation: restores the old status, and increments the generation if
+    /// a field that it tracks changed. Upstream: the strategy's `PrepareForUpdate`.
     pub fn prepare_update(&self, object: &mut Value, old: &Value) {
         if self.row.no_status.is_some() && !Traits::of(self).main_writes_status {
             match old.member("status") {
@@ -75,7 +76,8 @@ impl BuiltInKind {
             || tracked.iter().any(|pointer| {
                 let [new, old] =
                     [&*object, old].map(|each| each.pointer(pointer).unwrap_or_default());
-                // Only the kinds that tell an empty list from an absent one still have theirs.
+                // Empty lists are already dropped, except in the kinds where an empty list
+                // differs from an absent one. So the comparison can be strict.
                 !is_strictly_same(new, old)
             });
         let generation = if changed { generation.saturating_add(1) } else { generation };
@@ -84,7 +86,9 @@ impl BuiltInKind {
         }
     }
 
-    /// [`prepare_part_update`] without [`Self::drop_disabled`], which follows the managedFields.
+    /// Prepares a subresource update for validation, and returns whether it may have changed the
+    /// object. `now` is an RFC 3339 timestamp. The caller must also call [`Self::drop_disabled`],
+    /// after it has updated managedFields.
     pub fn prepare_subresource(
         &self,
         subresource: &str,
@@ -96,12 +100,14 @@ impl BuiltInKind {
         (self.row.prepare_subresource)(subresource, object, old, now)
     }
 
-    /// Drops the gated and retired fields that `old` does not use, and returns whether there were any.
+    /// Drops the fields of disabled feature gates and removed features, unless `old` already uses
+    /// them. Returns whether any field was dropped.
     pub fn drop_disabled(&self, object: &mut Value, old: &Value) -> bool {
         retired::remove_new(object, old, self.row.retired) | self.gated().drop_new(object, old)
     }
 
-    /// Drops the empty values from the parts that the type table leaves untyped.
+    /// Drops empty values from the parts that the type table leaves untyped, such as the nested
+    /// schemas of a CRD.
     pub fn prune_untyped(&self, object: &mut Value) {
         (self.row.prune)(object);
     }
@@ -112,7 +118,8 @@ impl BuiltInKind {
         (self.row.needs_pruning)(object)
     }
 
-    /// The further errors of an object that a write to its status creates.
+    /// Runs the additional validation for an object that is created by a write to its `status`
+    /// subresource.
     #[must_use]
     pub fn validate_create_by_status(&self, object: &Value) -> ErrorList {
         let mut errors = Errors { features: self.features, ..Errors::default() };
@@ -120,7 +127,7 @@ impl BuiltInKind {
         errors.list
     }
 
-    /// What a read changes in a stored object, if anything.
+    /// The function to apply to a stored object when it is read, if the kind has one.
     #[must_use]
     pub fn on_read(&self) -> Option<fn(&mut Value)> {
         self.row.on_read
@@ -146,7 +153,8 @@ pub fn resized(sent: &Value, live: &Value) -> Value {
     pod::defaults::resized(sent, live)
 }
 
-/// The fields that a write leaves out of `managedFields`, if they are not those that it resets.
+/// The fields that managedFields ignore in a write to a subresource (`""` for the main resource).
+/// `None` means the default: the fields that the write resets.
 #[must_use]
 pub fn unnoted_members(
     (group, kind, subresource): (&str, &str, &str),
@@ -172,13 +180,13 @@ pub fn deletion_grace_seconds(kind: &str, object: &Value, requested: Option<i64>
 ///
 /// # Errors
 ///
-/// The decoder's message for such a part, or the error of converting to the storage form.
+/// An untyped part cannot be decoded, or the object cannot be converted to its storage form.
 pub fn finish_decoding(group: &str, kind: &str, object: &mut Value) -> Result<(), String> {
     groups::find(group, kind).map_or(Ok(()), |kind| (kind.finish_decoding)(object))?;
     conversion_error(group, kind, object).map_or(Ok(()), Err)
 }
 
-/// Where kube-apiserver keeps a kind in etcd, if not under its plural.
+/// The etcd key prefix under which kube-apiserver stores a kind, if it is not the kind's plural.
 #[must_use]
 pub fn etcd_folder(group: &str, kind: &str) -> Option<&'static str> {
     groups::find(group, kind)?.etcd_folder

@@ -10,9 +10,9 @@ use serde_json::Value;
 pub use condition::{Condition, is_true, set_condition};
 pub use names::{TakenNames, accepted_names};
 
-/// The CRD with its accepted names and its naming and API approval conditions updated, or `None` if
-/// they are up to date. `taken` are the names accepted in its group, and `now` is an RFC 3339
-/// timestamp.
+/// Returns the CRD with updated `status.acceptedNames` and updated naming and API approval
+/// conditions, or `None` if they are up to date. `taken` holds the names that are already accepted
+/// in the CRD's group, and `now` is an RFC 3339 timestamp.
 #[must_use]
 pub fn with_names(crd: &Value, taken: &TakenNames, now: &str) -> Option<Value> {
     let mut named = crd.clone();

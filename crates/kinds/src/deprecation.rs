@@ -35,7 +35,7 @@ pub fn deprecation(group: &str, version: &str, kind: &str) -> Option<Deprecation
     Some(worded((group, version, kind), since, gone, instead))
 }
 
-/// The deprecation of a beta version that is an alias of `v1`, if the release deprecates it.
+/// The deprecation of a beta version that is an alias of `v1`, if `release` deprecates it.
 #[must_use]
 pub fn of_alias(row: &ResourceHistory, kind: &str, release: Release) -> Option<Deprecation> {
     let (since, gone) = row.deprecation(release)?;

@@ -23,7 +23,7 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// The status of this budget may be out of date.
+    /// The refusal for a budget whose status may be out of date. It asks the client to retry.
     #[must_use]
     pub fn unsettled(budget: &str) -> Self {
         let message =
@@ -63,7 +63,8 @@ pub fn spares(budget: &Value, pod: &Value) -> bool {
         || (healthy >= desired && desired > 0)
 }
 
-/// Whether the budget's status is up to date, and has too many evictions that wait for its controller.
+/// Whether the budget's status is up to date and `status.disruptedPods` has too many entries. Each
+/// entry is an eviction that the disruption controller has not processed yet.
 pub(crate) fn is_overfull(budget: &Value) -> bool {
     is_observed(budget)
         && budget.member("status").entries("disruptedPods").count() > DISRUPTED_PODS_MAX

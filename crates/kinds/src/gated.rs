@@ -11,7 +11,8 @@ use validation::field::PathRef;
 use crate::groups::core::gated::{Exception, exceptions, implied_gate, ungated_value};
 use crate::groups::scheduling::workload;
 
-/// The parts of a type that lead to fields whose gate is off, so that a write visits only those.
+/// The fields of a type whose feature gate is off, as a tree. Branches without such fields are left
+/// out, so that a write does not visit them.
 #[derive(Default)]
 pub(crate) struct GatedFields {
     fields: Vec<GatedField>,
@@ -22,7 +23,7 @@ pub(crate) struct GatedFields {
 struct GatedField {
     name: String,
     gate: Gate,
-    /// A value that needs no gate.
+    /// A value that the field may have even while its gate is off.
     ungated: Option<&'static str>,
     /// Whether JSON shows the unset field as `null`.
     is_nullable: bool,
@@ -45,7 +46,8 @@ impl GatedField {
     }
 }
 
-/// How deep to follow a type that contains itself. Only one such type has gated fields.
+/// How many nested levels of a recursive type are searched for gated fields.
+/// `CompositePodGroupTemplate` is the only recursive type that has any.
 fn levels(type_def: &TypeDef) -> usize {
     if type_def.name == "CompositePodGroupTemplate" { workload::LEVELS_MAX } else { 1 }
 }
@@ -55,7 +57,8 @@ impl GatedFields {
         Self::of_struct(kind, "", &mut vec![&kind.name], features)
     }
 
-    /// `parents` names the types from the kind down to this one, which is in the field `within`.
+    /// `parents` holds the type names from the kind down to `type_def`, and `within` is the name of
+    /// the field that contains `type_def`.
     fn of_struct<'t>(
         type_def: &'t TypeDef,
         within: &str,
@@ -93,7 +96,8 @@ impl GatedFields {
         found
     }
 
-    /// Drops the fields of each gate that `old` does not use, and returns whether there were any.
+    /// Drops the fields of each disabled gate, unless `old` already uses a field of that gate.
+    /// Returns whether any field was dropped.
     pub(crate) fn drop_new(&self, object: &mut Value, old: &Value) -> bool {
         let mut gates = self.used(object);
         if !gates.is_empty() {
@@ -130,9 +134,9 @@ impl GatedFields {
                     }
                 }
                 Value::Object(entries) if *is_map => {
-                    entries
-                        .iter()
-                        .for_each(|(key, entry)| gated.visit(entry, &path.key(key), found));
+                    for (key, entry) in entries {
+                        gated.visit(entry, &path.key(key), found);
+                    }
                 }
                 child => gated.visit(child, &path, found),
             }

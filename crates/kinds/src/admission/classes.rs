@@ -7,7 +7,7 @@ use super::Refusal;
 use crate::common::annotations::{OLD_INGRESS_CLASS, OLD_STORAGE_CLASS};
 use crate::common::claim::{requested_storage, storage_class};
 
-/// The annotations that make a class the default, each with the kind that it counts for.
+/// The annotations that mark a class as the default, each with the kind that it applies to.
 const IS_DEFAULT: [(&str, &str); 3] = [
     ("StorageClass", "storageclass.kubernetes.io/is-default-class"),
     ("StorageClass", "storageclass.beta.kubernetes.io/is-default-class"),

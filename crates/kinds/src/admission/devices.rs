@@ -8,7 +8,7 @@ use super::usage::Amounts;
 
 /// The suffix that turns a DeviceClass name into a quota resource name.
 const SUFFIX: &str = ".deviceclass.resource.k8s.io/devices";
-/// The most devices that one claim can be allocated, and the usage of allocation mode `All`.
+/// The maximum number of devices in one claim. Allocation mode `All` is counted as this many.
 const DEVICES_MAX: i64 = 32;
 
 /// Whether a quota resource name refers to the devices of a class.
@@ -16,7 +16,8 @@ pub(super) fn is_named(name: &str) -> bool {
     name.ends_with(SUFFIX)
 }
 
-/// The number of devices that a claim requests, by class. Of alternatives, the largest counts.
+/// The number of devices that a claim requests, by class. For a request with `firstAvailable`
+/// alternatives, the largest alternative of each class is counted.
 pub(super) fn usage(spec: &Value) -> Amounts {
     let mut usage = Amounts::new();
     for request in spec.member("devices").items("requests") {

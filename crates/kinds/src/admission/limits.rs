@@ -79,7 +79,7 @@ pub fn check_limits(kind: &str, object: &Value, range: &Value) -> Result<(), Ref
     check_changed_limits(kind, object, None, range)
 }
 
-/// [`check_limits`] without the values that are the same in `old`.
+/// Like [`check_limits`], but skips the requests and limits that are unchanged from `old`.
 ///
 /// # Errors
 ///
@@ -90,7 +90,8 @@ pub fn check_changed_limits(
     old: Option<&Value>,
     range: &Value,
 ) -> Result<(), Refusal> {
-    let (spec, old) = (object.member("spec"), old.map(|old| old.member("spec")));
+    let spec = object.member("spec");
+    let old = old.map(|old| old.member("spec"));
     let own = |parent: &Value, field: &str| quantities(parent.member("resources").member(field));
     let mut errors = Vec::new();
 
@@ -139,7 +140,7 @@ pub(super) fn pod_total(spec: &Value, field: &str) -> Amounts {
     sums
 }
 
-/// Requests or limits, and what they were before an update.
+/// An object's requests or limits. On an update, `old` holds their previous values.
 struct Updated {
     new: Amounts,
     old: Option<Amounts>,
@@ -205,7 +206,7 @@ fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<
             }
             (_, None) => errors.push(format!("{rule}, but no limit is specified or limit is 0")),
             (Some(request), Some(limit)) => {
-                // In thousandths, or 270m / 90m would be more than 3.
+                // Divide whole thousandths. With floating-point fractions, 270m / 90m exceeds 3.
                 let millis =
                     |each: Quantity| (each.rounded_to_millis().approximate() * 1e3).round();
                 let ratio = millis(limit) / millis(request);

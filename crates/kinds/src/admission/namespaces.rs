@@ -1,4 +1,4 @@
-//! NamespaceLifecycle.
+//! The namespaces that the NamespaceLifecycle plugin protects from deletion.
 
 const PROTECTED: [&str; 3] = ["default", "kube-public", "kube-system"];
 

@@ -61,7 +61,8 @@ pub fn set_group_priority(
     Ok(())
 }
 
-/// The class that a spec names. Without a name, the spec gets the default class; `null` if there is none.
+/// Returns the PriorityClass that a spec names. If it names none, writes the default class's name
+/// into the spec and returns that class, or `null` if there is no default.
 fn resolve_class(
     spec: &mut Value,
     find: impl Fn(&str) -> Option<Value>,

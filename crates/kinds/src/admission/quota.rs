@@ -33,7 +33,7 @@ pub fn concerns(quota: &Value, counted: Counted<'_>, object: &Value) -> bool {
 }
 
 /// Returns the quota's `status.used` with `delta` added, or `None` if the quota does not apply to
-/// `object`.
+/// `object` or no resource that it limits grows.
 ///
 /// # Errors
 ///
@@ -110,7 +110,8 @@ pub(crate) fn add_usage(
     Ok(Some(to_json(&used)))
 }
 
-/// Checks that every container specifies the resources that the quota limits, unless the pod has its own.
+/// Checks that every container specifies the CPU and memory requests and limits that the quota
+/// restricts. Pods with pod-level resources are exempt.
 fn check_containers(pod: &Value, relevant: &[&String]) -> Result<(), String> {
     let required: Vec<&str> = REQUIRED_IN_CONTAINERS
         .into_iter()
@@ -176,7 +177,8 @@ pub fn count(quota: &Value, counted: Counted<'_>, object: &Value, sums: &mut Amo
     }
 }
 
-/// Records the object count of a resource whose usage does not depend on the objects' content.
+/// Records in `sums` that `number` objects exist, for a resource whose usage does not depend on
+/// the objects' content. Does nothing if the quota has scopes.
 pub fn count_many(quota: &Value, counted: Counted<'_>, number: usize, sums: &mut Amounts) {
     if scopes::has_any(quota) {
         return;

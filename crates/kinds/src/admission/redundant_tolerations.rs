@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::json::Fields;
 use serde_json::Value;
 
-/// Drops each toleration that a kept or a later one covers. Of equal ones the first stays.
+/// Drops each toleration that is covered by a later one, or by an earlier one that is kept. Of
+/// identical tolerations, the first is kept.
 pub(super) fn without_covered(all: &[Value]) -> Vec<Value> {
     let mut later = Index::default();
     let mut candidates = Vec::new();
@@ -29,7 +30,7 @@ pub(super) fn without_covered(all: &[Value]) -> Vec<Value> {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Toleration<'a> {
-    /// The first field, so that tolerations are ordered by it.
+    /// This field comes first so that the derived `Ord` sorts tolerations by duration.
     lasts: Lasts,
     key: &'a str,
     operator: &'a str,
@@ -43,7 +44,7 @@ enum Lasts {
     Forever,
 }
 
-/// Which tolerations another one covers, if its effect and its time allow it.
+/// The keys and values that a toleration covers. Effect and duration are compared separately.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach<'a> {
     All,
@@ -73,18 +74,19 @@ impl<'a> Toleration<'a> {
     }
 }
 
-/// Tolerations by their reach and effect.
+/// Tolerations, grouped by the keys and values that they cover and by their effect.
 #[derive(Default)]
 struct Index<'a>(BTreeMap<(Reach<'a>, &'a str), BTreeSet<Toleration<'a>>>);
 
 impl<'a> Index<'a> {
-    /// Returns whether it is new.
+    /// Returns `false` if the index already has an identical toleration.
     fn insert(&mut self, toleration: Toleration<'a>) -> bool {
         self.0.entry((toleration.reach(), toleration.effect)).or_default().insert(toleration)
     }
 
     fn has_other_that_covers(&self, narrow: &Toleration<'a>) -> bool {
-        // Kubernetes reads an empty operator as `Equal` only in the toleration that covers.
+        // Kubernetes treats an empty operator as `Equal` in the covering toleration, but not in
+        // the covered one.
         let by_value = (narrow.operator == "Equal").then(|| narrow.reach());
         let reaches = [Reach::All, Reach::Key(narrow.key)].into_iter().chain(by_value);
         let groups = reaches.flat_map(|reach| [(reach, narrow.effect), (reach, "")]);

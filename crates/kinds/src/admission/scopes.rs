@@ -33,7 +33,8 @@ pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bo
     let named = spec.items("scopes").iter().map(|scope| (scope.as_str(), &exists));
     let selected = spec.member("scopeSelector").items("matchExpressions");
     let selected = selected.iter().map(|term| (term.member("scopeName").as_str(), term));
-    // A scope may read the whole pod, so it is not checked again. Only those of classes depend on their term.
+    // Evaluating a scope may read the whole pod, so a repeated scope is evaluated only once. The
+    // two class scopes are the exception, because their result depends on the selector term.
     let mut checked = BTreeSet::new();
     named.chain(selected).all(|(scope, term)| {
         let is_of_class = matches!(scope, Some("PriorityClass" | "VolumeAttributesClass"));
@@ -42,7 +43,8 @@ pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bo
     })
 }
 
-/// While its class changes, a claim is in the scope of both.
+/// While a claim's VolumeAttributesClass is being changed, the claim matches both the old and the
+/// new class.
 fn is_claim_in_scope(claim: &Value, scope: &str, term: &Value) -> bool {
     let status = claim.member("status");
     let mut classes = vec![

@@ -1,4 +1,4 @@
-//! ServiceAccount: which Secrets a pod may reference.
+//! The ServiceAccount plugin's checks of the Secrets that a pod references.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,8 @@ const CONTAINERS: [(&str, &str); 3] = [
     ("ephemeralContainers", "ephemeral container"),
 ];
 
-/// The first Secret in the environment of containers that passes the test, with how an error describes its use.
+/// Finds the first Secret that passes `test` in the `env` or `envFrom` of the containers in
+/// `lists`. Returns a description of the reference for the error message, and the Secret's name.
 fn in_environment<'p>(
     spec: &'p Value,
     lists: &[(&str, &str)],
@@ -59,11 +60,13 @@ pub(super) fn are_referenced(spec: &Value) -> bool {
         || in_environment(spec, &CONTAINERS, |_| true).is_some()
 }
 
-/// Limits a pod, or only its ephemeral containers, to the Secrets that its account lists, if the account says so.
+/// Checks that a pod references only Secrets that its service account lists, if the account has
+/// the `kubernetes.io/enforce-mountable-secrets` annotation set to true. With `only_ephemeral`,
+/// only the ephemeral containers are checked.
 ///
 /// # Errors
 ///
-/// The first other Secret.
+/// The pod references a Secret that the account does not list. Only the first is reported.
 pub fn check_mountable_secrets(
     pod: &Value,
     account: &Value,

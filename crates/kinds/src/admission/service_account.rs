@@ -10,7 +10,8 @@ use crate::common::annotations::MIRROR;
 pub const DEFAULT_ACCOUNT: &str = "default";
 /// The name prefix of the token volume.
 const VOLUME_PREFIX: &str = "kube-api-access-";
-/// Validation rejects a volume with a longer name, so that name is not copied into every container first.
+/// A longer name of the pod's own token volume is not copied into the containers' mounts.
+/// Validation rejects such a volume anyway.
 const COPIED_NAME_BYTES_MAX: usize = 256;
 /// The path at which in-cluster clients read their token.
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -35,7 +36,7 @@ pub fn account_name(pod: &Value) -> Option<&str> {
 ///
 /// # Errors
 ///
-/// The pod references a service account.
+/// The pod references a service account or a Secret, or projects a service account token.
 pub fn mirror_refusal(pod: &Value) -> Result<(), Refusal> {
     let spec = pod.member("spec");
     let mut projections =
@@ -60,7 +61,7 @@ pub fn no_such_account(namespace: &str, name: &str) -> Refusal {
     ))
 }
 
-/// Applies a service account to a new pod. `suffix` ends the name of the token volume.
+/// Applies a service account to a new pod. The token volume is named `kube-api-access-<suffix>`.
 pub fn set_account(pod: &mut Value, account: &Value, suffix: &str) {
     let Some(spec) = pod.present_mut("spec") else { return };
     let name = account.member("metadata").text("name");

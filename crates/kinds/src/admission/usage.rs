@@ -124,8 +124,9 @@ fn is_compute_resource(name: &str) -> bool {
         || (name.starts_with("requests.") && name != "requests.storage")
 }
 
-/// A pod's spec, raised to what its containers still hold during a resize. The new values of an
-/// infeasible resize do not count.
+/// Returns a pod's spec with each container's requests and limits raised to the values in its
+/// status, which the container still holds during a resize. If the resize is infeasible, only the
+/// values in the status count.
 fn with_held_resources(pod: &Value) -> Cow<'_, Value> {
     let mut spec = Cow::Borrowed(pod.member("spec"));
     let status = pod.member("status");
@@ -217,7 +218,7 @@ fn service_usage(spec: &Value) -> Amounts {
 }
 
 fn claim_usage(claim: &Value) -> Amounts {
-    // A volume stays as large as it was made, even if the request shrinks.
+    // A volume keeps its allocated size even if the request is lowered.
     let allocated = Quantity::of(&claim["status"]["allocatedResources"]["storage"]);
     let requested = requested_storage(claim);
     let storage = if allocated > requested { allocated } else { requested }.rounded_to_whole();

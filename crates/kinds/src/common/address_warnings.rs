@@ -1,4 +1,4 @@
-//! Warnings about IP addresses and CIDRs in forms that not all software parses alike.
+//! Warnings about IP addresses and CIDRs that are ambiguous or not in canonical form.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -48,7 +48,8 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
     if is_mapped {
         match length.checked_sub(96) {
             Some(shorter) => length = shorter,
-            // A prefix under 96 bits makes it an IPv6 network and cuts off the IPv4 part.
+            // With a prefix shorter than 96 bits, the CIDR is an IPv6 network, and the mask removes
+            // the embedded IPv4 address.
             None => address = IpAddr::V6(Ipv6Addr::UNSPECIFIED),
         }
     }
@@ -78,7 +79,9 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
         );
     }
 
-    if let (true, Ok(IpAddr::V6(exact))) = (warnings.list.len() == before, exact) {
+    if warnings.list.len() == before
+        && let Ok(IpAddr::V6(exact)) = exact
+    {
         let canonical = format!("{exact}/{length}");
         if canonical != text {
             let canonical = go_quote(&canonical);

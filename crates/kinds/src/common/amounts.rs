@@ -8,7 +8,8 @@ use serde_json::Value;
 pub(crate) fn round(parent: &mut Value, lists: &[&str]) {
     for list in lists {
         let Some(Value::Object(quantities)) = parent.present_mut(list) else { continue };
-        // Most quantities have neither a fraction nor a small suffix, and need no parsing.
+        // Only a quantity with a decimal point, an `n` or `u` suffix or a negative exponent can be
+        // finer than a thousandth, so the others are not parsed.
         let may_be_finer = |quantity: &&mut Value| {
             quantity.as_str().is_some_and(|text| text.contains(['.', 'n', 'u', '-']))
         };

@@ -1,4 +1,4 @@
-//! Validation helpers that many kinds share. Each adds what it finds to `errors`.
+//! Validation helpers that many kinds share. Most append the errors that they find to `errors`.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -136,13 +136,15 @@ pub(crate) fn at_most(
     count <= max
 }
 
-/// The bad value of an error, with the field names of kube-apiserver's internal Go type.
+/// Formats a value for an error message with the field names of kube-apiserver's internal Go type
+/// `type_name`.
 pub(crate) fn shown_as(type_name: &str, value: &Value) -> Shown {
     Shown::json(&internal::kept(type_name, value))
 }
 
-/// Compares two values, and the quantities in them by their amounts. An empty list counts as absent,
-/// because a write to a subresource keeps its empty lists until it is stored.
+/// Compares two values semantically: quantities are equal if their amounts are (`1` and `1000m`).
+/// An empty list equals an absent one, because a write to a subresource keeps its empty lists until
+/// it is stored.
 pub(crate) fn is_same(new: &Value, old: &Value) -> bool {
     same_values(new, old, |field| {
         !field.is_null() && field.as_array().is_none_or(|it| !it.is_empty())
@@ -154,7 +156,7 @@ pub(crate) fn is_strictly_same(new: &Value, old: &Value) -> bool {
     same_values(new, old, |_| true)
 }
 
-/// Compares only the fields for which `counts` holds.
+/// Compares two values, and ignores the fields whose value `counts` returns false for.
 fn same_values(new: &Value, old: &Value, counts: fn(&Value) -> bool) -> bool {
     if let (Value::Array(new), Value::Array(old)) = (new, old) {
         return new.len() == old.len()
@@ -216,7 +218,8 @@ pub(crate) fn immutable_of_type(
     }
 }
 
-/// Rejects a change of `field` as a validation tag does, with `null` as the bad value.
+/// Rejects a change of `field` with the same error as a validation tag. In releases with
+/// `Change::BetaValidationTags`, the bad value is shown as `null`.
 pub(crate) fn immutable_as_declared(
     errors: &mut Errors,
     object: &Value,
@@ -238,7 +241,8 @@ pub(crate) fn immutable_as_declared(
 /// The origin of the errors of [`forbidden_whole`].
 pub(crate) const FORBIDDEN_WHOLE: &str = "forbiddenWhole";
 
-/// Forbids a field, and keeps validation tags from reporting on its content.
+/// A Forbidden error for a field. It also suppresses the errors that validation tags would report
+/// inside that field.
 pub(crate) fn forbidden_whole(path: &Path, detail: &str) -> Error {
     Error::forbidden(path, detail).with_origin(FORBIDDEN_WHOLE)
 }
@@ -414,7 +418,8 @@ pub(crate) fn annotations(errors: &mut ErrorList, object: &Value, path: &Path, f
     }
 }
 
-/// Parses an annotation as JSON of type `kind` or `null`. Errors are worded as Go's decoder does.
+/// Parses an annotation's value, which must be JSON of type `kind` (such as `array`) or `null`. A
+/// wrong type is reported in the words of Go's JSON decoder, which name `go_type`.
 pub(crate) fn json_in_annotation(text: &str, kind: &str, go_type: &str) -> Result<Value, String> {
     let tree = api::decode::parse_json(text.as_bytes()).map_err(|error| error.to_string())?;
     match tree.kind() {
@@ -423,7 +428,7 @@ pub(crate) fn json_in_annotation(text: &str, kind: &str, go_type: &str) -> Resul
     }
 }
 
-/// A map as the bad value of an error; `null` if it is empty.
+/// Formats a map as the bad value of an error. An empty map is shown as `null`.
 pub(crate) fn shown_map(value: &Value) -> Shown {
     match value.as_object() {
         Some(fields) if !fields.is_empty() => Shown::json(value),

@@ -1,4 +1,4 @@
-//! Parses IP addresses and CIDRs as kube-apiserver does. Errors are its messages.
+//! Parses IP addresses and CIDRs as kube-apiserver does, with the same error messages.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -87,7 +87,8 @@ pub(crate) fn address_family(text: &str) -> Option<bool> {
     lenient(text).map(|(address, _)| address.to_canonical().is_ipv4())
 }
 
-/// Whether a list has at most one item, or one of each family. `None` is an invalid item.
+/// Whether a list of addresses has at most one item, or exactly one IPv4 and one IPv6 item. Each
+/// entry of `families` says whether an item is IPv4, and is `None` for an invalid item.
 pub(crate) fn is_one_per_family(families: &[Option<bool>]) -> bool {
     families.len() < 2 || matches!(families, [Some(first), Some(second)] if first != second)
 }

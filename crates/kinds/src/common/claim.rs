@@ -12,7 +12,7 @@ pub(crate) fn storage_class(object: &Value) -> &str {
     annotation.as_str().unwrap_or_else(|| object.member("spec").text("storageClassName"))
 }
 
-/// `spec.resources.requests.storage`
+/// The claim's `spec.resources.requests.storage`.
 pub(crate) fn requested_storage(claim: &Value) -> Quantity {
     Quantity::of(claim.member("spec").member("resources").member("requests").member("storage"))
 }

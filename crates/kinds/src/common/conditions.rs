@@ -62,7 +62,8 @@ pub(crate) fn validate(errors: &mut Errors, status: &Value, path: &Path) {
     }
 }
 
-/// Validates the reasons in the health of a volume. Validation tags check the rest.
+/// Validates the `reason` of each of a volume's `healthConditions`. Validation tags check the other
+/// fields.
 pub(crate) fn validate_health(errors: &mut ErrorList, health: &Value, path: &Path) {
     for (index, condition) in health.items("healthConditions").iter().enumerate() {
         let reason = condition.text("reason");

@@ -17,7 +17,8 @@ impl Errors {
         Self { list: ErrorList::default(), features }
     }
 
-    /// Whether the release has validation tags on a field, so that its handwritten errors resemble theirs.
+    /// Whether `field` has validation tags in this release. If so, the handwritten rules for the
+    /// field must report the same error types and paths as the tags.
     pub(crate) fn follows_tags_of(&self, field: &str) -> bool {
         openapi::internal::is_tagged(field, self.features.release())
     }

@@ -21,7 +21,7 @@ pub fn age(seconds: i64) -> String {
         172_800..691_200 => two_units(days, "d", hours % 24, "h"),
         691_200..63_072_000 => format!("{days}d"),
         63_072_000..252_288_000 => two_units(days / 365, "y", days % 365, "d"),
-        // A duration of Go ends at 292 years.
+        // Go's `time.Duration` saturates at about 292 years.
         _ => format!("{}y", (days / 365).min(292)),
     }
 }
@@ -34,7 +34,8 @@ fn two_units(large: i64, large_unit: &str, small: i64, small_unit: &str) -> Stri
     }
 }
 
-/// Like [`Value::pointer`], which copies each step to undo escapes. These pointers have none.
+/// Like [`Value::pointer`], but without its allocation for each segment. The `~` escapes of JSON
+/// pointers are not supported.
 fn at<'a>(object: &'a Value, pointer: &str) -> Option<&'a Value> {
     debug_assert!(!pointer.contains('~'));
     pointer.split('/').skip(1).try_fold(object, |parent, step| match parent {
@@ -92,7 +93,7 @@ pub(crate) fn count(object: &Value, pointer: &str) -> usize {
     }
 }
 
-/// An annotation by key. In a JSON pointer, the slashes in keys would need escaping.
+/// Looks up an annotation. A JSON pointer cannot be used, because keys may contain slashes.
 pub(crate) fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     map(object, "/metadata/annotations")?.get(name)?.as_str()
 }

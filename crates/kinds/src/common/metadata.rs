@@ -11,7 +11,7 @@ use super::Errors;
 use super::checks;
 use crate::kind::{Kind, Names};
 
-/// The metadata fields that clients can change.
+/// The metadata fields that clients can change. Some kinds also accept them in a status update.
 pub(crate) const STATUS_METADATA: &[&str] =
     &["annotations", "finalizers", "generateName", "labels", "ownerReferences"];
 
@@ -32,7 +32,7 @@ pub(crate) fn validate_create(errors: &mut Errors, object: &Value, names: Names)
             let name = object.member("metadata").text(field);
             let path = format!("metadata.{field}");
             if !name.is_empty() {
-                // A prefix may end with a hyphen.
+                // `generateName` is a prefix, so it may end with a hyphen.
                 let masked = name
                     .strip_suffix('-')
                     .filter(|rest| field != "name" && !rest.is_empty())
@@ -60,7 +60,8 @@ pub(crate) fn finalizer_names(object: &Value) -> ErrorList {
     object_meta::validate_finalizer_names(&Metadata::of(object))
 }
 
-/// Validates a new object's metadata for a kind without rules of its own for it.
+/// Validates a new object's metadata with the rules that apply to every kind. The name only has to
+/// be a valid path segment.
 pub(crate) fn validate_generic(object: &Value) -> ErrorList {
     object_meta::validate(&Metadata::of(object), NameRule::PathSegment)
 }
@@ -75,10 +76,12 @@ pub(crate) fn validate_generate_name(object: &Value, old: &Value, kind: &Kind) -
     errors.into_iter().filter(|error| error.field == "metadata.generateName").collect()
 }
 
-/// Upstream: `ValidateObjectMetaUpdate`, after the checks that apply to every kind.
+/// Validates the metadata of an update: first the rules that apply to every kind, then the changes
+/// from `old`. Upstream: `ValidateObjectMetaUpdate`.
 pub(crate) fn validate_update(object: &Value, old: &Value) -> ErrorList {
     let metadata = Metadata::of(object);
-    // A client cannot change the generation, and earlier versions of this server stored negative ones.
+    // Ignore an invalid generation. Earlier versions of this server stored negative ones, and a
+    // client cannot correct them.
     let found = object_meta::validate(&metadata, NameRule::PathSegment).into_iter();
     let mut errors: ErrorList =
         found.filter(|error| error.field != "metadata.generation").collect();

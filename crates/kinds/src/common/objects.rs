@@ -1,4 +1,4 @@
-//! Small changes to objects that several kinds share.
+//! Small helpers that modify objects, shared by several kinds.
 
 use api::json::Fields;
 use serde_json::{Map, Value, json};
@@ -26,7 +26,8 @@ pub(crate) fn keep_status(object: &mut Value, old: &Value) {
     }
 }
 
-/// Drops a zero `deletionTimestamp` from an immutable template of a new object. In an update, it counts as a change.
+/// Drops a `deletionTimestamp` that is Go's zero time from an immutable template. Use it only on
+/// create: in an update, such a timestamp counts as a change to the template.
 pub(crate) fn drop_zero_deletion_time(template: &mut Value) {
     if template.member("metadata").text("deletionTimestamp") == api::internal::ZERO_TIME {
         template.ensure("metadata").take_member("deletionTimestamp");

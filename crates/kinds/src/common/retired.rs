@@ -1,16 +1,19 @@
-//! Drops the fields of removed features, which the types still have.
+//! Drops the fields of features that Kubernetes has removed but whose API types still have them.
 
 use api::json::Fields;
 use serde_json::Value;
 
-/// The field names that lead to a field. The path continues in every item of a list.
+/// The names of the nested fields that lead to a field. If one of them is a list, the rest of the
+/// path applies to each item.
 type FieldPath = &'static [&'static str];
 
-/// Removes the fields that `old` does not already use, and returns whether there were any.
+/// Removes the fields at `paths` unless `old` already sets them. Returns whether any was removed.
 pub(crate) fn remove_new(object: &mut Value, old: &Value, paths: &[FieldPath]) -> bool {
     let new: Vec<FieldPath> =
         paths.iter().copied().filter(|path| is_set(object, path) && !is_set(old, path)).collect();
-    new.iter().for_each(|path| remove_at(object, path));
+    for path in &new {
+        remove_at(object, path);
+    }
     !new.is_empty()
 }
 

@@ -8,7 +8,7 @@ use validation::format;
 
 use super::checks;
 
-/// An absent selector is valid. Upstream: `ValidateLabelSelector`.
+/// Validates a label selector, which may be absent. Upstream: `ValidateLabelSelector`.
 pub(crate) fn validate(errors: &mut ErrorList, selector: &Value, path: &Path) {
     checks::labels(errors, selector, path, "matchLabels");
     for (index, requirement) in selector.items("matchExpressions").iter().enumerate() {
@@ -16,7 +16,7 @@ pub(crate) fn validate(errors: &mut ErrorList, selector: &Value, path: &Path) {
     }
 }
 
-/// Requires a known operator, with values only if it takes any.
+/// Requires a known operator. `In` and `NotIn` need `values`; the other operators forbid them.
 pub(crate) fn validate_operator(errors: &mut ErrorList, requirement: &Value, path: &Path) {
     let operator = requirement.text("operator");
     let none = requirement.is_blank("values");

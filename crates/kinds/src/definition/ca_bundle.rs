@@ -1,5 +1,5 @@
-//! The `caBundle` of a CRD's conversion webhook. An invalid one is a placeholder that is filled in
-//! later: the CRD is stored, but not established until then.
+//! The `caBundle` of a CRD's conversion webhook. An invalid bundle is treated as a placeholder that
+//! will be filled in later: the CRD is stored, but is not established until its bundle is valid.
 
 use api::json::Fields as _;
 use auth::pem;
@@ -39,7 +39,8 @@ pub fn awaits_ca_bundle(crd: &Value) -> bool {
     !is_true(crd, ESTABLISHED) && problem(crd).is_some()
 }
 
-/// The error for an update that gives an established CRD an invalid bundle, unless it had one.
+/// The error for an update that gives an established CRD an invalid `caBundle`. The update is
+/// allowed if the old bundle was invalid too.
 pub(crate) fn update_error(crd: &Value, old: &Value) -> Option<Error> {
     let is_checked = is_true(old, ESTABLISHED)
         && crd.member("spec").member("conversion").text("strategy") == "Webhook"

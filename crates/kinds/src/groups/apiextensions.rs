@@ -31,7 +31,8 @@ pub(super) const KINDS: &[Kind] =
         .on_update(prepare_update)
         .generation(SPEC)
         .traits(Traits {
-            // A status update stores its metadata, but before 1.36 gets no ownership of it.
+            // A status update also writes metadata. Before 1.36, managedFields do not record
+            // its manager as the owner of these changes.
             metadata_with_status: STATUS_METADATA,
             allows_unconditional_update: false,
             finalizer: Some(CLEANUP),

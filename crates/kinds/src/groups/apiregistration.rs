@@ -56,7 +56,8 @@ fn prepare_create_api_service(service: &mut Value) {
 
 /// Upstream: `ValidateAPIService`.
 fn validate_api_service(errors: &mut Errors, service: &Value) {
-    let (spec, path) = (service.member("spec"), Path::new("spec"));
+    let spec = service.member("spec");
+    let path = Path::new("spec");
     let group = spec.text("group");
     let version = spec.text("version");
     let expected = format!("{version}.{group}");

@@ -12,7 +12,7 @@ use super::level::Standard;
 use super::plugin::PodSecurity;
 use super::pod::Pod;
 
-/// The most pods that are checked.
+/// The maximum number of pods that are checked when a namespace's enforce level changes.
 const EXISTING_PODS_MAX: usize = 3000;
 
 /// A group of pods with the same violations.
@@ -23,8 +23,9 @@ struct Group {
     count: usize,
 }
 
-/// Moves the first pod of each controller ahead of its replicas, which are likely to have the same
-/// violations. `controller` returns the UID of a pod's controller.
+/// Sorts the first pod of each controller, and pods without a controller, to the front. The
+/// remaining replicas probably have the same violations, so they are checked last. `controller`
+/// returns the UID of a pod's controller.
 #[must_use]
 pub fn first_of_each<T>(pods: Vec<T>, controller: impl Fn(&T) -> Option<&str>) -> Vec<T> {
     let mut controllers = BTreeSet::new();

@@ -25,7 +25,7 @@ pub struct PodSecurity {
     pub exempt_runtime_classes: Vec<String>,
 }
 
-/// The user and namespace of a request.
+/// The user who sends a request, and the namespace that the request targets.
 #[derive(Debug, Clone, Copy)]
 pub struct Place<'a> {
     /// The user's name.
@@ -145,7 +145,8 @@ impl PodSecurity {
     ///
     /// # Errors
     ///
-    /// The Pod Security labels are invalid, unless the old object had the same errors.
+    /// The Pod Security labels are invalid. An update is allowed if the old labels had the same
+    /// errors.
     pub fn namespace(
         &self,
         namespace: &Value,
@@ -240,7 +241,8 @@ fn is_stricter(new: Standard, old: Standard) -> bool {
 /// Whether an update adds or removes containers or changes an image. kube-apiserver checks no other
 /// pod updates. Upstream: `isSignificantPodUpdate`.
 fn is_significant(pod: &Value, old: &Value) -> bool {
-    let (spec, old) = (pod.member("spec"), old.member("spec"));
+    let spec = pod.member("spec");
+    let old = old.member("spec");
     let differs = |list: &str| {
         let new = spec.items(list);
         let old = old.items(list);

@@ -28,7 +28,7 @@ impl<'a> Pod<'a> {
         parent.is_object().then_some(pod)
     }
 
-    /// All containers, in kube-apiserver's order.
+    /// The init, regular and ephemeral containers. kube-apiserver visits them in this order.
     pub(super) fn containers(self) -> impl Iterator<Item = &'a Value> {
         ["initContainers", "containers", "ephemeralContainers"]
             .into_iter()
@@ -77,9 +77,9 @@ impl<'a> Pod<'a> {
 
 /// The parts of a pod whose security context sets a forbidden value.
 pub(super) struct Setters<'a> {
-    /// Whether the pod-level security context sets it.
+    /// Whether the pod-level security context sets the value.
     pub(super) pod: bool,
-    /// The names of the containers that set it.
+    /// The names of the containers that set the value.
     pub(super) containers: Vec<&'a str>,
 }
 
@@ -88,11 +88,11 @@ impl Setters<'_> {
         !self.pod && self.containers.is_empty()
     }
 
-    /// Formats them like `pod and containers "a", "b"`, with `others` last.
+    /// Formats the subject of a message, like `pod and containers "a", "b"`. `others` is appended
+    /// after another `and`.
     pub(super) fn and(&self, others: Option<&str>) -> String {
         let pod = self.pod.then(|| "pod".to_owned());
-        let some = !self.containers.is_empty();
-        let containers = some.then(|| containers(&self.containers));
+        let containers = (!self.containers.is_empty()).then(|| containers(&self.containers));
         let all = pod.into_iter().chain(containers).chain(others.map(str::to_owned));
         all.collect::<Vec<_>>().join(" and ")
     }

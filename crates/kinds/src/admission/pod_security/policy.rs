@@ -25,9 +25,9 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// Parses a namespace's labels, with `defaults` for those that are absent. An invalid label is
-    /// reported, and its level counts as `restricted` for enforce and `privileged` for audit and
-    /// warn. Upstream: `PolicyToEvaluate`.
+    /// Parses a namespace's Pod Security labels. Absent labels take their value from `defaults`.
+    /// Invalid labels are returned as errors; an invalid level counts as `restricted` for enforce,
+    /// and as `privileged` for audit and warn. Upstream: `PolicyToEvaluate`.
     #[must_use]
     #[doc(hidden)]
     pub fn of_labels(labels: &Value, defaults: Self) -> (Self, ErrorList) {

@@ -6,9 +6,10 @@ use std::ops::Range;
 
 /// The number of unchanged lines shown around a change.
 const CONTEXT: usize = 3;
-/// In an input of at least this many lines, frequent lines do not start a run.
+/// If the new input has at least this many lines, a line that makes up more than about 1% of it
+/// cannot start a run of matching lines.
 const MANY_LINES: usize = 200;
-/// The most pairs of equal lines that are examined. Inputs that need more get a coarser diff.
+/// The maximum number of pairs of equal lines to examine. Inputs that need more get a coarser diff.
 const STEPS_MAX: usize = 2_000_000;
 
 /// The diff from `old` to `new`; empty if they are equal.
@@ -147,7 +148,7 @@ impl<'t> Matcher<'t> {
         Self { old, new, positions, steps_left: STEPS_MAX }
     }
 
-    /// All runs in order, followed by an empty run at the end of both inputs.
+    /// Returns all runs of equal lines in order, and then an empty run at the end of both inputs.
     fn matches(mut self) -> Vec<Run> {
         let mut runs = Vec::new();
         let mut open = vec![(0..self.old.len(), 0..self.new.len())];
@@ -179,7 +180,8 @@ impl<'t> Matcher<'t> {
 
     fn longest(&mut self, old: &Range<usize>, new: &Range<usize>) -> Run {
         let mut best = Run { old: old.start, new: new.start, length: 0 };
-        // The length of the run that ends at each line of the new input.
+        // For each line of the new input, the length of the run that ends at that line and at the
+        // previous line of the old input.
         let mut lengths: BTreeMap<usize, usize> = BTreeMap::new();
         for index in old.clone() {
             let positions = self.old.get(index).and_then(|line| self.positions.get(line));
@@ -199,6 +201,7 @@ impl<'t> Matcher<'t> {
             }
             lengths = next;
         }
+
         self.extend(best, old, new)
     }
 

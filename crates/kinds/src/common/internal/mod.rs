@@ -1,5 +1,6 @@
-//! Renders values as kube-apiserver's internal Go types, which its errors about immutable fields
-//! show: with Go's field names, and including unset fields.
+//! Renders values as kube-apiserver's internal Go types, with Go's field names and with unset
+//! fields included. kube-apiserver's validation errors show values in this form, for example for
+//! immutable fields.
 //!
 //! Each line of `types.txt` has a type's name, then its fields in order. `Containers:Container` is
 //! a field of another listed type, and `RBDPool=pool` has a different name in JSON. A suffix gives

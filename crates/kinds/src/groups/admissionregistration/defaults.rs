@@ -18,7 +18,9 @@ pub(super) fn default_webhooks(configuration: &mut Value) {
         if let Some(client) = webhook.present_mut("clientConfig") {
             default_service_reference(client);
         }
-        webhook.items_mut("rules").for_each(|rule| rule.set_absent("scope", "*"));
+        for rule in webhook.items_mut("rules") {
+            rule.set_absent("scope", "*");
+        }
     }
 }
 
@@ -50,6 +52,8 @@ fn default_match_resources(matched: &mut Value) {
     matched.set_default("namespaceSelector", json!({}));
     matched.set_default("objectSelector", json!({}));
     for list in ["resourceRules", "excludeResourceRules"] {
-        matched.items_mut(list).for_each(|rule| rule.set_absent("scope", "*"));
+        for rule in matched.items_mut(list) {
+            rule.set_absent("scope", "*");
+        }
     }
 }

@@ -41,7 +41,8 @@ pub(super) fn check_conditions(
         if !checks::required(errors, condition, &path, "name") {
             continue;
         }
-        let (name, path) = (condition.text("name"), path.child("name"));
+        let name = condition.text("name");
+        let path = path.child("name");
         errors.push_invalid(&path, name, format::qualified_name(name));
         if !seen.insert(name) {
             errors.push(Error::duplicate(&path, name));
@@ -49,7 +50,8 @@ pub(super) fn check_conditions(
     }
 }
 
-/// Rejects the expressions of a policy or webhook that need a later release, or a gate that is off.
+/// Rejects the CEL expressions of a policy or webhook that need a later Kubernetes release or a
+/// disabled feature gate.
 fn check_release(errors: &mut Errors, parent: &Value, path: &Path) {
     for (name, value) in parent.as_object().into_iter().flatten() {
         match (name.as_str(), value) {

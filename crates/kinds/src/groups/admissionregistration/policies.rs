@@ -48,7 +48,8 @@ impl<'p> CompileErrors<'p> {
 
 /// Upstream: `ValidateValidatingAdmissionPolicy`.
 pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
-    let (spec, path) = (policy.member("spec"), Path::new("spec"));
+    let spec = policy.member("spec");
+    let path = Path::new("spec");
     let compiled = Policy::compile(spec);
     let problems = CompileErrors::new(compiled.problems());
     check_common(errors, spec, &path);
@@ -71,7 +72,8 @@ pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
 
 /// Upstream: `ValidateMutatingAdmissionPolicy`.
 pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
-    let (spec, path) = (policy.member("spec"), Path::new("spec"));
+    let spec = policy.member("spec");
+    let path = Path::new("spec");
     let compiled = Mutations::compile(spec);
     let problems = CompileErrors::new(compiled.problems());
     check_common(errors, spec, &path);
@@ -90,7 +92,8 @@ pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
 
 /// Upstream: `ValidateValidatingAdmissionPolicyBinding`.
 pub(super) fn validate_policy_binding(errors: &mut Errors, binding: &Value) {
-    let (spec, path) = (binding.member("spec"), Path::new("spec"));
+    let spec = binding.member("spec");
+    let path = Path::new("spec");
     check_binding(errors, spec, &path);
 
     let actions = spec.items("validationActions");
@@ -126,7 +129,8 @@ pub(super) fn validate_policy_binding(errors: &mut Errors, binding: &Value) {
 
 /// Upstream: `ValidateMutatingAdmissionPolicyBinding`.
 pub(super) fn validate_mutating_binding(errors: &mut Errors, binding: &Value) {
-    let (spec, path) = (binding.member("spec"), Path::new("spec"));
+    let spec = binding.member("spec");
+    let path = Path::new("spec");
     check_binding(errors, spec, &path);
     check_operations(errors, spec.member("matchResources"), &path.child("matchResources"));
     require_policy_name(errors, spec);
@@ -230,7 +234,8 @@ fn check_api_version(errors: &mut Errors, text: &str, path: &Path) {
 fn check_variables(errors: &mut Errors, spec: &Value, path: &Path, problems: &CompileErrors<'_>) {
     for (index, variable) in spec.items("variables").iter().enumerate() {
         let path = path.child("variables").index(index);
-        let (name, name_path) = (variable.text("name"), path.child("name"));
+        let name = variable.text("name");
+        let name_path = path.child("name");
         if name.trim().is_empty() {
             errors.push(Error::required(&name_path, "name is not specified"));
         } else if !is_identifier(name) {
@@ -378,7 +383,8 @@ fn check_binding(errors: &mut Errors, spec: &Value, path: &Path) {
     check_match_resources(errors, spec.member("matchResources"), &path.child("matchResources"));
 }
 
-/// Reported last: kube-apiserver checks this with validation tags, which run last.
+/// Called after the other rules, because kube-apiserver checks `policyName` with a validation tag,
+/// and tags run last.
 fn require_policy_name(errors: &mut Errors, spec: &Value) {
     checks::required(errors, spec, &Path::new("spec"), "policyName");
 }

@@ -1,4 +1,5 @@
-//! The names that Kubernetes keeps for admission configuration that it reads from files.
+//! Names ending in `.static.k8s.io`, which Kubernetes reserves for admission configuration that is
+//! loaded from manifest files.
 
 use api::json::Fields;
 use features::Gate;

@@ -10,7 +10,7 @@ use crate::common::{Errors, conditions};
 /// The characters that end a field name or an identifier in a JSONPath.
 const WORD_ENDS: [char; 12] = [' ', '\t', '\r', '\n', '.', ',', '[', ']', '$', '@', '{', '}'];
 
-/// A validation tag reports an empty `fieldRef`.
+/// Validates a policy's status update. An empty `fieldRef` is left to a validation tag.
 pub(super) fn validate(errors: &mut Errors, policy: &Value, old: &Value) {
     let warnings = policy.member("status").member("typeChecking").items("expressionWarnings");
     let path = Path::new("status").child("typeChecking").child("expressionWarnings");
@@ -26,7 +26,7 @@ pub(super) fn validate(errors: &mut Errors, policy: &Value, old: &Value) {
     conditions::validate_status(errors, policy, old);
 }
 
-/// Checks the tokens of a JSONPath, but not what quotes hold.
+/// Checks the syntax of a JSONPath. The contents of quoted strings are not checked.
 fn check_json_path(mut text: &str) -> Result<(), String> {
     while let Some(first) = text.chars().next() {
         let rest = &text[first.len_utf8()..];
@@ -54,7 +54,8 @@ fn check_json_path(mut text: &str) -> Result<(), String> {
             '.' if rest.starts_with("...") => {
                 return Err("invalid multiple recursive descent".to_owned());
             }
-            // Only a name that starts like an identifier is part of a recursive descent.
+            // A name after the recursive descent `..` belongs to it only if the name starts with a
+            // letter or digit.
             '.' if rest.starts_with('.') && !rest[1..].starts_with(char::is_alphanumeric) => {
                 &rest[1..]
             }
@@ -70,7 +71,7 @@ fn check_json_path(mut text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks a filter after its `[?(`, and returns what follows it.
+/// Checks a filter expression. `text` starts after the `[?(`. Returns the text after the `)]`.
 fn check_filter(text: &str) -> Result<&str, String> {
     const OPERATORS: [char; 4] = ['!', '<', '>', '='];
     let (condition, rest) = text.split_at(filter_end(text).ok_or("unterminated filter")?);
@@ -79,7 +80,7 @@ fn check_filter(text: &str) -> Result<&str, String> {
     let right = compared.trim_start_matches(OPERATORS);
     match (left, right, compared.len()) {
         ("", ..) | (_, "", 1) => check_json_path(condition)?,
-        // The last character of the operator then counts as the operand.
+        // If nothing follows a longer operator, its last character is taken as the right operand.
         (_, "", length) => check_json_path(left).and(check_json_path(&compared[length - 1..]))?,
         _ => check_json_path(left).and(check_json_path(right))?,
     }

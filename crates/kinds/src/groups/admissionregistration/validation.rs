@@ -91,7 +91,8 @@ fn fully_qualified(errors: &mut Errors, webhook: &Value, path: &Path) {
     if !checks::required(errors, webhook, path, "name") {
         return;
     }
-    let (name, path) = (webhook.text("name"), path.child("name"));
+    let name = webhook.text("name");
+    let path = path.child("name");
     let violations = format::dns_subdomain(name, Unit::Characters);
     if !violations.is_empty() {
         errors.push_invalid(&path, name, violations);
@@ -149,7 +150,8 @@ fn validate_resources(errors: &mut Errors, rule: &Value, path: &Path) {
             continue;
         }
         let Some((resource, subresource)) = text.split_once('/') else {
-            // As in kube-apiserver, only the last entry without a subresource counts.
+            // As in kube-apiserver, each entry without a subresource overwrites this flag, so only
+            // the last such entry can conflict with `*`.
             has_plain = text != "*";
             continue;
         };

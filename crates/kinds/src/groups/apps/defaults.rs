@@ -85,7 +85,9 @@ pub(super) fn prepare_create_daemon_set(object: &mut Value) {
 }
 
 pub(super) fn prepare_create_stateful_set(object: &mut Value) {
-    object.ensure("spec").items_mut("volumeClaimTemplates").for_each(drop_zero_deletion_time);
+    for template in object.ensure("spec").items_mut("volumeClaimTemplates") {
+        drop_zero_deletion_time(template);
+    }
 }
 
 /// Keeps the old template generation, incremented if `spec.template` changed.

@@ -13,7 +13,7 @@ use crate::kind::{Column, Table};
 
 const POD: &str = "/spec/template/spec";
 
-/// `ready/desired` replicas.
+/// The Ready cell: ready and desired replicas, like `2/3`.
 fn ready(object: &Value) -> Value {
     let ready = integer(object, "/status/readyReplicas");
     let desired = integer(object, "/spec/replicas");

@@ -37,7 +37,8 @@ const ROLLBACK_TO: &str = "deprecated.deployment.rollback.to";
 
 /// Upstream: `ValidateDeploymentSpec`.
 pub(super) fn validate_deployment(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
 
     required_selector(errors, spec, &path, "deployment");
     replicated_template(errors, spec, &path, "invalid label selector", "ReplicaSet");
@@ -93,7 +94,8 @@ fn deployment_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
 
 /// Upstream: `ValidateReplicaSetSpec`.
 pub(super) fn validate_replica_set(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
 
     // kube-apiserver's message says "deployment" for ReplicaSets too.
     required_selector(errors, spec, &path, "deployment");
@@ -105,9 +107,11 @@ pub(super) fn validate_stateful_set(errors: &mut Errors, object: &Value) {
     stateful_set_spec(errors, object, true);
 }
 
-/// An update skips the claim templates and the service name, which are immutable.
+/// Validates a StatefulSet's spec. Updates skip `volumeClaimTemplates` and `serviceName`, which are
+/// immutable.
 fn stateful_set_spec(errors: &mut Errors, object: &Value, is_new: bool) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     let policy_path = path.child("podManagementPolicy");
     match spec.text("podManagementPolicy") {
         "" => errors.push(Error::required(&policy_path, "")),
@@ -126,7 +130,8 @@ fn stateful_set_spec(errors: &mut Errors, object: &Value, is_new: bool) {
         }
     }
 
-    // Not a validation tag, because this error must precede those for immutable fields.
+    // `replicas` is checked here and not by a validation tag, because its error must come before
+    // the errors for immutable fields.
     checks::not_negative(errors, spec, &path, &["replicas"]);
     if is_new && !spec.is_blank("serviceName") {
         checks::label(errors, &path.child("serviceName"), spec.text("serviceName"));
@@ -177,7 +182,8 @@ fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
 
 /// Upstream: `ValidateDaemonSetSpec`.
 pub(super) fn validate_daemon_set(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     let selected = spec.member("selector");
     selector::validate(errors, selected, &path.child("selector"));
     let template_path = path.child("template");
@@ -207,7 +213,8 @@ fn daemon_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
     }
 }
 
-/// Exactly one of the two limits must be non-zero. Upstream: `ValidateRollingUpdateDaemonSet`.
+/// Exactly one of `maxUnavailable` and `maxSurge` must be non-zero.
+/// Upstream: `ValidateRollingUpdateDaemonSet`.
 fn daemon_rolling_update(errors: &mut Errors, rolling: &Value, path: &Path) {
     let fields = ["maxUnavailable", "maxSurge"];
     for check in [checks::int_or_percent, checks::at_most_all] {
@@ -255,7 +262,8 @@ const STATEFUL_SET_IMMUTABLE_FIELDS: [&str; 4] =
 /// Upstream: `ValidateStatefulSetUpdate`.
 pub(super) fn validate_stateful_set_update(errors: &mut Errors, object: &Value, old: &Value) {
     stateful_set_spec(errors, object, false);
-    let (spec, before) = (object.member("spec"), old.member("spec"));
+    let spec = object.member("spec");
+    let before = old.member("spec");
     for field in STATEFUL_SET_IMMUTABLE_FIELDS {
         if errors.features.has(Change::StatefulSetImmutableFields) {
             checks::immutable(errors, spec, before, &Path::new("spec"), field);

@@ -150,7 +150,9 @@ fn with_json_names(value: Value) -> Value {
         Value::Object(fields) => {
             let set = fields.into_iter().filter(|(_, value)| !value.is_null());
             set.map(|(mut name, value)| {
-                name.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
+                if let Some(first_letter) = name.get_mut(..1) {
+                    first_letter.make_ascii_lowercase();
+                }
                 (name, with_json_names(value))
             })
             .collect()

@@ -8,7 +8,7 @@ use super::convert;
 /// The default target CPU utilization, as a percentage of the pods' requests.
 const CPU_PERCENT: i64 = 80;
 
-/// Handles both v1 and v2. Upstream: `SetDefaults_HorizontalPodAutoscaler`.
+/// Defaults an autoscaler in v1 or v2. Upstream: `SetDefaults_HorizontalPodAutoscaler`.
 pub(super) fn fill(object: &mut Value) {
     let is_v1 = object.text("apiVersion") == "autoscaling/v1";
     let other_metrics = object

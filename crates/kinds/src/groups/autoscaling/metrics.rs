@@ -4,8 +4,9 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-/// A v1 field name and its path in v2. `*` is replaced by `part`. The suffix `!` marks a quantity
-/// that v1 always serializes, and `?` one that it always serializes in a status.
+/// A v1 field name and the field's path in v2. `*` stands for `target` or `current`. A v1 name
+/// ending in `!` is a quantity that v1 always serializes, as `"0"` if unset. One ending in `?` is
+/// serialized like that only in a status.
 type Pair = (&'static str, &'static str);
 
 const NAME: Pair = ("metricName", "metric.name");

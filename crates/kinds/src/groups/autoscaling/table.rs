@@ -7,7 +7,7 @@ use crate::common::cells::{NONE, age_of, with_more};
 use crate::common::fields::{list, name, number, present, scalar, string};
 use crate::kind::{Column, Table};
 
-/// How many metrics are shown.
+/// The number of metrics that the Targets cell shows.
 const SHOWN: usize = 2;
 
 pub(super) static HORIZONTAL_POD_AUTOSCALER: Table = Table::new(

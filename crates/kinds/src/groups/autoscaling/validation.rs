@@ -24,9 +24,10 @@ const TARGETS: [&str; 3] = ["Utilization", "Value", "AverageValue"];
 const WINDOW_SECONDS_MAX: i64 = 3600;
 const PERIOD_SECONDS_MAX: i64 = 1800;
 
-/// Expects the v2 form. Upstream: `ValidateHorizontalPodAutoscaler`.
+/// Validates an autoscaler, which must be in v2. Upstream: `ValidateHorizontalPodAutoscaler`.
 pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     let min = spec.int("minReplicas");
     let max = spec.int("maxReplicas").unwrap_or(0);
     if min.is_some_and(|min| max < min) {
@@ -55,7 +56,8 @@ pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
         }
     }
 
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // The replica bounds come last, because kube-apiserver checks them with validation tags, and
+    // tags run last.
     let least = i64::from(!errors.features.on(Gate::HPAScaleToZero));
     if let Some(min) = min.filter(|min| *min < least) {
         errors.push(Error::invalid(
@@ -129,14 +131,16 @@ fn validate_metric(errors: &mut Errors, metric: &Value, path: &Path) {
 }
 
 fn validate_source(errors: &mut Errors, kind: &str, source: &Value, path: &Path) {
-    let (target, target_path) = (source.member("target"), path.child("target"));
+    let target = source.member("target");
+    let target_path = path.child("target");
     if kind == "object" {
         let object = source.member("describedObject");
         validate_reference(errors, object, false, &path.child("describedObject"));
     }
 
     if matches!(kind, "object" | "external" | "pods") {
-        let (metric, path) = (source.member("metric"), path.child("metric"));
+        let metric = source.member("metric");
+        let path = path.child("metric");
         if metric.is_blank("name") {
             errors.push(Error::required(&path.child("name"), "must specify a metric name"));
         } else {

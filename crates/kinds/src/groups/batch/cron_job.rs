@@ -1,4 +1,4 @@
-//! CronJob.
+//! Defaults, validation, warnings and Table columns of CronJobs.
 
 use api::json::Fields;
 use api::time::Timestamp;
@@ -66,7 +66,8 @@ fn validate_cron_job_update(errors: &mut Errors, object: &Value, _: &Value) {
 }
 
 fn validate_cron_job(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     if !spec.is_blank("schedule") {
         validate_schedule(errors, spec.text("schedule"), &path.child("schedule"));
     }
@@ -86,7 +87,8 @@ fn validate_cron_job(errors: &mut Errors, object: &Value) {
         let shown = Shown::json(job.member("selector"));
         errors.push(Error::invalid(&job_path.child("selector"), shown, detail));
     }
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // A missing schedule is reported last, because kube-apiserver checks it with a validation tag,
+    // and tags run last.
     checks::required(errors, spec, &path, "schedule");
 }
 

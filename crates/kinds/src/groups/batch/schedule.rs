@@ -44,7 +44,8 @@ pub enum Schedule {
 #[derive(Debug, Default, Clone, Copy)]
 pub struct CronField {
     bits: u64,
-    /// Whether it has a `*` or `?` without a step. If neither field of days has, one is enough to match.
+    /// Whether the field has a `*` or `?` with a step of 1. If neither day-of-month nor day-of-week
+    /// has one, a day matches if either field matches.
     pub is_star: bool,
 }
 
@@ -61,7 +62,7 @@ pub(super) fn check(schedule: &str) -> Result<(), String> {
 }
 
 impl Schedule {
-    /// Reads a schedule. The error is kube-apiserver's message.
+    /// Parses a cron schedule. Errors have the same messages as in kube-apiserver.
     pub fn parse(schedule: &str) -> Result<Self, String> {
         if schedule.is_empty() {
             return Err("empty spec string".to_owned());
@@ -87,8 +88,9 @@ impl Schedule {
 
         let mut parsed = [CronField::default(); 5];
         for ((text, bounds), field) in fields.into_iter().zip(&FIELDS).zip(&mut parsed) {
-            let mut ranges = text.split(',').filter(|range| !range.is_empty());
-            ranges.try_for_each(|range| bounds.add_range(range, field))?;
+            for range in text.split(',').filter(|range| !range.is_empty()) {
+                bounds.add_range(range, field)?;
+            }
         }
         Ok(Self::Fields(parsed))
     }
@@ -155,7 +157,9 @@ impl Bounds {
             return Err(format!("step of range should be a positive number: {range}"));
         }
 
-        (start..=end).step_by(step as usize).for_each(|value| field.bits |= 1 << value);
+        for value in (start..=end).step_by(step as usize) {
+            field.bits |= 1 << value;
+        }
         field.is_star |= is_star && step == 1;
         Ok(())
     }

@@ -12,14 +12,16 @@ fn keep_decisions(request: &mut Value, old: &Value) {
         let before = before.filter(|condition| condition.text("type") == kind);
         let now = request.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
         let now = now.into_iter().flatten().filter(|condition| condition.text("type") == kind);
-        now.zip(before).for_each(|(now, before)| now.clone_from(before));
+        for (now, before) in now.zip(before) {
+            now.clone_from(before);
+        }
     }
 }
 
 /// Defaults each condition's `lastUpdateTime` and `lastTransitionTime` to `now`. A condition with
 /// an unchanged status inherits its old transition time. Upstream: `populateConditionTimestamps`.
 fn set_condition_timestamps(object: &mut Value, old: &Value, now: &str) {
-    // Reversed, so that the first of equal conditions is kept.
+    // Reversed, so that the map keeps the first of several conditions with one type and status.
     let before = old.member("status").items("conditions").iter().rev();
     let before = before.filter(|old| !old.is_blank("lastTransitionTime"));
     let before: BTreeMap<_, _> =

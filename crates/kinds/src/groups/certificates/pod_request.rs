@@ -17,7 +17,8 @@ pub(super) const HOUR: i64 = 3600;
 
 /// Upstream: `ValidatePodCertificateRequestCreate`.
 pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
-    let (spec, path) = (request.member("spec"), Path::new("spec"));
+    let spec = request.member("spec");
+    let path = Path::new("spec");
     if checks::required(errors, spec, &path, "signerName") {
         signer_name(errors, spec.text("signerName"), &path.child("signerName"));
     }
@@ -73,7 +74,7 @@ pub(crate) fn validate_annotations(errors: &mut Errors, spec: &Value, path: &Pat
     }
 }
 
-/// The DER of the certificate request that carries the pod's key.
+/// Decodes `spec.stubPKCS10Request`: the DER certificate request that carries the pod's public key.
 pub(super) fn stub(request: &Value) -> Vec<u8> {
     STANDARD.decode(request.member("spec").text("stubPKCS10Request")).unwrap_or_default()
 }

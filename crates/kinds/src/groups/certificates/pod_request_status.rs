@@ -16,13 +16,15 @@ const CHAIN_BYTES_MAX: usize = 100 * 1024;
 const TIMES: [&str; 3] = ["notBefore", "notAfter", "beginRefreshAt"];
 const REFRESH_MARGIN_SECONDS: i64 = 600;
 
-/// Upstream: `ValidatePodCertificateRequestStatusUpdate`, without the check against the clock.
+/// Upstream: `ValidatePodCertificateRequestStatusUpdate`. Unlike there, the certificate's times are
+/// not compared with the current time.
 pub(super) fn validate_pod_request_status_update(
     errors: &mut Errors,
     request: &Value,
     old: &Value,
 ) {
-    let (status, before) = (request.member("status"), old.member("status"));
+    let status = request.member("status");
+    let before = old.member("status");
     validate_conditions(errors, status);
     if !errors.is_empty() || checks::is_same(status, before) {
         return;
@@ -102,7 +104,8 @@ fn validate_issued(errors: &mut Errors, request: &Value) {
     }
 }
 
-/// The first certificate of a well-formed chain, if it has the key of `stub`.
+/// Returns the leaf certificate, if the whole chain is well-formed and the leaf has the public key
+/// of the certificate request `stub`.
 fn leaf_for<'a>(stub: &[u8], chain: &'a [pem::Block]) -> Result<Certificate<'a>, &'static str> {
     let (leaf, rest) = chain
         .split_first()

@@ -44,13 +44,15 @@ const USAGES: [&str; 23] = [
 
 /// Upstream: `ValidateCertificateSigningRequestCreate`.
 pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
-    // Its names are checked last, as path segments.
+    // Skip errors in `name` and `generateName` here. With `Names::Anything` they are checked last,
+    // as path segments.
     let is_of_name =
         |error: &Error| matches!(&*error.field, "metadata.name" | "metadata.generateName");
     errors.extend(validate_generic(request).into_iter().filter(|error| !is_of_name(error)));
     errors.extend(finalizer_names(request));
 
-    let (spec, path) = (request.member("spec"), Path::new("spec"));
+    let spec = request.member("spec");
+    let path = Path::new("spec");
     if let Err(why) = check_request(&STANDARD.decode(spec.text("request")).unwrap_or_default()) {
         let shown = match spec.text("request") {
             "" => Shown::null(),
@@ -65,9 +67,10 @@ pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
 pub(super) fn validate_signing_request_update(errors: &mut Errors, request: &Value, old: &Value) {
     errors.extend(finalizer_names(request));
     let spec = request.member("spec");
-    match spec.text("request") == old.member("spec").text("request") {
-        true => usages_and_signer(errors, spec),
-        false => validate_signing_request(errors, request),
+    if spec.text("request") == old.member("spec").text("request") {
+        usages_and_signer(errors, spec);
+    } else {
+        validate_signing_request(errors, request);
     }
 }
 

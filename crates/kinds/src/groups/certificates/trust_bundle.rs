@@ -15,7 +15,7 @@ use crate::common::checks;
 
 const BUNDLE_BYTES_MAX: usize = 1024 * 1024;
 
-/// Also checks the name, whose format depends on the signer.
+/// Validates a new bundle, including its name, whose format depends on the signer.
 /// Upstream: `ValidateClusterTrustBundle`.
 pub(super) fn validate_trust_bundle(errors: &mut Errors, bundle: &Value) {
     name(errors, bundle);

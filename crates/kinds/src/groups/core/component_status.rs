@@ -1,4 +1,4 @@
-//! ComponentStatus.
+//! Table columns of ComponentStatuses.
 
 use api::time::Timestamp;
 use serde_json::Value;
@@ -26,7 +26,8 @@ fn component_status(object: &Value, _: Timestamp) -> Vec<Value> {
     };
     let status = match string(healthy, "/status") {
         "True" => "Healthy",
-        // kube-apiserver prints this as unhealthy, but has always asked the component.
+        // kube-apiserver would print `Unhealthy` here, but it always probes the component, so it
+        // never reports this status.
         "Unknown" => "Unknown",
         _ => "Unhealthy",
     };

@@ -1,4 +1,4 @@
-//! Endpoints.
+//! Defaults, validation and Table columns of Endpoints.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -22,7 +22,9 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Endpoints", "endpoints")
 /// Upstream: `SetDefaults_Endpoints`.
 fn fill_endpoints(endpoints: &mut Value) {
     for subset in endpoints.items_mut("subsets") {
-        subset.items_mut("ports").for_each(|port| port.set_default("protocol", "TCP"));
+        for port in subset.items_mut("ports") {
+            port.set_default("protocol", "TCP");
+        }
     }
 }
 

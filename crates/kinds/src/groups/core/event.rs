@@ -1,4 +1,4 @@
-//! Event.
+//! Validation and Table columns of Events, in the core group and in `events.k8s.io`.
 
 use api::json::Fields;
 use api::time::Timestamp;
@@ -119,7 +119,8 @@ fn to_core(event: &Value) -> Value {
 }
 
 fn validate_series(errors: &mut Errors, event: &Value) {
-    let (series, path) = (event.member("series"), Path::new("series"));
+    let series = event.member("series");
+    let path = Path::new("series");
     if series.is_null() {
         return;
     }

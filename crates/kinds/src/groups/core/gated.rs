@@ -1,4 +1,4 @@
-//! The gated fields of core types that are not simply removed.
+//! Special cases in dropping the feature-gated fields of core types.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use api::json::Fields;
 use features::Gate;
 use serde_json::Value;
 
-/// A gate, and what happens to a struct before that gate's fields are dropped from it.
+/// A feature gate, and a function that modifies a struct before the gate's fields are dropped.
 pub(crate) type Exception = (Gate, fn(&mut Value));
 
 pub(crate) fn exceptions(type_name: &str) -> &'static [Exception] {
@@ -24,7 +24,8 @@ pub(crate) fn exceptions(type_name: &str) -> &'static [Exception] {
     }
 }
 
-/// The value that a gated field may have without its gate. `within` is the field of its struct.
+/// The value that a gated field may have even while its gate is off. `within` is the name of the
+/// field that contains the field's struct.
 pub(crate) fn ungated_value(within: &str, field: &str) -> Option<&'static str> {
     match (within, field) {
         ("dataSourceRef", "namespace") => Some(""),
@@ -34,7 +35,8 @@ pub(crate) fn ungated_value(within: &str, field: &str) -> Option<&'static str> {
     }
 }
 
-/// A gate that a stored object counts as using, although it has none of the gate's fields.
+/// A feature gate that the stored object counts as using even if it sets none of the gate's fields.
+/// An update may then set these fields.
 pub(crate) fn implied_gate(old: &Value) -> Option<Gate> {
     old.member("spec").has("dataSourceRef").then_some(Gate::CrossNamespaceVolumeDataSource)
 }
@@ -63,7 +65,7 @@ fn drop_foreign_source(spec: &mut Value) {
     }
 }
 
-/// An image volume goes whole, with its mounts. Upstream: `dropImageVolumes`.
+/// Removes image volumes entirely, along with their mounts. Upstream: `dropImageVolumes`.
 fn drop_image_volumes(spec: &mut Value) {
     let images = spec.items("volumes").iter().filter(|volume| volume.has("image"));
     let names: BTreeSet<_> = images.map(|volume| volume.text("name").to_owned()).collect();

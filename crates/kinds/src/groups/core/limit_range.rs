@@ -1,4 +1,4 @@
-//! LimitRange.
+//! Defaults and validation of LimitRanges.
 
 use std::collections::BTreeSet;
 
@@ -156,7 +156,7 @@ fn validate_overcommit(errors: &mut Errors, item: &Value, name: &str, path: &Pat
         let span = amount("max")
             .zip(amount("min"))
             .map(|(max, min)| max.approximate() / min.approximate());
-        // The margin keeps a ratio of exactly max/min from failing by rounding.
+        // The margin of 1e-9 keeps floating-point error from rejecting a ratio of exactly max/min.
         if let Some(span) = span.filter(|span| ratio.approximate() > span + 1e-9) {
             wrong(
                 "maxLimitRequestRatio",

@@ -1,4 +1,4 @@
-//! Namespace.
+//! Defaults, validation, deletion and Table columns of Namespaces.
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -53,7 +53,8 @@ fn fill_namespace(namespace: &mut Value) {
     }
 }
 
-/// Applies the defaults again, since a generated name is only now known, and adds the finalizer.
+/// Resets the status and adds the `kubernetes` finalizer. The defaults are applied again, because
+/// a generated name was not known when they first ran.
 fn prepare_create_namespace(namespace: &mut Value) {
     fill_namespace(namespace);
     namespace.set("status", json!({"phase": "Active"}));
@@ -83,7 +84,8 @@ fn validate_namespace(errors: &mut Errors, object: &Value) {
     }
 }
 
-/// Unlike on create, error paths have an index. Upstream: `ValidateNamespaceFinalizeUpdate`.
+/// Validates a write to the `finalize` subresource. Unlike on create, error paths include the
+/// finalizer's index. Upstream: `ValidateNamespaceFinalizeUpdate`.
 fn finalize_namespace(errors: &mut Errors, object: &Value) {
     for (index, name) in checks::strings(object.member("spec"), "finalizers") {
         validate_finalizer(errors, name, &Path::new("spec").child("finalizers").index(index));

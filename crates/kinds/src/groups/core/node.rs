@@ -1,4 +1,4 @@
-//! Node.
+//! Defaults, validation, warnings and Table columns of Nodes.
 
 use std::collections::BTreeSet;
 
@@ -91,7 +91,8 @@ fn validate_node(errors: &mut Errors, node: &Value) {
     }
 
     validate_declared_features(errors, node.member("status"));
-    let (spec, path) = (node.member("spec"), Path::new("spec").child("podCIDRs"));
+    let spec = node.member("spec");
+    let path = Path::new("spec").child("podCIDRs");
     for (index, range) in checks::strings(spec, "podCIDRs") {
         checks::network(errors, &path.index(index), range);
     }
@@ -201,7 +202,9 @@ fn validate_taints(errors: &mut Errors, taints: &[Value], path: &Path) {
 
 /// Upstream: `ValidateNodeUpdate`.
 fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
-    let (spec, before, path) = (node.member("spec"), old.member("spec"), Path::new("spec"));
+    let spec = node.member("spec");
+    let before = old.member("spec");
+    let path = Path::new("spec");
     let mut seen = BTreeSet::new();
     for (index, address) in node.member("status").items("addresses").iter().enumerate() {
         if !seen.insert((address.text("type"), address.text("address"))) {

@@ -1,4 +1,4 @@
-//! PersistentVolume.
+//! Defaults, validation, warnings and Table columns of PersistentVolumes.
 
 use std::cmp::Ordering;
 
@@ -60,7 +60,8 @@ fn prepare_create_volume(object: &mut Value) {
 /// Updates `lastPhaseTransitionTime` when the phase changes, unless the client set a new time.
 fn stamp_phase(volume: &mut Value, old: &Value, now: &str) {
     const SINCE: &str = "lastPhaseTransitionTime";
-    let (status, before) = (volume.ensure("status"), old.member("status"));
+    let status = volume.ensure("status");
+    let before = old.member("status");
     if status.text("phase") == before.text("phase") {
         status.set_absent(SINCE, before.member(SINCE).clone());
     } else if !status.has(SINCE) || status.member(SINCE) == before.member(SINCE) {
@@ -85,7 +86,7 @@ const NON_SOURCE_FIELDS: [&str; 9] = [
     "volumeMode",
 ];
 
-/// The sources that take the annotation [`MOUNT_OPTIONS`].
+/// The volume sources that support the [`MOUNT_OPTIONS`] annotation.
 const WITH_MOUNT_OPTIONS: [&str; 13] = [
     "awsElasticBlockStore",
     "azureDisk",
@@ -231,10 +232,11 @@ fn source(spec: &Value) -> Value {
 /// Upstream: `ValidatePersistentVolumeUpdate`.
 fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
     validate_volume_create(errors, object);
-    let (spec, before) = (object.member("spec"), old.member("spec"));
+    let spec = object.member("spec");
+    let before = old.member("spec");
     let mut now = source(spec);
     let was = source(before);
-    // This secret may be added later, so that an old volume can be expanded.
+    // `controllerExpandSecretRef` may be added later, so that an existing volume can be expanded.
     if let Some(csi) = now.present_mut("csi")
         && !was.member("csi").has("controllerExpandSecretRef")
     {
@@ -318,7 +320,8 @@ fn volume_warnings(volume: &Value, warnings: &mut Warnings) {
         warnings,
     );
 
-    let (spec, path) = (volume.member("spec"), Path::new("spec"));
+    let spec = volume.member("spec");
+    let path = Path::new("spec");
     if spec.text("persistentVolumeReclaimPolicy") == "Recycle" {
         warnings.at(
             &path.child("persistentVolumeReclaimPolicy"),
@@ -351,7 +354,7 @@ pub(super) fn of_annotation(object: &Value, key: &str, why: &str, warnings: &mut
 /// The cell for an unset optional field.
 pub(super) const UNSET: &str = "<unset>";
 
-/// In display order.
+/// The access modes and their abbreviations, in the order in which the cell lists them.
 const ACCESS_MODE_ABBREVIATIONS: [(&str, &str); 4] = [
     ("ReadWriteOnce", "RWO"),
     ("ReadOnlyMany", "ROX"),

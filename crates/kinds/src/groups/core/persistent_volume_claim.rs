@@ -1,4 +1,4 @@
-//! PersistentVolumeClaim.
+//! Defaults, validation, warnings and Table columns of PersistentVolumeClaims.
 
 use std::cmp::Ordering;
 
@@ -64,7 +64,8 @@ fn prepare_update_claim(claim: &mut Value, old: &Value) {
 /// Drops unsupported data sources, then copies whichever of `dataSource` and `dataSourceRef` is set
 /// to the other. Upstream: `NormalizeDataSources`.
 fn normalize_data_sources(spec: &mut Value, old: &Value) {
-    // Other kinds are kept only with a `dataSourceRef`, or if the old claim had a data source.
+    // A `dataSource` other than a claim or VolumeSnapshot is kept only if `dataSourceRef` is set
+    // too, or if the old claim had a data source.
     let source = spec.member("dataSource");
     let known = matches!(
         (source.text("apiGroup"), source.text("kind")),
@@ -237,8 +238,9 @@ fn keeps_attributes_class(errors: &mut Errors, claim: &Value, old: &Value) {
     }
 }
 
-/// Returns whether the update may set `storageClassName`: it must have been unset, and must match
-/// the beta annotation, if any. Rejects changes to the annotation, except removal in that update.
+/// Returns whether the update may set `storageClassName`: the field must have been unset, and must
+/// match the old beta annotation, if there is one. Also rejects changes to the annotation, which
+/// may only be removed by the update that moves its value to the field.
 fn may_set_storage_class(errors: &mut Errors, claim: &Value, old: &Value) -> bool {
     let [annotation, had] = [claim, old]
         .map(|claim| claim.member("metadata").member("annotations").member(OLD_STORAGE_CLASS));
@@ -255,7 +257,8 @@ fn may_set_storage_class(errors: &mut Errors, claim: &Value, old: &Value) -> boo
 
 /// Upstream: `ValidatePersistentVolumeClaimStatusUpdate`.
 fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
-    let (status, path) = (object.member("status"), &Path::new("status"));
+    let status = object.member("status");
+    let path = &Path::new("status");
     conditions::validate_health(errors, status.member("healthStatus"), &path.child("healthStatus"));
 
     const STATES: [&str; 5] = [
@@ -286,7 +289,7 @@ fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
     }
 }
 
-/// Requires `storage` or an extended resource, and returns whether the name is one.
+/// Requires `name` to be `storage` or an extended resource, and returns whether it is valid.
 fn validate_resource_key(errors: &mut Errors, name: &str, path: &Path) -> bool {
     let before = errors.iter().len();
     checks::qualified_name(errors, path, name);

@@ -65,6 +65,5 @@ pub(super) fn restricted(pod: Pod<'_>) -> Option<Finding> {
             "{containers} must not include {added} in securityContext.capabilities.add"
         ));
     }
-    let some = !details.is_empty();
-    some.then(|| Finding::new("unrestricted capabilities", details.join("; ")))
+    (!details.is_empty()).then(|| Finding::new("unrestricted capabilities", details.join("; ")))
 }

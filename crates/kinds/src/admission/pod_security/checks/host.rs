@@ -34,8 +34,7 @@ pub(super) fn namespaces(pod: Pod<'_>) -> Option<Finding> {
     if !names.is_empty() {
         shared.push(format!("{} must not set hostCgroupNamespace=true", containers(&names)));
     }
-    let some = !shared.is_empty();
-    some.then(|| Finding::new("host namespaces", shared.join(", ")))
+    (!shared.is_empty()).then(|| Finding::new("host namespaces", shared.join(", ")))
 }
 
 pub(super) fn ports(pod: Pod<'_>) -> Option<Finding> {
@@ -85,19 +84,17 @@ pub(super) fn sysctls(pod: Pod<'_>, release: u64) -> Option<Finding> {
     let set = pod.spec.member("securityContext").items("sysctls").iter();
     let set = set.map(|sysctl| sysctl.text("name"));
     let forbidden: Vec<&str> = set.filter(|name| !is_allowed(name)).collect();
-    let some = !forbidden.is_empty();
-    some.then(|| Finding::new("forbidden sysctls", forbidden.join(", ")))
+    (!forbidden.is_empty()).then(|| Finding::new("forbidden sysctls", forbidden.join(", ")))
 }
 
 pub(super) fn windows_processes(pod: Pod<'_>) -> Option<Finding> {
     let setters = pod.setters(|context| context.member("windowsOptions").flag("hostProcess"));
-    let some = !setters.is_empty();
-    some.then(|| {
-        let subject = setters.and(None);
-        let detail =
-            format!("{subject} must not set securityContext.windowsOptions.hostProcess=true");
-        Finding::new("hostProcess", detail)
-    })
+    if setters.is_empty() {
+        return None;
+    }
+    let subject = setters.and(None);
+    let detail = format!("{subject} must not set securityContext.windowsOptions.hostProcess=true");
+    Some(Finding::new("hostProcess", detail))
 }
 
 /// "uses" or "use", to agree with a subject of `count` items.

@@ -163,8 +163,7 @@ fn container_finding(
     reason: &str,
     detail: impl FnOnce(&str) -> String,
 ) -> Option<Finding> {
-    let some = !names.is_empty();
-    some.then(|| Finding::new(reason, detail(&super::pod::containers(names))))
+    (!names.is_empty()).then(|| Finding::new(reason, detail(&super::pod::containers(names))))
 }
 
 /// The values that are not allowed, sorted and deduplicated.

@@ -28,8 +28,8 @@ pub(super) fn non_root(pod: Pod<'_>) -> Option<Finding> {
 
 pub(super) fn run_as_user(pod: Pod<'_>) -> Option<Finding> {
     let setters = pod.setters(|context| context.int("runAsUser") == Some(0));
-    let some = !setters.is_empty();
-    some.then(|| {
-        Finding::new("runAsUser=0", format!("{} must not set runAsUser=0", setters.and(None)))
-    })
+    if setters.is_empty() {
+        return None;
+    }
+    Some(Finding::new("runAsUser=0", format!("{} must not set runAsUser=0", setters.and(None))))
 }

@@ -22,7 +22,8 @@ const ALLOWED: [&str; 9] = [
     "secret",
 ];
 
-/// The other volume types, in the order in which kube-apiserver tests for them.
+/// The volume types that the restricted level forbids, in the order in which kube-apiserver tests
+/// for them.
 const FORBIDDEN: [&str; 21] = [
     "hostPath",
     "gcePersistentDisk",
@@ -55,8 +56,7 @@ fn names(volumes: &[&Value]) -> String {
 pub(super) fn host_path(pod: Pod<'_>) -> Option<Finding> {
     let volumes = pod.spec.items("volumes").iter();
     let volumes: Vec<&Value> = volumes.filter(|volume| volume.has("hostPath")).collect();
-    let some = !volumes.is_empty();
-    some.then(|| Finding::new("hostPath volumes", names(&volumes)))
+    (!volumes.is_empty()).then(|| Finding::new("hostPath volumes", names(&volumes)))
 }
 
 pub(super) fn restricted(pod: Pod<'_>) -> Option<Finding> {

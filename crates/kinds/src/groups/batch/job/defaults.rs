@@ -38,7 +38,9 @@ pub(super) fn default_job(job: &mut Value) {
 pub(crate) fn default_failure_policy(spec: &mut Value) {
     if let Some(policy) = spec.present_mut("podFailurePolicy") {
         for rule in policy.items_mut("rules") {
-            rule.items_mut("onPodConditions").for_each(|each| each.set_default("status", "True"));
+            for pattern in rule.items_mut("onPodConditions") {
+                pattern.set_default("status", "True");
+            }
         }
     }
 }
@@ -57,8 +59,9 @@ pub(super) fn prepare_create_job(job: &mut Value) {
         return;
     }
 
-    // In Go, labels defaulted from the template share its map, so they get the generated ones too.
-    // Equal labels may also be the Job's own: see `Traits::shares_template_labels`.
+    // In kube-apiserver, a Job whose labels were defaulted from its template shares one Go map with
+    // the template, so the Job gets the generated labels too. Here, equal labels are taken as
+    // shared. The registry undoes this if the client set them (`Traits::shares_template_labels`).
     let given = job.member("metadata").member("labels").clone();
     let Some(spec) = job.present_mut("spec") else { return };
     let labels = spec.ensure("template").ensure("metadata").ensure("labels");
@@ -80,7 +83,7 @@ pub(super) fn prepare_create_job(job: &mut Value) {
     }
 }
 
-/// Adds a label and sorts the keys. A conflicting value is left for validation to reject.
+/// Adds a missing label and sorts the keys. A conflicting value is left for validation to reject.
 fn set_if_absent(labels: &mut Value, label: &str, value: &str) {
     if !labels.has(label) {
         labels.set(label, value);

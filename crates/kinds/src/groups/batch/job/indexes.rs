@@ -10,7 +10,8 @@ use crate::common::Errors;
 
 /// The limit on `parallelism` and `maxFailedIndexes`.
 const INDEXES_MAX: i64 = 100_000;
-/// The lower limit when `completions` exceeds `INDEXES_MAX` and `backoffLimitPerIndex` is set.
+/// The stricter limit on both fields when `completions` exceeds `INDEXES_MAX` and
+/// `backoffLimitPerIndex` is set.
 const LARGE_JOB_INDEXES_MAX: i64 = 10_000;
 
 /// Validates the spec fields that depend on `completionMode`.
@@ -84,7 +85,9 @@ pub(super) fn validate_host_names(errors: &mut Errors, job: &Value) {
 
 /// Validates `status.completedIndexes` and `status.failedIndexes` if an update changes them.
 pub(super) fn validate(errors: &mut Errors, job: &Value, old: &Value) {
-    let (spec, status, path) = (job.member("spec"), job.member("status"), Path::new("status"));
+    let spec = job.member("spec");
+    let status = job.member("status");
+    let path = Path::new("status");
     let changed = |field: &str| status.member(field) != old.member("status").member(field);
     let mut reject = |field: &str, detail: String| {
         if changed(field) {

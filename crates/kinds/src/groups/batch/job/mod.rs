@@ -1,4 +1,4 @@
-//! Job.
+//! The Job kind.
 
 pub(super) mod defaults;
 mod indexes;

@@ -106,7 +106,8 @@ fn validate_codes(errors: &mut Errors, codes: &Value, spec: &Value, path: &Path)
         errors.push(Error::invalid(&path.child("containerName"), name, detail));
     }
 
-    let (values, path) = (codes.items("values"), path.child("values"));
+    let values = codes.items("values");
+    let path = path.child("values");
     if values.is_empty() {
         let shown = Shown::json(codes.member("values"));
         errors.push(Error::invalid(&path, shown, "at least one value is required"));

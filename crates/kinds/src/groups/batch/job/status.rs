@@ -10,7 +10,8 @@ use super::indexes;
 use crate::common::Errors;
 use crate::common::checks;
 
-/// Tolerates inconsistencies that the old status already had. Upstream: `ValidateJobUpdateStatus`.
+/// Validates a Job's status update. Inconsistencies that the old status already had are allowed.
+/// Upstream: `ValidateJobUpdateStatus`.
 pub(super) fn validate_job_status_update(errors: &mut Errors, job: &Value, old: &Value) {
     let status = Status::of(job);
     let before = Status::of(old);

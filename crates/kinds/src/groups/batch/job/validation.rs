@@ -18,7 +18,8 @@ const MANAGER_BYTES_MAX: usize = 63;
 /// Upstream: `ValidateJob`.
 pub(super) fn validate_job(errors: &mut Errors, job: &Value) {
     validate_generated_selector(errors, job);
-    let (spec, path) = (job.member("spec"), Path::new("spec"));
+    let spec = job.member("spec");
+    let path = Path::new("spec");
     validate_spec(errors, spec, &path);
 
     let selected = spec.member("selector");
@@ -37,7 +38,7 @@ pub(super) fn validate_job(errors: &mut Errors, job: &Value) {
     indexes::validate_host_names(errors, job);
 }
 
-/// Checks the labels and selector unless `manualSelector` is set.
+/// Checks the generated template labels and selector, unless `manualSelector` is true.
 /// Upstream: `validateGeneratedSelector`.
 fn validate_generated_selector(errors: &mut Errors, job: &Value) {
     let spec = job.member("spec");
@@ -107,7 +108,8 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
     let allowed = if spec.has("podFailurePolicy") { &replacements[..1] } else { &replacements };
     checks::one_of_if_any(errors, spec, path, "podReplacementPolicy", allowed);
 
-    let (template, path) = (spec.member("template"), path.child("template"));
+    let template = spec.member("template");
+    let path = path.child("template");
     pod_spec::validate_template(errors, template, &path);
     let path = path.child("spec").child("restartPolicy");
     let policy = template.member("spec").text("restartPolicy");
@@ -124,7 +126,9 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
 /// Upstream: `ValidateJobUpdate`.
 pub(super) fn validate_job_update(errors: &mut Errors, job: &Value, old: &Value) {
     validate_job(errors, job);
-    let (spec, before, path) = (job.member("spec"), old.member("spec"), Path::new("spec"));
+    let spec = job.member("spec");
+    let before = old.member("spec");
+    let path = Path::new("spec");
     validate_completions(errors, spec, before, &path);
     checks::immutable(errors, spec, before, &path, "selector");
     validate_template_change(errors, job, old, &path);
@@ -144,7 +148,8 @@ fn scheduling_policy(spec: &Value) -> &Value {
     spec.member("scheduling").member("schedulingPolicy")
 }
 
-/// Only a gang can be disrupted as a whole. A Job without a policy has the basic one.
+/// The `all` disruption mode requires the `gang` scheduling policy. A Job without a scheduling
+/// policy counts as `basic`.
 fn validate_disruption_mode(errors: &mut Errors, spec: &Value, path: &Path) {
     let is_all = spec.member("scheduling").member("disruptionMode").has("all");
     if is_all && !scheduling_policy(spec).has("gang") {
@@ -153,7 +158,8 @@ fn validate_disruption_mode(errors: &mut Errors, spec: &Value, path: &Path) {
     }
 }
 
-/// Validation tags reject a policy that is added or removed.
+/// Forbids switching between the `basic` and `gang` scheduling policies. Adding or removing the
+/// policy is rejected by validation tags.
 fn validate_policy_change(errors: &mut Errors, spec: &Value, old: &Value) {
     let [new, old] = [spec, old].map(scheduling_policy);
     if new.is_object() && old.is_object() && new.has("basic") != old.has("basic") {
@@ -183,8 +189,9 @@ fn validate_completions(errors: &mut Errors, spec: &Value, old: &Value, path: &P
 /// The template is immutable, but a suspended Job without active pods may change its labels,
 /// annotations, scheduling fields and resources. Upstream: `validatePodTemplateUpdate`.
 fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path: &Path) {
-    let (mut spec, before, status) =
-        (job.member("spec").clone(), old.member("spec"), old.member("status"));
+    let mut spec = job.member("spec").clone();
+    let before = old.member("spec");
+    let status = old.member("status");
     let mut conditions = status.items("conditions").iter();
     let has_stopped =
         conditions.any(|each| each.text("type") == "Suspended" && each.text("status") == "True");
@@ -198,7 +205,8 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
     };
 
     if before.flag("suspend") && may_reschedule {
-        let (template, before) = (spec.ensure("template"), before.member("template"));
+        let template = spec.ensure("template");
+        let before = before.member("template");
         for field in ["labels", "annotations"] {
             pod::validation::put_back(
                 template.ensure("metadata"),
@@ -227,7 +235,8 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
         }
     }
 
-    // The error shows the template as it was sent.
+    // `spec` has the allowed changes reverted, so any remaining difference is forbidden. The error
+    // shows the template as the client sent it.
     if !checks::is_same(spec.member("template"), before.member("template")) {
         let sent = job.member("spec");
         checks::immutable_of_type(errors, sent, before, path, ("template", "PodTemplateSpec"));

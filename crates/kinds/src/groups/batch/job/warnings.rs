@@ -17,7 +17,8 @@ pub(super) fn job(object: &Value, old: Option<&Value>, warnings: &mut Warnings) 
     }
 }
 
-/// An Indexed Job above both limits gets a warning that `completedIndexes` may grow too large.
+/// An Indexed Job above both this limit and `PARALLELISM_MAX` gets a warning that
+/// `completedIndexes` may grow too large.
 const COMPLETIONS_MAX: i64 = 100_000;
 const PARALLELISM_MAX: i64 = 10_000;
 

@@ -54,7 +54,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, status: &Value, path: 
 
 fn validate_volume_health(errors: &mut Errors, spec: &Value, status: &Value, path: &Path) {
     let volumes = std::cell::LazyCell::new(|| checks::texts_of(spec, "volumes", "name"));
-    // From 1.38, the list has the second name, and the conditions are one level deeper.
+    // In 1.38, `volumeHealth` becomes `volumeStatuses`, with the conditions in `healthStatus`.
     for list in ["volumeHealth", "volumeStatuses"] {
         for (index, volume) in status.items(list).iter().enumerate() {
             let path = path.child(list).index(index);

@@ -76,7 +76,8 @@ fn default_requests_to_limits(resources: &mut Value) {
 pub(crate) fn container_sums(spec: &Value, field: &str) -> BTreeMap<String, Quantity> {
     let mut running = BTreeMap::new();
     let mut largest = BTreeMap::new();
-    // Only the resources that the container names, so that the others are not copied for each.
+    // Returns a container's amounts plus those in `running`. The result has only the resources that
+    // the container names, so that the whole map is not copied for every container.
     let with = |running: &BTreeMap<String, Quantity>, container: &Value| {
         let sums = container.member("resources").entries(field).map(|(name, amount)| {
             let amount = Quantity::of(amount);
@@ -84,6 +85,7 @@ pub(crate) fn container_sums(spec: &Value, field: &str) -> BTreeMap<String, Quan
         });
         sums.collect::<BTreeMap<_, _>>()
     };
+
     for container in spec.items("initContainers") {
         let during = with(&running, container);
         if container.text("restartPolicy") == "Always" {
@@ -91,6 +93,7 @@ pub(crate) fn container_sums(spec: &Value, field: &str) -> BTreeMap<String, Quan
         }
         raise(&mut largest, during);
     }
+
     for container in spec.items("containers") {
         running.extend(with(&running, container));
     }
@@ -152,7 +155,8 @@ pub(super) fn bump_generation_for_ephemeral_containers(pod: &mut Value, old: &Va
 /// Returns `live` with the resources and resize policies of `sent`. Added, removed or renamed
 /// containers are copied too, so that validation rejects them. Upstream: `dropNonResizeUpdates`.
 pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
-    let (spec, old) = (sent.member("spec"), live.member("spec"));
+    let spec = sent.member("spec");
+    let old = live.member("spec");
     let lists = ["containers", "initContainers"];
     let names = |spec: &Value, list: &str| -> Vec<String> {
         spec.items(list).iter().map(|container| container.text("name").to_owned()).collect()
@@ -192,7 +196,8 @@ pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
     pod
 }
 
-/// The class in the status, or else that of the spec. Upstream: `GetPodQOS`.
+/// Returns `status.qosClass`, or the QoS class computed from the spec if that is empty.
+/// Upstream: `GetPodQOS`.
 pub(crate) fn qos_class_of(pod: &Value) -> &str {
     match pod.member("status").text("qosClass") {
         "" => qos_class(pod.member("spec")),
@@ -200,7 +205,8 @@ pub(crate) fn qos_class_of(pod: &Value) -> &str {
     }
 }
 
-/// Without the gate, empty pod-level resources hide those of the containers.
+/// Computes a pod's QoS class. Without `PodLevelResourcesFixKubeletQOSClass`, a pod whose
+/// `spec.resources` is present but empty is `BestEffort`, whatever its containers request.
 pub(super) fn qos_class_in(spec: &Value, features: &Features) -> &'static str {
     let is_empty = spec.has("resources")
         && ["requests", "limits"].iter().all(|list| spec["resources"].is_blank(list));
@@ -294,7 +300,8 @@ pub(super) fn prepare_gated(pod: &mut Value, old: Option<&Value>, features: &Fea
     }
 }
 
-/// A resize ignores pod-level resources while they cannot be resized.
+/// On a resize, restores the old pod-level resources if `InPlacePodLevelResourcesVerticalScaling`
+/// is off. If the spec is then unchanged, also restores the old generation.
 pub(super) fn keep_pod_level_resources(
     subresource: &str,
     pod: &mut Value,

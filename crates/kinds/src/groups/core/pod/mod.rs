@@ -1,4 +1,4 @@
-//! Pod.
+//! The Pod kind.
 
 mod container_status;
 pub(crate) mod defaults;
@@ -36,7 +36,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     .traits(Traits {
         // A kubelet must not change the pod's owners.
         metadata_with_status: &["annotations", "finalizers", "generateName", "labels"],
-        // Only `qosClass` survives `on_create`.
+        // `prepare_create` keeps the client's `qosClass` and replaces the rest of the status.
         keeps_status_on_create: true,
         ..Traits::PLAIN
     })
@@ -50,7 +50,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     })
     .early_warnings(warnings::of_old_app_armor)
     .subresources(&[
-        // kube-apiserver stores the node's name without validating the pod.
+        // On a binding, kube-apiserver sets `spec.nodeName` without validating the pod.
         ("binding", Subresource::Unvalidated),
         ("eviction", Subresource::TagsOnly),
         ("ephemeralcontainers", Subresource::Rules(validation::ephemeral_containers_update)),

@@ -23,7 +23,8 @@ pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: 
 
     let spec = pod.member("spec");
     let path = Path::new("status");
-    let (status, before) = (pod.member("status"), old.member("status"));
+    let status = pod.member("status");
+    let before = old.member("status");
     for (index, condition) in status.items("conditions").iter().enumerate() {
         let name = condition.text("type");
         // Fast path: a short alphabetic type is always a valid qualified name.
@@ -161,14 +162,16 @@ fn validate_state_transitions(
     }
 }
 
-/// Restores the observed generations that an older client omits, and returns whether it did.
+/// Restores the `observedGeneration` of the status and its conditions if the update omits it, as
+/// older clients do. Returns whether any was restored.
 pub(super) fn keep_observed_generations(pod: &mut Value, old: &Value) -> bool {
     let keep = |new: &mut Value, old: &Value| {
         let field = "observedGeneration";
         let omitted = old.int(field).filter(|_| new.int(field).unwrap_or(0) == 0);
         omitted.inspect(|generation| new.set(field, *generation)).is_some()
     };
-    let (status, before) = (pod.ensure("status"), old.member("status"));
+    let status = pod.ensure("status");
+    let before = old.member("status");
     let mut by_type: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for condition in before.items("conditions").iter().rev() {
         by_type.entry(condition.text("type")).or_default().push(condition);

@@ -10,7 +10,8 @@ use crate::common::annotations::APP_ARMOR_PREFIX;
 /// The maximum length of `localhostProfile`.
 const PROFILE_BYTES_MAX: usize = 4095;
 
-/// Sets a container's missing profile from its annotation, unless that equals the pod's profile.
+/// Sets a container's missing `appArmorProfile` from its annotation, unless the annotation names
+/// the same profile as the pod's security context.
 pub(super) fn take_from_annotations(pod: &mut Value) {
     let annotations = pod.member("metadata").entries("annotations");
     let profiles = annotations.filter_map(|(key, text)| {
@@ -46,7 +47,8 @@ pub(crate) fn profile(annotation: &str) -> Option<Value> {
     is_valid.then(|| json!({ "type": "Localhost", "localhostProfile": name }))
 }
 
-/// Annotates each container's effective profile, for kubelets that do not know the fields.
+/// Writes each container's effective profile to its annotation, for old kubelets that do not read
+/// the `appArmorProfile` fields.
 pub(super) fn copy_to_annotations(pod: &mut Value) {
     let spec = pod.member("spec");
 
@@ -57,7 +59,7 @@ pub(super) fn copy_to_annotations(pod: &mut Value) {
         let text = match profile.text("type") {
             "Unconfined" => "unconfined".to_owned(),
             "RuntimeDefault" => "runtime/default".to_owned(),
-            // Validation rejects such a name, so it is not copied for every container first.
+            // Do not copy an overlong name for every container. Validation rejects it anyway.
             "Localhost" if profile.text("localhostProfile").len() > PROFILE_BYTES_MAX => {
                 return None;
             }

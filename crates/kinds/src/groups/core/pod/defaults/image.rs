@@ -1,19 +1,19 @@
 //! The default pull policy, which depends on the tag of an image reference.
 
-/// The longest name of a repository, without its registry.
+/// The maximum length of a repository path, not counting the registry.
 const PATH_LENGTH_MAX: usize = 255;
 /// The registry of an image that names none.
 const DEFAULT_REGISTRY: &str = "docker.io";
 
-/// `Always` for the tag `latest`, which a reference with neither tag nor digest implies. A reference
-/// that does not parse has no tag. Upstream: `ParseImageName`.
+/// Returns `Always` if the image's tag is `latest`, or if it has neither tag nor digest. Any other
+/// reference, including an invalid one, gets `IfNotPresent`. Upstream: `ParseImageName`.
 pub(super) fn pull_policy(image: &str) -> &'static str {
     let name = match image.split_once('@') {
         Some((tagged, digest)) if is_digest(digest) => tagged.strip_suffix(":latest"),
         Some(_) => None,
-        // This is the ID of an image, not a name.
+        // 64 hex digits are an image ID, which is not a valid name.
         None if is_lowercase_hex(image, 64) => None,
-        // Any other tag stays on the name, which makes the name invalid.
+        // A tag other than `latest` is not stripped, so `is_name` rejects the name.
         None => Some(image.strip_suffix(":latest").unwrap_or(image)),
     };
     if name.is_some_and(is_name) { "Always" } else { "IfNotPresent" }
@@ -32,7 +32,8 @@ fn is_lowercase_hex(text: &str, length: usize) -> bool {
     text.len() == length && consists_of(text, |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// Whether this is a repository's path, with or without a registry. Upstream: `ParseNormalizedNamed`.
+/// Whether `name` is a valid repository path, with or without a registry.
+/// Upstream: `ParseNormalizedNamed`.
 fn is_name(name: &str) -> bool {
     let (registry, path) = match name.split_once('/') {
         Some((first, rest)) if is_registry(first) => (first, rest),

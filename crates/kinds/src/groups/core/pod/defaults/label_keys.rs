@@ -4,10 +4,12 @@ use api::json::Fields;
 use features::{Features, Gate};
 use serde_json::{Value, json};
 
-/// Validation rejects a label with a longer value, so that value is not copied for every key first.
+/// A longer label value is not copied into selectors, where it could be repeated many times.
+/// Validation rejects such a label anyway.
 const COPIED_VALUE_BYTES_MAX: usize = 256;
 
-/// Adds the pod's values for those keys to its affinity and topology spread selectors.
+/// For each key in `matchLabelKeys` and `mismatchLabelKeys`, adds a requirement on the pod's label
+/// value to the selector of the affinity term or topology spread constraint.
 pub(super) fn merge_label_keys(pod: &mut Value, features: &Features) {
     let labels = pod.member("metadata").member("labels").clone();
     let Some(spec) = pod.present_mut("spec") else { return };

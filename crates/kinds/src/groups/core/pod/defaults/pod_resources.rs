@@ -1,4 +1,4 @@
-//! Defaults a pod's own `spec.resources` from those of its containers.
+//! Defaults pod-level resources (`spec.resources`) from the resources of the pod's containers.
 
 use api::json::Fields;
 use api::quantity::Quantity;
@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::container_sums;
 
-/// Without `PodLevelResourcesFixDefaulting`, this is part of decoding.
+/// Defaults pod-level resources along with the pod's other defaults. Does nothing if
+/// `PodLevelResourcesFixDefaulting` is on, because `prepare` then defaults them.
 pub(crate) fn fill(pod: &mut Value, features: &Features) {
     if features.on(Gate::PodLevelResources)
         && !features.on(Gate::PodLevelResourcesFixDefaulting)
@@ -20,13 +21,14 @@ pub(crate) fn fill(pod: &mut Value, features: &Features) {
     }
 }
 
-/// With that gate it follows admission, to count injected containers. Upstream: `DefaultPodLevelResources`.
+/// With `PodLevelResourcesFixDefaulting`, defaults a new pod's pod-level resources after admission,
+/// so that injected containers are counted. Upstream: `DefaultPodLevelResources`.
 pub(super) fn prepare(pod: &mut Value, old: Option<&Value>, features: &Features) {
     if !features.on(Gate::PodLevelResourcesFixDefaulting) {
         return;
     }
     if let Some(old) = old {
-        // An older client does not know the field.
+        // Keep the stored `spec.resources` if the update omits it, as older clients do.
         if let Some(resources) = old.member("spec").get("resources") {
             pod.ensure("spec").set_absent("resources", resources.clone());
         }
@@ -80,7 +82,8 @@ fn default_requests(spec: &mut Value) {
     add_missing(spec, "requests", requests);
 }
 
-/// If every container has a limit, the pod's defaults to their sum, but not below its request.
+/// If every container has a limit for CPU or memory, the pod-level limit defaults to their sum, or
+/// to the pod-level request if that is higher.
 fn default_limits(spec: &mut Value) {
     let mut limits = container_sums(spec, "limits");
     limits.retain(|name, sum| {

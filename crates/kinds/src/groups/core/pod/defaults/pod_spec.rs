@@ -44,7 +44,9 @@ fn sync_service_account(spec: &mut Value) {
 fn fill_container(container: &mut Value) {
     let policy = pull_policy(container.text("image"));
     amounts::round_resources(container);
-    container.items_mut("ports").for_each(|port| port.set_default("protocol", "TCP"));
+    for port in container.items_mut("ports") {
+        port.set_default("protocol", "TCP");
+    }
 
     for variable in container.items_mut("env") {
         let Some(source) = variable.present_mut("valueFrom") else { continue };

@@ -88,7 +88,8 @@ pub(crate) fn fill_source(parent: &mut Value) {
     }
 }
 
-/// Defaults the pull policy of the image volumes in a pod or any pod template, while their gate is on.
+/// Defaults the `pullPolicy` of the image volumes in a pod or pod template, if the `ImageVolume`
+/// gate is on.
 pub(crate) fn fill_image_volumes(object: &mut Value, features: &Features) {
     if !features.on(Gate::ImageVolume) {
         return;

@@ -16,7 +16,7 @@ const SCHEDULING_GATED: &str = "SchedulingGated";
 pub(super) struct Summary {
     ready: usize,
     total: usize,
-    /// Why the pod is not running, else its phase.
+    /// The Status cell: the reason why the pod is not running, or else its phase.
     pub(super) status: String,
     restarts: Restarts,
 }
@@ -40,7 +40,7 @@ impl Summary {
         summary
     }
 
-    /// `ready/total` containers.
+    /// The Ready cell: ready and total containers, like `1/2`.
     pub(super) fn ready(&self) -> String {
         format!("{}/{}", self.ready, self.total)
     }
@@ -141,7 +141,8 @@ impl<'a> Sidecars<'a> {
         self.names.contains(string(status, "/name"))
     }
 
-    /// The restarts of sidecars, up to the init container that the pod waits for.
+    /// Sums the restarts of the sidecars, up to and including the init container that the pod is
+    /// waiting for.
     fn restarts(&self, pod: &Value) -> Restarts {
         let mut restarts = Restarts::default();
         for status in list(pod, "/status/initContainerStatuses") {
