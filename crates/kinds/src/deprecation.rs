@@ -32,7 +32,7 @@ pub fn deprecation(group: &str, version: &str, kind: &str) -> Option<Deprecation
         }
         _ => return None,
     };
-    Some(worded((group, version, kind), since, gone, instead))
+    Some(deprecation_with_warning((group, version, kind), since, gone, instead))
 }
 
 /// The deprecation of a beta version that is an alias of `v1`, if `release` deprecates it.
@@ -40,10 +40,15 @@ pub fn deprecation(group: &str, version: &str, kind: &str) -> Option<Deprecation
 pub fn of_alias(row: &ResourceHistory, kind: &str, release: Release) -> Option<Deprecation> {
     let (since, gone) = row.deprecation(release)?;
     let instead = row.names_successor.then(|| format!("{}/v1 {kind}", row.group));
-    Some(worded((row.group, row.version, kind), &format!("v{since}+"), Some(gone), instead))
+    Some(deprecation_with_warning(
+        (row.group, row.version, kind),
+        &format!("v{since}+"),
+        Some(gone),
+        instead,
+    ))
 }
 
-fn worded(
+fn deprecation_with_warning(
     (group, version, kind): (&str, &str, &str),
     since: &str,
     gone: Option<&'static str>,

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn only_pods_that_run_are_in_budgets() {
+    fn pending_and_terminating_pods_are_not_disruptions() {
         for (phase, expected) in [("Running", true), ("Unknown", true), ("Pending", false)] {
             assert_eq!(disrupts(&pod(phase, "True")), expected, "{phase}");
         }

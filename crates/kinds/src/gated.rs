@@ -16,7 +16,7 @@ use crate::groups::scheduling::workload;
 #[derive(Default)]
 pub(crate) struct GatedFields {
     fields: Vec<GatedField>,
-    children: Vec<Child>,
+    children: Vec<GatedChild>,
     exceptions: &'static [Exception],
 }
 
@@ -30,7 +30,7 @@ struct GatedField {
 }
 
 /// A field that holds a struct, or a list or map of structs.
-struct Child {
+struct GatedChild {
     name: String,
     is_map: bool,
     gated: GatedFields,
@@ -48,7 +48,7 @@ impl GatedField {
 
 /// How many nested levels of a recursive type are searched for gated fields.
 /// `CompositePodGroupTemplate` is the only recursive type that has any.
-fn levels(type_def: &TypeDef) -> usize {
+fn recursion_depth(type_def: &TypeDef) -> usize {
     if type_def.name == "CompositePodGroupTemplate" { workload::LEVELS_MAX } else { 1 }
 }
 
@@ -83,13 +83,14 @@ impl GatedFields {
                 shape => (shape, false),
             };
             if let Shape::Struct(inner) = shape
-                && parents.iter().filter(|name| **name == inner.name).count() < levels(inner)
+                && parents.iter().filter(|name| **name == inner.name).count()
+                    < recursion_depth(inner)
             {
                 parents.push(&inner.name);
                 let gated = Self::of_struct(inner, &field.name, parents, features);
                 parents.pop();
                 if !gated.fields.is_empty() || !gated.children.is_empty() {
-                    found.children.push(Child { name: field.name.clone(), is_map, gated });
+                    found.children.push(GatedChild { name: field.name.clone(), is_map, gated });
                 }
             }
         }
@@ -124,7 +125,7 @@ impl GatedFields {
         for field in self.fields.iter().filter(|field| field.is_used(value)) {
             found(field.gate, &path.child(&field.name));
         }
-        for Child { name, is_map, gated } in &self.children {
+        for GatedChild { name, is_map, gated } in &self.children {
             let path = path.child(name);
             match value.member(name) {
                 Value::Null => {}
@@ -158,7 +159,7 @@ impl GatedFields {
             }
         }
 
-        for Child { name, is_map, gated } in &self.children {
+        for GatedChild { name, is_map, gated } in &self.children {
             let remove = |child| gated.remove(child, gates);
             match value.present_mut(name) {
                 None => {}

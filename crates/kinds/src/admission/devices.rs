@@ -12,7 +12,7 @@ const SUFFIX: &str = ".deviceclass.resource.k8s.io/devices";
 const DEVICES_MAX: i64 = 32;
 
 /// Whether a quota resource name refers to the devices of a class.
-pub(super) fn is_named(name: &str) -> bool {
+pub(super) fn matches_quota_resource(name: &str) -> bool {
     name.ends_with(SUFFIX)
 }
 

@@ -102,17 +102,21 @@ pub fn check_changed_limits(
                     let old = old.and_then(|old| old.items(list).get(index));
                     check_item(
                         item,
-                        &Updated::requests_and_limits(container, old, own),
+                        &UpdatedAmounts::requests_and_limits(container, old, own),
                         &mut errors,
                     );
                 }
             }
         }
         for item in items(range, "Pod") {
-            check_item(item, &Updated::requests_and_limits(spec, old, pod_total), &mut errors);
+            check_item(
+                item,
+                &UpdatedAmounts::requests_and_limits(spec, old, pod_total),
+                &mut errors,
+            );
         }
     } else {
-        let [requests, _] = Updated::requests_and_limits(spec, old, own);
+        let [requests, _] = UpdatedAmounts::requests_and_limits(spec, old, own);
         for item in items(range, kind) {
             check_requests(item, kind, &requests, &mut errors);
         }
@@ -141,12 +145,12 @@ pub(super) fn pod_total(spec: &Value, field: &str) -> Amounts {
 }
 
 /// An object's requests or limits. On an update, `old` holds their previous values.
-struct Updated {
+struct UpdatedAmounts {
     new: Amounts,
     old: Option<Amounts>,
 }
 
-impl Updated {
+impl UpdatedAmounts {
     fn requests_and_limits(
         new: &Value,
         old: Option<&Value>,
@@ -156,7 +160,7 @@ impl Updated {
             .map(|field| Self { new: read(new, field), old: old.map(|old| read(old, field)) })
     }
 
-    fn keeps(&self, name: &str) -> bool {
+    fn is_unchanged(&self, name: &str) -> bool {
         self.old.as_ref().is_some_and(|old| match (old.get(name), self.new.get(name)) {
             (Some(old), Some(new)) => old.equals(*new),
             (old, new) => old == new,
@@ -165,16 +169,16 @@ impl Updated {
 
     /// The new amount, unless it is missing or unchanged.
     fn changed(&self, name: &str) -> Option<&Quantity> {
-        self.new.get(name).filter(|_| !self.keeps(name))
+        self.new.get(name).filter(|_| !self.is_unchanged(name))
     }
 }
 
-fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<String>) {
+fn check_item(item: &Value, [requests, limits]: &[UpdatedAmounts; 2], errors: &mut Vec<String>) {
     let kind = item.text("type");
     for (name, min) in quantities(item.member("min")) {
         let rule = format!("minimum {name} usage per {kind} is {min}");
         match (requests.changed(&name), limits.changed(&name)) {
-            (None, _) if !requests.keeps(&name) => {
+            (None, _) if !requests.is_unchanged(&name) => {
                 errors.push(format!("{rule}.  No request is specified"));
             }
             (Some(own), _) if *own < min => errors.push(format!("{rule}, but request is {own}")),
@@ -186,7 +190,7 @@ fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<
     for (name, max) in quantities(item.member("max")) {
         let rule = format!("maximum {name} usage per {kind} is {max}");
         match (requests.changed(&name), limits.changed(&name)) {
-            (_, None) if !limits.keeps(&name) => {
+            (_, None) if !limits.is_unchanged(&name) => {
                 errors.push(format!("{rule}.  No limit is specified"));
             }
             (_, Some(own)) if *own > max => errors.push(format!("{rule}, but limit is {own}")),
@@ -200,7 +204,7 @@ fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<
         let own =
             |quantities: &Amounts| quantities.get(&name).copied().filter(|own| own.sign().is_gt());
         match (own(&requests.new), own(&limits.new)) {
-            _ if requests.keeps(&name) && limits.keeps(&name) => {}
+            _ if requests.is_unchanged(&name) && limits.is_unchanged(&name) => {}
             (None, _) => {
                 errors.push(format!("{rule}, but no request is specified or request is 0"));
             }
@@ -219,11 +223,11 @@ fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<
 }
 
 /// Checks a PersistentVolumeClaim, which has requests but no limits.
-fn check_requests(item: &Value, kind: &str, requests: &Updated, errors: &mut Vec<String>) {
+fn check_requests(item: &Value, kind: &str, requests: &UpdatedAmounts, errors: &mut Vec<String>) {
     for (name, min) in quantities(item.member("min")) {
         let rule = format!("minimum {name} usage per {kind} is {min}");
         match requests.changed(&name) {
-            None if requests.keeps(&name) => {}
+            None if requests.is_unchanged(&name) => {}
             None => errors.push(format!("{rule}.  No request is specified")),
             Some(own) if *own < min => errors.push(format!("{rule}, but request is {own}")),
             Some(_) => {}
@@ -232,7 +236,7 @@ fn check_requests(item: &Value, kind: &str, requests: &Updated, errors: &mut Vec
     for (name, max) in quantities(item.member("max")) {
         let rule = format!("maximum {name} usage per {kind} is {max}");
         match requests.changed(&name) {
-            None if requests.keeps(&name) => {}
+            None if requests.is_unchanged(&name) => {}
             None => errors.push(format!("{rule}.  No request is specified")),
             Some(own) if *own > max => errors.push(format!("{rule}, but request is {own}")),
             Some(_) => {}

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use super::Refusal;
 use super::limits::quantities;
 use super::scopes;
-use super::usage::COUNTED;
+use super::usage::COUNTED_BY_PLURAL;
 pub use super::usage::{Amounts, Counted};
 
 /// The resources that every container must specify if a quota limits them.
@@ -60,7 +60,8 @@ pub(crate) fn add_usage(
     let hard = quantities(status.member("hard"));
     let mut used = quantities(status.member("used"));
 
-    let relevant: Vec<&String> = hard.keys().filter(|name| counted.is_named(name)).collect();
+    let relevant: Vec<&String> =
+        hard.keys().filter(|name| counted.matches_quota_resource(name)).collect();
     if relevant.is_empty() || !scopes::matches(quota, counted, object) {
         return Ok(None);
     }
@@ -180,12 +181,12 @@ pub fn count(quota: &Value, counted: Counted<'_>, object: &Value, sums: &mut Amo
 /// Records in `sums` that `number` objects exist, for a resource whose usage does not depend on
 /// the objects' content. Does nothing if the quota has scopes.
 pub fn count_many(quota: &Value, counted: Counted<'_>, number: usize, sums: &mut Amounts) {
-    if scopes::has_any(quota) {
+    if scopes::has_scopes(quota) {
         return;
     }
     let number = Quantity::of_count(number);
     sums.insert(counted.count_name(), number);
-    if COUNTED.iter().any(|plural| counted.is_core(plural)) {
+    if COUNTED_BY_PLURAL.iter().any(|plural| counted.is_core(plural)) {
         sums.insert(counted.plural.to_owned(), number);
     }
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 /// Drops each toleration that is covered by a later one, or by an earlier one that is kept. Of
 /// identical tolerations, the first is kept.
 pub(super) fn without_covered(all: &[Value]) -> Vec<Value> {
-    let mut later = Index::default();
+    let mut later = TolerationIndex::default();
     let mut candidates = Vec::new();
     for json in all.iter().rev() {
         let toleration = Toleration::of(json);
@@ -18,7 +18,7 @@ pub(super) fn without_covered(all: &[Value]) -> Vec<Value> {
         later.insert(toleration);
     }
 
-    let mut kept = Index::default();
+    let mut kept = TolerationIndex::default();
     let mut merged = Vec::new();
     for (json, toleration) in candidates.into_iter().rev() {
         if !kept.has_other_that_covers(&toleration) && kept.insert(toleration) {
@@ -31,7 +31,7 @@ pub(super) fn without_covered(all: &[Value]) -> Vec<Value> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Toleration<'a> {
     /// This field comes first so that the derived `Ord` sorts tolerations by duration.
-    lasts: Lasts,
+    duration: TolerationDuration,
     key: &'a str,
     operator: &'a str,
     value: &'a str,
@@ -39,14 +39,14 @@ struct Toleration<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Lasts {
+enum TolerationDuration {
     Seconds(i64),
     Forever,
 }
 
 /// The keys and values that a toleration covers. Effect and duration are compared separately.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Reach<'a> {
+enum Coverage<'a> {
     All,
     Key(&'a str),
     KeyAndValue(&'a str, &'a str),
@@ -56,7 +56,9 @@ enum Reach<'a> {
 impl<'a> Toleration<'a> {
     fn of(json: &'a Value) -> Self {
         Self {
-            lasts: json.int("tolerationSeconds").map_or(Lasts::Forever, Lasts::Seconds),
+            duration: json
+                .int("tolerationSeconds")
+                .map_or(TolerationDuration::Forever, TolerationDuration::Seconds),
             key: json.text("key"),
             operator: json.text("operator"),
             value: json.text("value"),
@@ -64,35 +66,35 @@ impl<'a> Toleration<'a> {
         }
     }
 
-    fn reach(&self) -> Reach<'a> {
+    fn coverage(&self) -> Coverage<'a> {
         match self.operator {
-            "Exists" if self.key.is_empty() => Reach::All,
-            "Exists" => Reach::Key(self.key),
-            "" | "Equal" => Reach::KeyAndValue(self.key, self.value),
-            _ => Reach::Nothing,
+            "Exists" if self.key.is_empty() => Coverage::All,
+            "Exists" => Coverage::Key(self.key),
+            "" | "Equal" => Coverage::KeyAndValue(self.key, self.value),
+            _ => Coverage::Nothing,
         }
     }
 }
 
 /// Tolerations, grouped by the keys and values that they cover and by their effect.
 #[derive(Default)]
-struct Index<'a>(BTreeMap<(Reach<'a>, &'a str), BTreeSet<Toleration<'a>>>);
+struct TolerationIndex<'a>(BTreeMap<(Coverage<'a>, &'a str), BTreeSet<Toleration<'a>>>);
 
-impl<'a> Index<'a> {
+impl<'a> TolerationIndex<'a> {
     /// Returns `false` if the index already has an identical toleration.
     fn insert(&mut self, toleration: Toleration<'a>) -> bool {
-        self.0.entry((toleration.reach(), toleration.effect)).or_default().insert(toleration)
+        self.0.entry((toleration.coverage(), toleration.effect)).or_default().insert(toleration)
     }
 
     fn has_other_that_covers(&self, narrow: &Toleration<'a>) -> bool {
         // Kubernetes treats an empty operator as `Equal` in the covering toleration, but not in
         // the covered one.
-        let by_value = (narrow.operator == "Equal").then(|| narrow.reach());
-        let reaches = [Reach::All, Reach::Key(narrow.key)].into_iter().chain(by_value);
-        let groups = reaches.flat_map(|reach| [(reach, narrow.effect), (reach, "")]);
+        let by_value = (narrow.operator == "Equal").then(|| narrow.coverage());
+        let coverages = [Coverage::All, Coverage::Key(narrow.key)].into_iter().chain(by_value);
+        let groups = coverages.flat_map(|coverage| [(coverage, narrow.effect), (coverage, "")]);
         let mut longest =
             groups.filter_map(|group| self.0.get(&group)?.iter().rfind(|wide| *wide != narrow));
-        longest.any(|wide| wide.effect != "NoExecute" || wide.lasts >= narrow.lasts)
+        longest.any(|wide| wide.effect != "NoExecute" || wide.duration >= narrow.duration)
     }
 }
 

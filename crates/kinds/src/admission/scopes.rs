@@ -13,14 +13,14 @@ pub(super) fn is_terminal(pod: &Value) -> bool {
 }
 
 /// Whether a quota has `scopes` or a `scopeSelector`.
-pub(super) fn has_any(quota: &Value) -> bool {
+pub(super) fn has_scopes(quota: &Value) -> bool {
     let spec = quota.member("spec");
     !spec.is_blank("scopes") || !spec.member("scopeSelector").is_blank("matchExpressions")
 }
 
 /// Whether an object matches all scopes of a quota.
 pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bool {
-    if !has_any(quota) {
+    if !has_scopes(quota) {
         return true;
     }
     let is_in_scope = match (counted.group, counted.plural) {

@@ -17,7 +17,7 @@ const CONTAINERS: [(&str, &str); 3] = [
 
 /// Finds the first Secret that passes `test` in the `env` or `envFrom` of the containers in
 /// `lists`. Returns a description of the reference for the error message, and the Secret's name.
-fn in_environment<'p>(
+fn find_secret_in_env<'p>(
     spec: &'p Value,
     lists: &[(&str, &str)],
     test: impl Fn(&str) -> bool,
@@ -43,7 +43,7 @@ fn in_environment<'p>(
 }
 
 /// Whether a pod references any Secret.
-pub(super) fn are_referenced(spec: &Value) -> bool {
+pub(super) fn references_any_secret(spec: &Value) -> bool {
     let references = |source: &Value| {
         ["secretName", "secretRef", "nodePublishSecretRef"]
             .iter()
@@ -57,7 +57,7 @@ pub(super) fn are_referenced(spec: &Value) -> bool {
         .flat_map(|volume| volume.values());
     !spec.is_blank("imagePullSecrets")
         || sources.any(references)
-        || in_environment(spec, &CONTAINERS, |_| true).is_some()
+        || find_secret_in_env(spec, &CONTAINERS, |_| true).is_some()
 }
 
 /// Checks that a pod references only Secrets that its service account lists, if the account has
@@ -94,7 +94,8 @@ pub fn check_mountable_secrets(
     let pullable = listed("imagePullSecrets");
     let is_unlisted = |secret: &str| !mountable.contains(secret);
     let in_volume = mounted.find(|it| is_unlisted(it)).map(|it| ("volume with".to_owned(), it));
-    if let Some((how, secret)) = in_volume.or_else(|| in_environment(spec, lists, is_unlisted)) {
+    if let Some((how, secret)) = in_volume.or_else(|| find_secret_in_env(spec, lists, is_unlisted))
+    {
         return Err(Refusal(format!("{how} secret.secretName=\"{secret}\" {because} secret")));
     }
 

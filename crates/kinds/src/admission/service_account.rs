@@ -43,7 +43,7 @@ pub fn mirror_refusal(pod: &Value) -> Result<(), Refusal> {
         spec.items("volumes").iter().flat_map(|volume| volume.member("projected").items("sources"));
     let what = if !spec.is_blank("serviceAccountName") {
         "reference service accounts"
-    } else if super::secrets::are_referenced(spec) {
+    } else if super::secrets::references_any_secret(spec) {
         "reference secrets"
     } else if projections.any(|source| source.has("serviceAccountToken")) {
         "use ServiceAccountToken volume projections"

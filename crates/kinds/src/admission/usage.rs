@@ -15,7 +15,7 @@ use crate::common::claim::{requested_storage, storage_class};
 pub type Amounts = BTreeMap<String, Quantity>;
 
 /// The core resources that a quota can also count by their plural, without `count/`.
-pub(super) const COUNTED: [&str; 7] = [
+pub(super) const COUNTED_BY_PLURAL: [&str; 7] = [
     "configmaps",
     "persistentvolumeclaims",
     "pods",
@@ -68,14 +68,14 @@ impl Counted<'_> {
     #[must_use]
     pub fn is_in(self, quota: &Value) -> bool {
         let hard = quota.member("spec").entries("hard");
-        hard.into_iter().any(|(name, _)| self.is_named(name))
+        hard.into_iter().any(|(name, _)| self.matches_quota_resource(name))
     }
 
-    pub(super) fn is_named(self, name: &str) -> bool {
+    pub(super) fn matches_quota_resource(self, name: &str) -> bool {
         if name == self.count_name() {
             return true;
         }
-        let core = COUNTED.iter().any(|plural| self.is_core(plural));
+        let core = COUNTED_BY_PLURAL.iter().any(|plural| self.is_core(plural));
         if core && name == self.plural {
             return true;
         }
@@ -83,7 +83,7 @@ impl Counted<'_> {
             return is_compute_resource(name);
         }
         if self.is_resource_claim() {
-            return devices::is_named(name);
+            return devices::matches_quota_resource(name);
         }
         (self.is_core("services") && name.starts_with("services."))
             || (self.is_core("persistentvolumeclaims")
@@ -98,7 +98,7 @@ impl Counted<'_> {
         if self.is_core("pods") && scopes::is_terminal(object) {
             return usage;
         }
-        if COUNTED.iter().any(|plural| self.is_core(plural)) {
+        if COUNTED_BY_PLURAL.iter().any(|plural| self.is_core(plural)) {
             usage.insert(self.plural.to_owned(), Quantity::ONE);
         }
         match self.plural {

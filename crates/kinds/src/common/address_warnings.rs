@@ -30,7 +30,10 @@ pub(crate) fn of_ip(text: &str, path: &Path, warnings: &mut Warnings) {
             let better = go_quote(&address.to_string());
             warnings.at(
                 path,
-                format!("non-standard IP address {quoted} {}: use {better}", verdict(warnings)),
+                format!(
+                    "non-standard IP address {quoted} {}: use {better}",
+                    invalidity_wording(warnings)
+                ),
             );
         }
     }
@@ -75,7 +78,10 @@ pub(crate) fn of_cidr(text: &str, path: &Path, warnings: &mut Warnings) {
         let better = go_quote(&network);
         warnings.at(
             path,
-            format!("non-standard CIDR value {quoted} {}: use {better}", verdict(warnings)),
+            format!(
+                "non-standard CIDR value {quoted} {}: use {better}",
+                invalidity_wording(warnings)
+            ),
         );
     }
 
@@ -113,7 +119,7 @@ fn masked(address: IpAddr, length: u8) -> IpAddr {
     }
 }
 
-fn verdict(warnings: &Warnings) -> &'static str {
+fn invalidity_wording(warnings: &Warnings) -> &'static str {
     if warnings.features.has(Change::InvalidAddressWarnings) {
         "is invalid"
     } else {

@@ -385,7 +385,7 @@ pub(crate) fn at_most_all(errors: &mut ErrorList, path: &Path, value: &Value) {
 }
 
 /// Whether an integer or percentage is set and not zero.
-pub(crate) fn is_some_amount(value: &Value) -> bool {
+pub(crate) fn is_nonzero_amount(value: &Value) -> bool {
     let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
     percent(value).or(number).unwrap_or(0) != 0
 }

@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dump_has_every_field() {
+    fn selectors_are_formatted_like_gos_string_method() {
         let selector = json!({
             "matchLabels": {"b": "2", "a": "1"},
             "matchExpressions": [{"key": "c", "operator": "In", "values": ["y", "x"]}],

@@ -11,14 +11,14 @@ use validation::field::{Error, Path};
 
 use super::{ESTABLISHED, is_true};
 
-fn of(crd: &Value) -> &str {
+fn encoded_bundle(crd: &Value) -> &str {
     let bundle = crd.pointer("/spec/conversion/webhook/clientConfig/caBundle");
     bundle.and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Why the bundle is invalid, if it is.
 fn problem(crd: &Value) -> Option<&'static str> {
-    let bundle = STANDARD.decode(of(crd)).ok().filter(|bundle| !bundle.is_empty())?;
+    let bundle = STANDARD.decode(encoded_bundle(crd)).ok().filter(|bundle| !bundle.is_empty())?;
     let blocks =
         Vec::from_iter(pem::blocks(&String::from_utf8_lossy(&bundle)).into_iter().flatten());
     let certificates = || blocks.iter().filter(|block| block.is_certificate());
@@ -47,5 +47,9 @@ pub(crate) fn update_error(crd: &Value, old: &Value) -> Option<Error> {
         && problem(old).is_none();
     let why = problem(crd).filter(|_| is_checked)?;
     let path = Path::new("spec.conversion.webhookClientConfig.caBundle");
-    Some(Error::invalid(&path, of(crd), format!("unable to load root certificates: {why}")))
+    Some(Error::invalid(
+        &path,
+        encoded_bundle(crd),
+        format!("unable to load root certificates: {why}"),
+    ))
 }

@@ -19,7 +19,7 @@ pub(super) const KINDS: &[Kind] =
         .etcd_folder("apiextensions.k8s.io/customresourcedefinitions")
         .table(&CUSTOM_RESOURCE_DEFINITION)
         .table_before(Change::CrdColumns, TableChoice::Generic)
-        .warnings(crd)
+        .warnings(crd_warnings)
         .names(Names::PathSegment)
         .rules(|errors, new| validate_create_in(&mut errors.list, new, errors.features.release()))
         .update_rules(|errors, new, old| {
@@ -125,7 +125,7 @@ fn record_storage_version(definition: &mut Value) {
     }
 }
 
-fn crd(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
+fn crd_warnings(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
     let release = warnings.features.release();
     if !release.has(Change::FormatWarnings) {
         return;

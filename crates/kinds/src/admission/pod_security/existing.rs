@@ -17,7 +17,7 @@ const EXISTING_PODS_MAX: usize = 3000;
 
 /// A group of pods with the same violations.
 #[derive(Default)]
-struct Group {
+struct ViolatingPods {
     /// The alphabetically first pod name.
     name: String,
     count: usize,
@@ -47,7 +47,7 @@ impl PodSecurity {
         pods: impl ExactSizeIterator<Item = Value>,
         mut is_late: impl FnMut() -> bool,
     ) -> Vec<String> {
-        let mut found = BTreeMap::<String, Group>::new();
+        let mut found = BTreeMap::<String, ViolatingPods>::new();
         let mut checked = 0;
         let mut count = pods.len();
         for pod in pods.take(EXISTING_PODS_MAX) {
@@ -89,7 +89,7 @@ impl PodSecurity {
     }
 }
 
-impl Group {
+impl ViolatingPods {
     fn add(&mut self, name: &str) {
         if self.count == 0 || name < self.name.as_str() {
             name.clone_into(&mut self.name);

@@ -41,9 +41,9 @@ impl<'a> Pod<'a> {
     }
 
     /// The pod and the containers whose security context matches `predicate`.
-    pub(super) fn setters(self, predicate: impl Fn(&Value) -> bool) -> Setters<'a> {
+    pub(super) fn offenders(self, predicate: impl Fn(&Value) -> bool) -> Offenders<'a> {
         let context = self.spec.member("securityContext");
-        Setters {
+        Offenders {
             pod: context.is_object() && predicate(context),
             containers: self.container_names(|each| {
                 let context = each.member("securityContext");
@@ -53,7 +53,10 @@ impl<'a> Pod<'a> {
     }
 
     /// The values of `field` in the security contexts of the pod and its containers.
-    pub(super) fn in_contexts(self, field: &'static str) -> impl Iterator<Item = &'a Value> {
+    pub(super) fn security_context_values(
+        self,
+        field: &'static str,
+    ) -> impl Iterator<Item = &'a Value> {
         let own = std::iter::once(self.spec);
         own.chain(self.containers())
             .map(move |parent| parent.member("securityContext").member(field))
@@ -70,27 +73,27 @@ impl<'a> Pod<'a> {
     }
 
     /// Whether the pod runs in its own user namespace (`hostUsers: false`).
-    pub(super) fn has_userns(self) -> bool {
+    pub(super) fn has_user_namespace(self) -> bool {
         self.spec.member("hostUsers") == &Value::Bool(false)
     }
 }
 
 /// The parts of a pod whose security context sets a forbidden value.
-pub(super) struct Setters<'a> {
+pub(super) struct Offenders<'a> {
     /// Whether the pod-level security context sets the value.
     pub(super) pod: bool,
     /// The names of the containers that set the value.
     pub(super) containers: Vec<&'a str>,
 }
 
-impl Setters<'_> {
+impl Offenders<'_> {
     pub(super) fn is_empty(&self) -> bool {
         !self.pod && self.containers.is_empty()
     }
 
     /// Formats the subject of a message, like `pod and containers "a", "b"`. `others` is appended
     /// after another `and`.
-    pub(super) fn and(&self, others: Option<&str>) -> String {
+    pub(super) fn describe(&self, others: Option<&str>) -> String {
         let pod = self.pod.then(|| "pod".to_owned());
         let containers = (!self.containers.is_empty()).then(|| containers(&self.containers));
         let all = pod.into_iter().chain(containers).chain(others.map(str::to_owned));

@@ -31,7 +31,7 @@ impl Policy {
     #[must_use]
     #[doc(hidden)]
     pub fn of_labels(labels: &Value, defaults: Self) -> (Self, ErrorList) {
-        let mut labels = Labels { labels, errors: ErrorList::default() };
+        let mut labels = LabelParser { labels, errors: ErrorList::default() };
         let enforce = labels.standard(ENFORCE, defaults.enforce, Level::Restricted);
         let audit = labels.standard(AUDIT, defaults.audit, Level::Privileged);
         let mut warn = labels.standard(WARN, defaults.warn, Level::Privileged);
@@ -88,12 +88,12 @@ fn version_label(label: &str) -> String {
     format!("{label}-version")
 }
 
-struct Labels<'a> {
+struct LabelParser<'a> {
     labels: &'a Value,
     errors: ErrorList,
 }
 
-impl Labels<'_> {
+impl LabelParser<'_> {
     fn text(&self, label: &str) -> Option<&str> {
         self.labels.member(label).as_str()
     }

@@ -16,12 +16,12 @@ const STEPS_MAX: usize = 2_000_000;
 pub(super) fn unified(old: &str, new: &str) -> String {
     let [old, new]: [Vec<&str>; 2] = [old, new].map(|text| text.lines().collect());
     let mut out = String::new();
-    for hunk in hunks(parts(&Matcher::new(&old, &new).matches())) {
+    for hunk in hunks(parts(&LineMatcher::new(&old, &new).matches())) {
         let Some((first, last)) = hunk.first().zip(hunk.last()) else { continue };
         let olds = first.old.start..last.old.end;
         let news = first.new.start..last.new.end;
         out.push_str(&format!("@@ -{} +{} @@\n", span(&olds), span(&news)));
-        for Part { old: olds, new: news, is_equal } in hunk {
+        for DiffPart { old: olds, new: news, is_equal } in hunk {
             if is_equal {
                 push_lines(&mut out, ' ', &old, olds);
             } else {
@@ -52,13 +52,13 @@ fn span(range: &Range<usize>) -> String {
 
 /// A range of lines that is either equal in both inputs or replaced.
 #[derive(Debug, Clone)]
-struct Part {
+struct DiffPart {
     old: Range<usize>,
     new: Range<usize>,
     is_equal: bool,
 }
 
-impl Part {
+impl DiffPart {
     /// The first lines of an equal part.
     fn head(&self, lines: usize) -> Self {
         let skipped = self.old.len().saturating_sub(lines);
@@ -77,7 +77,7 @@ impl Part {
 }
 
 /// Splits both inputs into alternating equal and replaced parts.
-fn parts(runs: &[Run]) -> Vec<Part> {
+fn parts(runs: &[MatchingRun]) -> Vec<DiffPart> {
     let mut parts = Vec::new();
     let mut old = 0;
     let mut new = 0;
@@ -85,10 +85,10 @@ fn parts(runs: &[Run]) -> Vec<Part> {
         let old_end = run.old + run.length;
         let new_end = run.new + run.length;
         if old < run.old || new < run.new {
-            parts.push(Part { old: old..run.old, new: new..run.new, is_equal: false });
+            parts.push(DiffPart { old: old..run.old, new: new..run.new, is_equal: false });
         }
         if run.length > 0 {
-            parts.push(Part { old: run.old..old_end, new: run.new..new_end, is_equal: true });
+            parts.push(DiffPart { old: run.old..old_end, new: run.new..new_end, is_equal: true });
         }
         (old, new) = (old_end, new_end);
     }
@@ -96,7 +96,7 @@ fn parts(runs: &[Run]) -> Vec<Part> {
 }
 
 /// Groups changes into hunks with context lines. Nearby changes share a hunk.
-fn hunks(mut parts: Vec<Part>) -> Vec<Vec<Part>> {
+fn hunks(mut parts: Vec<DiffPart>) -> Vec<Vec<DiffPart>> {
     if let Some(first) = parts.first_mut().filter(|part| part.is_equal) {
         *first = first.end(CONTEXT);
     }
@@ -121,13 +121,13 @@ fn hunks(mut parts: Vec<Part>) -> Vec<Vec<Part>> {
 
 /// A run of equal lines: its start in each input, and its length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Run {
+struct MatchingRun {
     old: usize,
     new: usize,
     length: usize,
 }
 
-struct Matcher<'t> {
+struct LineMatcher<'t> {
     old: &'t [&'t str],
     new: &'t [&'t str],
     /// The indexes at which each line occurs in the new input.
@@ -135,7 +135,7 @@ struct Matcher<'t> {
     steps_left: usize,
 }
 
-impl<'t> Matcher<'t> {
+impl<'t> LineMatcher<'t> {
     fn new(old: &'t [&'t str], new: &'t [&'t str]) -> Self {
         let mut positions: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (index, line) in new.iter().enumerate() {
@@ -149,7 +149,7 @@ impl<'t> Matcher<'t> {
     }
 
     /// Returns all runs of equal lines in order, and then an empty run at the end of both inputs.
-    fn matches(mut self) -> Vec<Run> {
+    fn matches(mut self) -> Vec<MatchingRun> {
         let mut runs = Vec::new();
         let mut open = vec![(0..self.old.len(), 0..self.new.len())];
         while let Some((old, new)) = open.pop() {
@@ -162,8 +162,8 @@ impl<'t> Matcher<'t> {
         }
         runs.sort_unstable();
 
-        let end = Run { old: self.old.len(), new: self.new.len(), length: 0 };
-        let mut joined: Vec<Run> = Vec::new();
+        let end = MatchingRun { old: self.old.len(), new: self.new.len(), length: 0 };
+        let mut joined: Vec<MatchingRun> = Vec::new();
         for run in runs {
             match joined.last_mut() {
                 Some(last)
@@ -178,8 +178,8 @@ impl<'t> Matcher<'t> {
         joined
     }
 
-    fn longest(&mut self, old: &Range<usize>, new: &Range<usize>) -> Run {
-        let mut best = Run { old: old.start, new: new.start, length: 0 };
+    fn longest(&mut self, old: &Range<usize>, new: &Range<usize>) -> MatchingRun {
+        let mut best = MatchingRun { old: old.start, new: new.start, length: 0 };
         // For each line of the new input, the length of the run that ends at that line and at the
         // previous line of the old input.
         let mut lengths: BTreeMap<usize, usize> = BTreeMap::new();
@@ -196,7 +196,8 @@ impl<'t> Matcher<'t> {
                 let length = before.copied().unwrap_or(0) + 1;
                 next.insert(position, length);
                 if length > best.length {
-                    best = Run { old: index + 1 - length, new: position + 1 - length, length };
+                    best =
+                        MatchingRun { old: index + 1 - length, new: position + 1 - length, length };
                 }
             }
             lengths = next;
@@ -206,10 +207,10 @@ impl<'t> Matcher<'t> {
     }
 
     /// Extends a run over adjacent equal lines, including the frequent ones that the search skips.
-    fn extend(&self, mut run: Run, old: &Range<usize>, new: &Range<usize>) -> Run {
+    fn extend(&self, mut run: MatchingRun, old: &Range<usize>, new: &Range<usize>) -> MatchingRun {
         let equal = |old: usize, new: usize| self.old.get(old) == self.new.get(new);
         while run.old > old.start && run.new > new.start && equal(run.old - 1, run.new - 1) {
-            run = Run { old: run.old - 1, new: run.new - 1, length: run.length + 1 };
+            run = MatchingRun { old: run.old - 1, new: run.new - 1, length: run.length + 1 };
         }
         while run.old + run.length < old.end
             && run.new + run.length < new.end

@@ -70,7 +70,7 @@ pub(crate) fn kept_in(release: Release, type_name: &str, value: &Value) -> Value
         return value.clone();
     };
     if type_name == "PodSpec" && HOST_FIELDS.iter().any(|name| entries.contains_key(*name)) {
-        return kept_in(release, type_name, &with_host_in_context(value));
+        return kept_in(release, type_name, &with_host_fields_in_security_context(value));
     }
 
     let by_name: BTreeMap<String, &Value> =
@@ -95,7 +95,7 @@ pub(crate) fn kept_in(release: Release, type_name: &str, value: &Value) -> Value
     all.into()
 }
 
-fn with_host_in_context(spec: &Value) -> Value {
+fn with_host_fields_in_security_context(spec: &Value) -> Value {
     let mut spec = spec.clone();
     for json_name in HOST_FIELDS {
         if let Some(value) = spec.take_member(json_name) {

@@ -30,7 +30,7 @@ pub(super) fn validate_webhooks(errors: &mut Errors, configuration: &Value) {
 }
 
 fn validate_webhook(errors: &mut Errors, webhook: &Value, path: &Path) {
-    fully_qualified(errors, webhook, path);
+    validate_webhook_name(errors, webhook, path);
     for (index, rule) in webhook.items("rules").iter().enumerate() {
         validate_rule(errors, rule, &path.child("rules").index(index));
     }
@@ -87,7 +87,7 @@ fn validate_versions(errors: &mut Errors, webhook: &Value, path: &Path) {
     }
 }
 
-fn fully_qualified(errors: &mut Errors, webhook: &Value, path: &Path) {
+fn validate_webhook_name(errors: &mut Errors, webhook: &Value, path: &Path) {
     if !checks::required(errors, webhook, path, "name") {
         return;
     }
@@ -105,7 +105,7 @@ fn fully_qualified(errors: &mut Errors, webhook: &Value, path: &Path) {
 /// Upstream: `validateRuleWithOperations`.
 pub(super) fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     checks::required(errors, rule, path, "operations");
-    only_wildcard(errors, rule, path, "operations", "operations");
+    validate_wildcard_is_alone(errors, rule, path, "operations", "operations");
     for (index, operation) in rule.items("operations").iter().enumerate() {
         if !OPERATIONS.iter().any(|known| operation == known) {
             let path = path.child("operations").index(index);
@@ -114,7 +114,7 @@ pub(super) fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     }
     for (list, what) in [("apiGroups", "API groups"), ("apiVersions", "API versions")] {
         checks::required(errors, rule, path, list);
-        only_wildcard(errors, rule, path, list, what);
+        validate_wildcard_is_alone(errors, rule, path, list, what);
     }
     for (index, version) in rule.items("apiVersions").iter().enumerate() {
         if version == "" {
@@ -125,7 +125,13 @@ pub(super) fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     checks::one_of_if_any(errors, rule, path, "scope", &["*", "Cluster", "Namespaced"]);
 }
 
-fn only_wildcard(errors: &mut Errors, rule: &Value, path: &Path, list: &str, what: &str) {
+fn validate_wildcard_is_alone(
+    errors: &mut Errors,
+    rule: &Value,
+    path: &Path,
+    list: &str,
+    what: &str,
+) {
     let items = rule.items(list);
     if items.len() > 1 && items.iter().any(|item| item == "*") {
         let detail = format!("if '*' is present, must not specify other {what}");

@@ -79,7 +79,7 @@ fn deployment_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
             let path = rolling_path.child("maxUnavailable");
             checks::int_or_percent(errors, &path, unavailable);
             checks::int_or_percent(errors, &rolling_path.child("maxSurge"), surge);
-            if !checks::is_some_amount(unavailable) && !checks::is_some_amount(surge) {
+            if !checks::is_nonzero_amount(unavailable) && !checks::is_nonzero_amount(surge) {
                 let detail = "may not be 0 when `maxSurge` is 0";
                 errors.push(Error::invalid(&path, Shown::json(unavailable), detail));
             }
@@ -162,7 +162,7 @@ fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
             let path = rolling_path.child("maxUnavailable");
             if !unavailable.is_null() {
                 checks::int_or_percent(errors, &path, unavailable);
-                if !checks::is_some_amount(unavailable) {
+                if !checks::is_nonzero_amount(unavailable) {
                     errors.push(Error::invalid(&path, Shown::json(unavailable), "cannot be 0"));
                 }
                 checks::at_most_all(errors, &path, unavailable);
@@ -222,7 +222,7 @@ fn daemon_rolling_update(errors: &mut Errors, rolling: &Value, path: &Path) {
             check(errors, &path.child(field), rolling.member(field));
         }
     }
-    let [unavailable, surge] = fields.map(|field| checks::is_some_amount(rolling.member(field)));
+    let [unavailable, surge] = fields.map(|field| checks::is_nonzero_amount(rolling.member(field)));
     if unavailable && surge {
         let detail = "may not be set when maxUnavailable is non-zero";
         let shown = Shown::json(rolling.member("maxSurge"));
@@ -366,7 +366,7 @@ mod tests {
     use crate::defaults;
 
     #[test]
-    fn a_revision_holds_an_object() {
+    fn controller_revision_data_must_be_a_json_object() {
         let of = |data: Value| {
             messages(|errors| validate_controller_revision(errors, &json!({ "data": data })))
         };

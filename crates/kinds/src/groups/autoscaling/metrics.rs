@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 /// A v1 field name and the field's path in v2. `*` stands for `target` or `current`. A v1 name
 /// ending in `!` is a quantity that v1 always serializes, as `"0"` if unset. One ending in `?` is
 /// serialized like that only in a status.
-type Pair = (&'static str, &'static str);
+type FieldMapping = (&'static str, &'static str);
 
-const NAME: Pair = ("metricName", "metric.name");
-const SELECTOR: Pair = ("selector", "metric.selector");
-const UTILIZATION: Pair = ("*AverageUtilization", "*.averageUtilization");
+const NAME: FieldMapping = ("metricName", "metric.name");
+const SELECTOR: FieldMapping = ("selector", "metric.selector");
+const UTILIZATION: FieldMapping = ("*AverageUtilization", "*.averageUtilization");
 
-const SOURCES: [(&str, &[Pair]); 5] = [
+const SOURCES: [(&str, &[FieldMapping]); 5] = [
     (
         "object",
         &[

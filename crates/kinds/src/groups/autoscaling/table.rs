@@ -53,11 +53,11 @@ fn metrics(autoscaler: &Value) -> String {
 
 fn metric(target: &Value, current: Option<&Value>) -> String {
     let (source, kind) = match string(target, "/type") {
-        "Resource" => ("/resource", Kind::Resource),
-        "ContainerResource" => ("/containerResource", Kind::Resource),
-        "Pods" => ("/pods", Kind::Pods),
-        "Object" => ("/object", Kind::Value),
-        "External" => ("/external", Kind::Value),
+        "Resource" => ("/resource", MetricFormat::Resource),
+        "ContainerResource" => ("/containerResource", MetricFormat::Resource),
+        "Pods" => ("/pods", MetricFormat::Pods),
+        "Object" => ("/object", MetricFormat::Value),
+        "External" => ("/external", MetricFormat::Value),
         _ => return "<unknown type>".to_owned(),
     };
     let target = target.pointer(source).unwrap_or(&Value::Null);
@@ -66,7 +66,7 @@ fn metric(target: &Value, current: Option<&Value>) -> String {
 
 /// Metric source types, grouped by how they are printed.
 #[derive(Clone, Copy)]
-enum Kind {
+enum MetricFormat {
     /// `Resource` and `ContainerResource`: an average value or a utilization percentage.
     Resource,
     /// An average value per pod.
@@ -78,7 +78,7 @@ enum Kind {
 /// Printed for a metric that has no current value.
 const UNKNOWN: &str = "<unknown>";
 
-impl Kind {
+impl MetricFormat {
     /// Formats `current/target`. `current` is `None` until the status reports the metric.
     fn text(self, target: &Value, current: Option<&Value>) -> String {
         let per_pod = present(target, "/target/averageValue");

@@ -7,7 +7,7 @@ use validation::field::{Error, Path, Shown};
 
 use super::job::defaults::default_failure_policy;
 use super::job::validation::validate_spec;
-use super::job::warnings::of_job;
+use super::job::warnings::job_spec_warnings;
 use super::schedule;
 use crate::common::Errors;
 use crate::common::cells::{CONTAINERS, IMAGES, NONE, SELECTOR, age_of, containers};
@@ -20,7 +20,7 @@ use crate::kind::{Column, Kind, SPEC, Table, Warnings};
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "CronJob", "cronjobs")
     .table(&CRON_JOB)
-    .warnings(of_cron_job)
+    .warnings(cron_job_warnings)
     .rules(validate_cron_job_create)
     .update_rules(validate_cron_job_update)
     .fill(default_cron_job)
@@ -123,14 +123,14 @@ fn validate_time_zone(errors: &mut Errors, spec: &Value, path: &Path) {
     errors.push(Error::invalid(path, zone, detail));
 }
 
-fn of_cron_job(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
+fn cron_job_warnings(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
     if old.is_none() {
         warnings.name(object, POD_NAMES);
     }
     let spec = object.member("spec");
     if is_changed(object, old) {
         let path = Path::new("spec").child("jobTemplate").child("spec");
-        of_job(spec.member("jobTemplate").member("spec"), &path, warnings);
+        job_spec_warnings(spec.member("jobTemplate").member("spec"), &path, warnings);
     }
     if old.is_some() && spec.text("schedule").contains("TZ") {
         warnings.say(

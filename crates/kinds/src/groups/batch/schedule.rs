@@ -1,24 +1,24 @@
 //! The parser of cron schedules: five fields, or a descriptor such as `@daily`.
 
 /// The range of a cron field. `names` are aliases for its values, starting at `min`.
-struct Bounds {
+struct CronFieldBounds {
     min: u32,
     max: u32,
     names: &'static [&'static str],
 }
 
-const FIELDS: [Bounds; 5] = [
-    Bounds { min: 0, max: 59, names: &[] },
-    Bounds { min: 0, max: 23, names: &[] },
-    Bounds { min: 1, max: 31, names: &[] },
-    Bounds {
+const FIELDS: [CronFieldBounds; 5] = [
+    CronFieldBounds { min: 0, max: 59, names: &[] },
+    CronFieldBounds { min: 0, max: 23, names: &[] },
+    CronFieldBounds { min: 1, max: 31, names: &[] },
+    CronFieldBounds {
         min: 1,
         max: 12,
         names: &[
             "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
         ],
     },
-    Bounds { min: 0, max: 6, names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
+    CronFieldBounds { min: 0, max: 6, names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
 ];
 
 const DESCRIPTORS: [(&str, &str); 7] = [
@@ -112,7 +112,7 @@ fn parse_descriptor(descriptor: &str) -> Result<Schedule, String> {
     }
 }
 
-impl Bounds {
+impl CronFieldBounds {
     fn add_range(&self, range: &str, field: &mut CronField) -> Result<(), String> {
         let parts: Vec<&str> = range.split('/').collect();
         let ends: Vec<&str> = parts[0].split('-').collect();

@@ -28,7 +28,7 @@ pub(super) const KINDS: &[Kind] = &[
         // An update cannot change the spec.
         .reset_fields(&[("", &["spec", "status"]), ("status", &["spec", "status.conditions"])])
         .traits(Traits { metadata_with_status: metadata::STATUS_METADATA, ..Traits::PLAIN })
-        .subresources(&[("approval", Subresource::Rules(signing::decisions))])
+        .subresources(&[("approval", Subresource::Rules(signing::validate_conditions))])
         .lenient_generate_name()
         .status_rules(signing::validate_status_update),
     Kind::new("certificates.k8s.io", "ClusterTrustBundle", "clustertrustbundles")

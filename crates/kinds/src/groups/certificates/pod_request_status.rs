@@ -82,7 +82,7 @@ fn validate_issued(errors: &mut Errors, request: &Value) {
     }
 
     let chain: Vec<_> = pem::blocks(text).into_iter().flatten().collect();
-    let leaf = match leaf_for(&stub(request), &chain) {
+    let leaf = match validated_leaf(&stub(request), &chain) {
         Ok(leaf) => leaf,
         Err(detail) => return errors.push(Error::invalid(&CHAIN, text, detail)),
     };
@@ -106,7 +106,10 @@ fn validate_issued(errors: &mut Errors, request: &Value) {
 
 /// Returns the leaf certificate, if the whole chain is well-formed and the leaf has the public key
 /// of the certificate request `stub`.
-fn leaf_for<'a>(stub: &[u8], chain: &'a [pem::Block]) -> Result<Certificate<'a>, &'static str> {
+fn validated_leaf<'a>(
+    stub: &[u8],
+    chain: &'a [pem::Block],
+) -> Result<Certificate<'a>, &'static str> {
     let (leaf, rest) = chain
         .split_first()
         .ok_or("issued certificate chain must contain at least one certificate")?;

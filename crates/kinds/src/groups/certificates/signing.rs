@@ -60,7 +60,7 @@ pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
         };
         errors.push(Error::invalid(&path.child("request"), shown, why.to_string()));
     }
-    usages_and_signer(errors, spec);
+    validate_usages_and_signer(errors, spec);
 }
 
 /// Validates an update without parsing and verifying an unchanged `spec.request` again.
@@ -68,7 +68,7 @@ pub(super) fn validate_signing_request_update(errors: &mut Errors, request: &Val
     errors.extend(finalizer_names(request));
     let spec = request.member("spec");
     if spec.text("request") == old.member("spec").text("request") {
-        usages_and_signer(errors, spec);
+        validate_usages_and_signer(errors, spec);
     } else {
         validate_signing_request(errors, request);
     }
@@ -78,7 +78,7 @@ fn check_request(text: &[u8]) -> Result<(), RequestError> {
     Ok(Request::parse(&Request::der_of_pem(text)?)?.verify()?)
 }
 
-fn usages_and_signer(errors: &mut Errors, spec: &Value) {
+fn validate_usages_and_signer(errors: &mut Errors, spec: &Value) {
     let path = Path::new("spec");
     checks::required(errors, spec, &path, "usages");
     let mut seen = BTreeSet::new();
@@ -135,7 +135,7 @@ pub(crate) fn signer_name(errors: &mut Errors, signer: &str, path: &Path) {
 }
 
 /// Validates `status.conditions`. `Approved`, `Denied` and `Failed` cannot be removed.
-pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
+pub(super) fn validate_conditions(errors: &mut Errors, request: &Value, old: &Value) {
     const FINAL: [&str; 3] = ["Approved", "Denied", "Failed"];
     errors.extend(finalizer_names(request));
 
@@ -216,7 +216,7 @@ fn certificate_error(block: &pem::Block) -> Option<String> {
 }
 
 /// Rejects new `Approved` and `Denied` conditions, which need the `approval` subresource.
-fn no_new_decisions(errors: &mut Errors, request: &Value, old: &Value) {
+fn forbid_new_decisions(errors: &mut Errors, request: &Value, old: &Value) {
     for kind in ["Approved", "Denied"] {
         let count = |request: &Value| {
             let conditions = request.member("status").items("conditions").iter();
@@ -230,8 +230,8 @@ fn no_new_decisions(errors: &mut Errors, request: &Value, old: &Value) {
 }
 
 pub(super) fn validate_status_update(errors: &mut Errors, object: &Value, old: &Value) {
-    decisions(errors, object, old);
-    no_new_decisions(errors, object, old);
+    validate_conditions(errors, object, old);
+    forbid_new_decisions(errors, object, old);
     certificate(errors, object, old);
 }
 
@@ -305,7 +305,7 @@ mod tests {
         };
         let errors_of = |now: Value, before: Value| -> Vec<String> {
             let [now, before] = [now, before].map(|status| json!({ "status": status }));
-            messages(|errors| decisions(errors, &now, &before))
+            messages(|errors| validate_conditions(errors, &now, &before))
         };
 
         let approved = conditions(&["Approved"], "True");

@@ -30,11 +30,11 @@ fn signing_request(object: &Value, now: Timestamp) -> Vec<Value> {
         text_or(object, "/spec/signerName", NONE),
         text(object, "/spec/username"),
         seconds.map_or_else(|| NONE.to_owned(), age).into(),
-        progress(object).into(),
+        condition_cell(object).into(),
     ]
 }
 
-fn progress(request: &Value) -> String {
+fn condition_cell(request: &Value) -> String {
     // Only the presence of these conditions matters, not their status.
     let has = |condition_type| condition(request, "/status/conditions", condition_type).is_some();
     let decision = if has("Denied") {

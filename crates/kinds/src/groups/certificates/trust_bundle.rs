@@ -19,7 +19,7 @@ const BUNDLE_BYTES_MAX: usize = 1024 * 1024;
 /// Upstream: `ValidateClusterTrustBundle`.
 pub(super) fn validate_trust_bundle(errors: &mut Errors, bundle: &Value) {
     name(errors, bundle);
-    trust_anchors(errors, bundle.member("spec").text("trustBundle"));
+    validate_trust_anchors(errors, bundle.member("spec").text("trustBundle"));
 }
 
 fn name(errors: &mut Errors, bundle: &Value) {
@@ -34,14 +34,14 @@ pub(super) fn validate_trust_bundle_update(errors: &mut Errors, bundle: &Value, 
     name(errors, bundle);
     let [spec, old] = [bundle, old].map(|bundle| bundle.member("spec"));
     if spec.text("trustBundle") != old.text("trustBundle") {
-        trust_anchors(errors, spec.text("trustBundle"));
+        validate_trust_anchors(errors, spec.text("trustBundle"));
     }
     checks::immutable(errors, spec, old, &Path::new("spec"), "signerName");
 }
 
 /// Accepts only distinct CA certificates. Every service account can read a bundle, so a private key
 /// pasted in by mistake must be rejected.
-fn trust_anchors(errors: &mut Errors, text: &str) {
+fn validate_trust_anchors(errors: &mut Errors, text: &str) {
     let path = Path::new("spec").child("trustBundle");
     if text.len() > BUNDLE_BYTES_MAX {
         errors.push(Error::too_long(&path, BUNDLE_BYTES_MAX));

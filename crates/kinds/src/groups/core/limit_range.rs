@@ -40,7 +40,7 @@ const TYPES: [&str; 3] = ["Pod", "Container", "PersistentVolumeClaim"];
 
 /// Requires `low <= high`; each is a field and its name in the message. The error is reported at
 /// the field `error_field`, with the value of the field `shown`.
-struct Order {
+struct OrderingRule {
     low: (&'static str, &'static str),
     high: (&'static str, &'static str),
     error_field: &'static str,
@@ -51,18 +51,38 @@ const MIN: (&str, &str) = ("min", "min value");
 const MAX: (&str, &str) = ("max", "max value");
 const REQUEST: (&str, &str) = ("defaultRequest", "default request value");
 
-const ORDERS: [Order; 6] = [
-    Order { low: MIN, high: MAX, error_field: "min", shown: "min" },
-    Order { low: MIN, high: REQUEST, error_field: "defaultRequest", shown: "defaultRequest" },
-    Order { low: REQUEST, high: MAX, error_field: "defaultRequest", shown: "defaultRequest" },
-    Order {
+const ORDERING_RULES: [OrderingRule; 6] = [
+    OrderingRule { low: MIN, high: MAX, error_field: "min", shown: "min" },
+    OrderingRule {
+        low: MIN,
+        high: REQUEST,
+        error_field: "defaultRequest",
+        shown: "defaultRequest",
+    },
+    OrderingRule {
+        low: REQUEST,
+        high: MAX,
+        error_field: "defaultRequest",
+        shown: "defaultRequest",
+    },
+    OrderingRule {
         low: REQUEST,
         high: ("default", "default limit value"),
         error_field: "defaultRequest",
         shown: "defaultRequest",
     },
-    Order { low: MIN, high: ("default", "default value"), error_field: "default", shown: "min" },
-    Order { low: ("default", "default value"), high: MAX, error_field: "default", shown: "max" },
+    OrderingRule {
+        low: MIN,
+        high: ("default", "default value"),
+        error_field: "default",
+        shown: "min",
+    },
+    OrderingRule {
+        low: ("default", "default value"),
+        high: MAX,
+        error_field: "default",
+        shown: "max",
+    },
 ];
 
 /// Upstream: `ValidateLimitRange`.
@@ -126,7 +146,7 @@ fn validate_item(errors: &mut Errors, item: &Value, path: &Path) {
 }
 
 fn validate_order(errors: &mut Errors, item: &Value, name: &str, path: &Path) {
-    for order in &ORDERS {
+    for order in &ORDERING_RULES {
         let [low, high] = [order.low, order.high].map(|(field, _)| item.member(field).member(name));
         if low.is_null() || high.is_null() || Quantity::of(low) <= Quantity::of(high) {
             continue;

@@ -28,7 +28,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Namespace", "namespaces")
             finalize_namespace(errors, new);
         }),
     )])
-    .status_rules(phase)];
+    .status_rules(validate_phase)];
 
 const NAMESPACE_DELETION: Deletion = Deletion {
     begin: |namespace| namespace["status"]["phase"] = json!("Terminating"),
@@ -101,7 +101,7 @@ fn validate_finalizer(errors: &mut Errors, name: &str, path: &Path) {
 }
 
 /// Upstream: `ValidateNamespaceStatusUpdate`.
-fn phase(errors: &mut Errors, namespace: &Value, _: &Value) {
+fn validate_phase(errors: &mut Errors, namespace: &Value, _: &Value) {
     let phase = namespace.member("status").text("phase");
     let (expected, when) = if namespace.member("metadata").has("deletionTimestamp") {
         ("Terminating", "is not empty")
@@ -139,7 +139,7 @@ mod tests {
     fn a_namespace_is_active_until_it_is_deleted() {
         let with = |name: &str| {
             let new = json!({"status": {"phase": name}});
-            messages(|errors| phase(errors, &new, &json!({})))
+            messages(|errors| validate_phase(errors, &new, &json!({})))
         };
         assert!(with("Active").is_empty());
         assert_eq!(

@@ -23,7 +23,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Node", "nodes")
     .table(&NODE)
     .selectable(&["spec.unschedulable"])
     .no_namespace_selector()
-    .warnings(node)
+    .warnings(node_warnings)
     .rules(validate_node)
     .update_rules(validate_node_update)
     .fill(fill_node)
@@ -240,7 +240,7 @@ fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
     validate_node(errors, node);
 }
 
-fn node(object: &Value, _: Option<&Value>, warnings: &mut Warnings) {
+fn node_warnings(object: &Value, _: Option<&Value>, warnings: &mut Warnings) {
     if !object.member("spec").is_blank("externalID") {
         let path = Path::new("spec").child("externalID");
         warnings.at(&path, "this field is deprecated, and is unused by Kubernetes");

@@ -32,7 +32,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "PersistentVolume", "persisten
     .on_create(prepare_create_volume)
     .on_update(keep_status)
     .on_subresource(|_, new, old, now| {
-        stamp_phase(new, old, now);
+        set_phase_transition_time(new, old, now);
         true
     })
     .status_rules(|_, _, _| {})];
@@ -58,7 +58,7 @@ fn prepare_create_volume(object: &mut Value) {
 }
 
 /// Updates `lastPhaseTransitionTime` when the phase changes, unless the client set a new time.
-fn stamp_phase(volume: &mut Value, old: &Value, now: &str) {
+fn set_phase_transition_time(volume: &mut Value, old: &Value, now: &str) {
     const SINCE: &str = "lastPhaseTransitionTime";
     let status = volume.ensure("status");
     let before = old.member("status");

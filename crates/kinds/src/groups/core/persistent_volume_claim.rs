@@ -35,7 +35,7 @@ pub(crate) const KINDS: &[Kind] =
         .on_read(|claim| claim.ensure("status").set_default("phase", "Pending"))
         .on_create(prepare_create_claim)
         .on_update(prepare_update_claim)
-        .status_rules(claim_status)];
+        .status_rules(validate_claim_status)];
 
 /// Defaults a claim or a claim template. Upstream: `SetDefaults_PersistentVolumeClaim`.
 pub(crate) fn fill_claim(claim: &mut Value) {
@@ -219,11 +219,11 @@ fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
         let detail = "update is forbidden when the VolumeAttributesClass feature gate is disabled";
         errors.push(Error::forbidden(&path.child(class), detail));
     }
-    keeps_attributes_class(errors, claim, old);
+    forbid_clearing_attributes_class(errors, claim, old);
 }
 
 /// Forbids clearing `volumeAttributesClassName` once a class has been applied.
-fn keeps_attributes_class(errors: &mut Errors, claim: &Value, old: &Value) {
+fn forbid_clearing_attributes_class(errors: &mut Errors, claim: &Value, old: &Value) {
     const CLASS: &str = "volumeAttributesClassName";
     let class = claim.member("spec").member(CLASS);
     if class != old.member("spec").member(CLASS)
@@ -256,7 +256,7 @@ fn may_set_storage_class(errors: &mut Errors, claim: &Value, old: &Value) -> boo
 }
 
 /// Upstream: `ValidatePersistentVolumeClaimStatusUpdate`.
-fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
+fn validate_claim_status(errors: &mut Errors, object: &Value, _: &Value) {
     let status = object.member("status");
     let path = &Path::new("status");
     conditions::validate_health(errors, status.member("healthStatus"), &path.child("healthStatus"));

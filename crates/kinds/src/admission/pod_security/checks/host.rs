@@ -88,11 +88,11 @@ pub(super) fn sysctls(pod: Pod<'_>, release: u64) -> Option<Finding> {
 }
 
 pub(super) fn windows_processes(pod: Pod<'_>) -> Option<Finding> {
-    let setters = pod.setters(|context| context.member("windowsOptions").flag("hostProcess"));
-    if setters.is_empty() {
+    let offenders = pod.offenders(|context| context.member("windowsOptions").flag("hostProcess"));
+    if offenders.is_empty() {
         return None;
     }
-    let subject = setters.and(None);
+    let subject = offenders.describe(None);
     let detail = format!("{subject} must not set securityContext.windowsOptions.hostProcess=true");
     Some(Finding::new("hostProcess", detail))
 }

@@ -54,7 +54,7 @@ pub(super) static CHECKS: [Check; 20] = [
         level: Baseline,
         revisions: &[
             (0, privileges::proc_mount),
-            (35, |pod| unless(pod.has_userns(), privileges::proc_mount(pod))),
+            (35, |pod| unless(pod.has_user_namespace(), privileges::proc_mount(pod))),
         ],
         replaces: None,
     },
@@ -129,7 +129,7 @@ pub(super) static CHECKS: [Check; 20] = [
         level: Restricted,
         revisions: &[
             (0, users::non_root),
-            (35, |pod| unless(pod.has_userns(), users::non_root(pod))),
+            (35, |pod| unless(pod.has_user_namespace(), users::non_root(pod))),
         ],
         replaces: None,
     },
@@ -138,7 +138,7 @@ pub(super) static CHECKS: [Check; 20] = [
         level: Restricted,
         revisions: &[
             (23, users::run_as_user),
-            (35, |pod| unless(pod.has_userns(), users::run_as_user(pod))),
+            (35, |pod| unless(pod.has_user_namespace(), users::run_as_user(pod))),
         ],
         replaces: None,
     },

@@ -14,22 +14,22 @@ const SE_LINUX_TYPES: [&str; 4] = ["", "container_t", "container_init_t", "conta
 const SE_LINUX_ENGINE: &str = "container_engine_t";
 
 /// Whether an AppArmor or seccomp profile type confines the container.
-fn confines(profile: &str) -> bool {
+fn is_confining(profile: &str) -> bool {
     matches!(profile, "RuntimeDefault" | "Localhost")
 }
 
 /// The `type` of `field` in every security context that sets the field.
 fn types<'a>(pod: Pod<'a>, field: &'static str) -> impl Iterator<Item = &'a str> {
-    pod.in_contexts(field).map(|profile| profile.text("type"))
+    pod.security_context_values(field).map(|profile| profile.text("type"))
 }
 
 fn is_unconfined(context: &Value, field: &str) -> bool {
-    context.has(field) && !confines(context.member(field).text("type"))
+    context.has(field) && !is_confining(context.member(field).text("type"))
 }
 
 pub(super) fn app_armor(pod: Pod<'_>) -> Option<Finding> {
     const FIELD: &str = "appArmorProfile";
-    let setters = pod.setters(|context| is_unconfined(context, FIELD));
+    let offenders = pod.offenders(|context| is_unconfined(context, FIELD));
     let annotations = pod.annotations().filter(|(key, profile)| {
         let is_allowed =
             matches!(*profile, "" | "runtime/default") || profile.starts_with("localhost/");
@@ -38,15 +38,15 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Option<Finding> {
     let annotations: BTreeSet<String> = annotations.map(entry).collect();
     let annotation_noun = plural("annotation", annotations.len());
     let annotation_noun = (!annotations.is_empty()).then_some(annotation_noun.as_str());
-    if setters.is_empty() && annotation_noun.is_none() {
+    if offenders.is_empty() && annotation_noun.is_none() {
         return None;
     }
 
-    let types = forbidden_values(types(pod, FIELD), confines);
+    let types = forbidden_values(types(pod, FIELD), is_confining);
     let mut values: Vec<&str> = types.into_iter().collect();
     values.extend(annotations.iter().map(String::as_str));
     let reason = plural("forbidden AppArmor profile", values.len());
-    let subject = setters.and(annotation_noun);
+    let subject = offenders.describe(annotation_noun);
     let values = quoted(values);
     Some(Finding::new(reason, format!("{subject} must not set AppArmor profile type to {values}")))
 }
@@ -65,12 +65,12 @@ pub(super) fn se_linux(pod: Pod<'_>) -> Option<Finding> {
 
 fn se_linux_with(pod: Pod<'_>, is_allowed: fn(&str) -> bool) -> Option<Finding> {
     const FIELD: &str = "seLinuxOptions";
-    let setters = pod.setters(|context| {
+    let offenders = pod.offenders(|context| {
         let options = context.member(FIELD);
         let is_set = |name| !options.is_blank(name);
         !is_allowed(options.text("type")) || is_set("user") || is_set("role")
     });
-    if setters.is_empty() {
+    if offenders.is_empty() {
         return None;
     }
 
@@ -80,10 +80,11 @@ fn se_linux_with(pod: Pod<'_>, is_allowed: fn(&str) -> bool) -> Option<Finding> 
         set.push(format!("{} {}", plural("type", types.len()), quoted(types)));
     }
     let others = ["user", "role"].into_iter();
-    let others = others.filter(|name| pod.in_contexts(FIELD).any(|each| !each.is_blank(name)));
+    let others =
+        others.filter(|name| pod.security_context_values(FIELD).any(|each| !each.is_blank(name)));
     set.extend(others.map(|name| format!("{name} may not be set")));
 
-    let subject = setters.and(None);
+    let subject = offenders.describe(None);
     let set = set.join("; ");
     let detail = format!("{subject} set forbidden securityContext.seLinuxOptions: {set}");
     Some(Finding::new("seLinuxOptions", detail))
@@ -114,12 +115,12 @@ pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Option<Finding> {
 
 pub(super) fn seccomp(pod: Pod<'_>) -> Option<Finding> {
     const FIELD: &str = "seccompProfile";
-    let setters = pod.setters(|context| is_unconfined(context, FIELD));
-    if setters.is_empty() {
+    let offenders = pod.offenders(|context| is_unconfined(context, FIELD));
+    if offenders.is_empty() {
         return None;
     }
-    let subject = setters.and(None);
-    let types = quoted(forbidden_values(types(pod, FIELD), confines));
+    let subject = offenders.describe(None);
+    let types = quoted(forbidden_values(types(pod, FIELD), is_confining));
     let detail = format!("{subject} must not set securityContext.seccompProfile.type to {types}");
     Some(Finding::new("seccompProfile", detail))
 }

@@ -9,9 +9,9 @@ use crate::admission::pod_security::pod::{Pod, containers};
 pub(super) fn non_root(pod: Pod<'_>) -> Option<Finding> {
     const REASON: &str = "runAsNonRoot != true";
     const FIELD: &str = "runAsNonRoot";
-    let setters = pod.setters(|context| context.member(FIELD) == &Value::Bool(false));
-    if !setters.is_empty() {
-        let subject = setters.and(None);
+    let offenders = pod.offenders(|context| context.member(FIELD) == &Value::Bool(false));
+    if !offenders.is_empty() {
+        let subject = offenders.describe(None);
         let detail = format!("{subject} must not set securityContext.runAsNonRoot=false");
         return Some(Finding::new(REASON, detail));
     }
@@ -27,9 +27,12 @@ pub(super) fn non_root(pod: Pod<'_>) -> Option<Finding> {
 }
 
 pub(super) fn run_as_user(pod: Pod<'_>) -> Option<Finding> {
-    let setters = pod.setters(|context| context.int("runAsUser") == Some(0));
-    if setters.is_empty() {
+    let offenders = pod.offenders(|context| context.int("runAsUser") == Some(0));
+    if offenders.is_empty() {
         return None;
     }
-    Some(Finding::new("runAsUser=0", format!("{} must not set runAsUser=0", setters.and(None))))
+    Some(Finding::new(
+        "runAsUser=0",
+        format!("{} must not set runAsUser=0", offenders.describe(None)),
+    ))
 }

@@ -13,8 +13,8 @@ use crate::common::checks;
 /// Validates a Job's status update. Inconsistencies that the old status already had are allowed.
 /// Upstream: `ValidateJobUpdateStatus`.
 pub(super) fn validate_job_status_update(errors: &mut Errors, job: &Value, old: &Value) {
-    let status = Status::of(job);
-    let before = Status::of(old);
+    let status = JobStatus::of(job);
+    let before = JobStatus::of(old);
     let counts = ["active", "succeeded", "failed", "ready", "terminating"];
     checks::not_negative(errors, status.value, &Path::new("status"), &counts);
     let tolerated: BTreeSet<_> = before.contradictions().map(|error| error.to_string()).collect();
@@ -40,12 +40,12 @@ fn validate_uncounted(errors: &mut Errors, pods: &Value) {
 }
 
 #[derive(Clone, Copy)]
-struct Status<'a> {
+struct JobStatus<'a> {
     value: &'a Value,
     spec: &'a Value,
 }
 
-impl<'a> Status<'a> {
+impl<'a> JobStatus<'a> {
     fn of(job: &'a Value) -> Self {
         Self { value: job.member("status"), spec: job.member("spec") }
     }

@@ -13,7 +13,7 @@ pub(super) fn job(object: &Value, old: Option<&Value>, warnings: &mut Warnings) 
         warnings.name(object, POD_NAMES);
     }
     if is_changed(object, old) {
-        of_job(object.member("spec"), &Path::new("spec"), warnings);
+        job_spec_warnings(object.member("spec"), &Path::new("spec"), warnings);
     }
 }
 
@@ -22,7 +22,7 @@ pub(super) fn job(object: &Value, old: Option<&Value>, warnings: &mut Warnings) 
 const COMPLETIONS_MAX: i64 = 100_000;
 const PARALLELISM_MAX: i64 = 10_000;
 
-pub(crate) fn of_job(spec: &Value, path: &Path, warnings: &mut Warnings) {
+pub(crate) fn job_spec_warnings(spec: &Value, path: &Path, warnings: &mut Warnings) {
     let many = |name: &str, max: i64| spec.int(name).is_some_and(|number| number > max);
     if spec.text("completionMode") == "Indexed"
         && many("completions", COMPLETIONS_MAX)

@@ -227,8 +227,8 @@ fn qos_class(spec: &Value) -> &'static str {
         let containers = ["containers", "initContainers"].into_iter();
         containers.flat_map(|list| spec.items(list)).map(|each| each.member("resources")).collect()
     };
-    let mut requests = Quantities::default();
-    let mut limits = Quantities::default();
+    let mut requests = CpuAndMemorySums::default();
+    let mut limits = CpuAndMemorySums::default();
     let mut all_limited = true;
     for resources in parts {
         requests.add(resources, "requests");
@@ -245,9 +245,9 @@ fn qos_class(spec: &Value) -> &'static str {
 
 /// Sums of CPU and memory quantities.
 #[derive(Default)]
-struct Quantities(BTreeMap<&'static str, Quantity>);
+struct CpuAndMemorySums(BTreeMap<&'static str, Quantity>);
 
-impl Quantities {
+impl CpuAndMemorySums {
     /// Adds the positive quantities in `resources[field]`, and returns how many there were.
     fn add(&mut self, resources: &Value, field: &str) -> usize {
         let mut added = 0;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::common::cells::{NONE, age_of};
 use crate::common::fields::{list, name, string, text_or};
 use crate::kind::{Column, Table};
-use summary::Summary;
+use summary::PodSummary;
 
 pub(crate) static POD: Table = Table::new(
     &[
@@ -32,7 +32,7 @@ pub(crate) static POD: Table = Table::new(
 );
 
 fn pod(object: &Value, now: Timestamp) -> Vec<Value> {
-    let summary = Summary::of(object);
+    let summary = PodSummary::of(object);
     vec![
         name(object),
         summary.ready().into(),

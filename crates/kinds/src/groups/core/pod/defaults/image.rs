@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reference_that_does_not_parse_is_not_the_latest() {
+    fn an_invalid_reference_defaults_to_if_not_present() {
         for image in [
             "",
             "Bad",

@@ -13,7 +13,7 @@ use crate::common::fields::{
 const NODE_LOST: &str = "NodeLost";
 const SCHEDULING_GATED: &str = "SchedulingGated";
 
-pub(super) struct Summary {
+pub(super) struct PodSummary {
     ready: usize,
     total: usize,
     /// The Status cell: the reason why the pod is not running, or else its phase.
@@ -21,7 +21,7 @@ pub(super) struct Summary {
     restarts: Restarts,
 }
 
-impl Summary {
+impl PodSummary {
     pub(super) fn of(pod: &Value) -> Self {
         let sidecars = Sidecars::of(pod);
         let mut summary = Self {
@@ -83,7 +83,7 @@ impl Summary {
             self.restarts.add(status);
             if let Some(why) = waiting(status).or_else(|| terminated(status)) {
                 self.status = why;
-            } else if runs(status) {
+            } else if is_running_and_ready(status) {
                 any_runs = true;
                 self.ready += 1;
             }
@@ -208,7 +208,7 @@ fn terminated(status: &Value) -> Option<String> {
     })
 }
 
-fn runs(status: &Value) -> bool {
+fn is_running_and_ready(status: &Value) -> bool {
     boolean(status, "/ready") && present(status, "/state/running").is_some()
 }
 
