@@ -53,6 +53,7 @@ impl BuiltInKind {
     ) -> ErrorList {
         let check = |object, features| handwritten(self.row, subresource, object, old, features);
         let Some(mut errors) = check(object, self.features) else { return ErrorList::default() };
+
         if let Some(old) = old.filter(|_| !errors.is_empty()) {
             let needed = needed_features(self.features, |features| {
                 check(old, features).map_or(0, |errors| errors.iter().count())
@@ -72,6 +73,7 @@ impl BuiltInKind {
                     errors.into_iter().filter(|error| !excused.contains(&error.body())).collect();
             }
         }
+
         reword(
             self.add_tag_errors(errors, (subresource, object, old), context),
             self.features.release(),
@@ -85,6 +87,7 @@ fn needed_features(given: Features, count_errors: impl Fn(Features) -> usize) ->
     if count_errors(given) == 0 {
         return given;
     }
+
     // One field may need several gates, so all are relaxed and the needless ones are taken back.
     let lenient = LENIENT.iter().fold(given, |features, (gate, on)| features.with(*gate, *on));
     let releases = [given.release()].into_iter().chain(Release::all().rev());
@@ -92,6 +95,7 @@ fn needed_features(given: Features, count_errors: impl Fn(Features) -> usize) ->
         .map(|release| lenient.in_release(release))
         .map(|features| (features, count_errors(features)));
     let Some((mut needed, count)) = counted.min_by_key(|(_, count)| *count) else { return given };
+
     for (gate, _) in LENIENT {
         let stricter = needed.with(gate, given.on(gate));
         if stricter != needed && count_errors(stricter) <= count {
@@ -111,6 +115,7 @@ fn handwritten(
 ) -> Option<ErrorList> {
     let mut errors = Errors::new(features);
     let listed = kind.subresources.iter().find(|(name, _)| *name == subresource);
+
     match (old, listed, kind.validate_status) {
         (None, ..) => validate_object(&mut errors, kind, object),
         (_, Some((_, Subresource::Unvalidated)), _) => return None,

@@ -57,6 +57,7 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
         errors.push(Error::too_many(&path, endpoints.len(), ENDPOINTS_MAX));
         return;
     }
+
     for (index, endpoint) in endpoints.iter().enumerate() {
         let endpoint_path = path.index(index);
         let (addresses, path) = (endpoint.items("addresses"), endpoint_path.child("addresses"));
@@ -72,6 +73,7 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
         }
         validate_endpoint(errors, endpoint, &endpoint_path);
     }
+
     let mut seen = BTreeSet::new();
     for (index, port) in slice.items("ports").iter().enumerate() {
         let path = Path::new("ports").index(index);
@@ -84,6 +86,7 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
         }
         checks::one_of_if_any(errors, port, &path, "protocol", &checks::PROTOCOLS);
     }
+
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     for (index, endpoint) in endpoints.iter().enumerate() {
         if endpoint.is_blank("addresses") {
@@ -141,6 +144,7 @@ fn validate_endpoint(errors: &mut Errors, endpoint: &Value, path: &Path) {
     if endpoint.has("nodeName") {
         checks::subdomain(errors, &path.child("nodeName"), endpoint.text("nodeName"));
     }
+
     for list in ["forZones", "forNodes"] {
         let mut seen = BTreeSet::new();
         let path = path.child("hints").child(list);
@@ -148,6 +152,7 @@ fn validate_endpoint(errors: &mut Errors, endpoint: &Value, path: &Path) {
         if hints.len() > HINTS_MAX {
             return errors.push(Error::too_many(&path, hints.len(), HINTS_MAX));
         }
+
         for (index, hint) in hints.iter().enumerate() {
             let (name, path) = (hint.text("name"), path.index(index).child("name"));
             if !seen.insert(name) {

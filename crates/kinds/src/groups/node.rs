@@ -42,6 +42,7 @@ fn validate_runtime_class(errors: &mut Errors, class: &Value) {
         path.child("tolerations")
     };
     pod_spec::validate_tolerations(errors, scheduling, &reported);
+
     let mut seen = BTreeSet::new();
     for (index, toleration) in scheduling.items("tolerations").iter().enumerate() {
         if !seen.insert(["key", "operator", "value", "effect"].map(|field| toleration.text(field)))
@@ -52,6 +53,7 @@ fn validate_runtime_class(errors: &mut Errors, class: &Value) {
             ));
         }
     }
+
     if !errors.follows_tags_of("node.v1.RuntimeClass.handler")
         || checks::required(errors, class, &Path::default(), "handler")
     {

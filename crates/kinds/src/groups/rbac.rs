@@ -93,6 +93,7 @@ fn validate_rules(errors: &mut Errors, role: &Value, namespaced: bool) {
     for (index, rule) in role.items("rules").iter().enumerate() {
         validate_rule(errors, rule, namespaced, &Path::new("rules").index(index));
     }
+
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     for (index, rule) in role.items("rules").iter().enumerate() {
         if rule.is_blank("verbs") {
@@ -177,13 +178,16 @@ fn validate_binding(errors: &mut Errors, binding: &Value, namespaced: bool) {
     if !kinds.contains(&role.text("kind")) {
         errors.push(Error::not_supported(&path.child("kind"), role.text("kind"), kinds));
     }
+
     let name = role.text("name");
     if !name.is_empty() {
         errors.push_invalid(&path.child("name"), name, format::path_segment(name));
     }
+
     for (index, subject) in binding.items("subjects").iter().enumerate() {
         validate_subject(errors, subject, namespaced, &Path::new("subjects").index(index));
     }
+
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     for (index, subject) in binding.items("subjects").iter().enumerate() {
         checks::required(errors, subject, &Path::new("subjects").index(index), "name");

@@ -54,10 +54,12 @@ fn validate_migration_status(errors: &mut Errors, migration: &Value, old: &Value
         let detail = format!("resource version is not well formed: {version}");
         errors.push(Error::invalid(&path.child("resourceVersion"), version, detail));
     }
+
     conditions::validate(errors, status, &path);
     if !["", version].contains(&old.member("status").text("resourceVersion")) {
         errors.push(Error::invalid(&path.child("resourceVersion"), version, checks::IMMUTABLE));
     }
+
     let invalid = |detail: &str| {
         Error::invalid(&path.child("conditions"), Shown::json(status.member("conditions")), detail)
     };

@@ -58,6 +58,7 @@ fn reference_problem(text: &str) -> Option<String> {
         let digest = "sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128}";
         Pattern::compile(&format!(r"^{registry}(/{segment})*(:[\w.-]+)?(@({digest}))?$")).ok()
     });
+
     let malformed = |why| {
         Some(format!(
             "must be a digest-pinned reference in canonical form ({REFERENCE_FORM}): {why}"
@@ -66,6 +67,7 @@ fn reference_problem(text: &str) -> Option<String> {
     if !REFERENCE.as_ref().is_some_and(|pattern| pattern.is_match(text)) {
         return malformed("invalid reference format");
     }
+
     let (name, digest) = text.split_once('@').unwrap_or((text, ""));
     let (registry, repository) = name.split_once('/').unwrap_or(("", name));
     // A short form, which a runtime would complete for Docker Hub, is not canonical.
@@ -75,6 +77,7 @@ fn reference_problem(text: &str) -> Option<String> {
         "index.docker.io" => false,
         _ => registry.contains(['.', ':']) || registry.contains(char::is_uppercase),
     };
+
     if !is_canonical {
         malformed("repository name must be canonical")
     } else if repository.contains(':') {

@@ -47,12 +47,14 @@ impl TaggedPart {
     ) -> ErrorList {
         static VALIDATORS: PerRelease<[OnceLock<Option<Validator>>; PARTS.len()]> =
             PerRelease::new(|_| Default::default());
+
         let (field, type_name) = PARTS[self as usize];
         let release = features.release();
         let compile = || type_in(type_name, release).map(|type_def| tags::compile(type_def));
         let Some(validator) = VALIDATORS.get(release)[self as usize].get_or_init(compile) else {
             return handwritten;
         };
+
         let request = Request {
             object: object.member(field),
             old: old.map(|old| old.member(field)),

@@ -29,6 +29,7 @@ impl BuiltInKind {
         let identifier = Identifier { kind: &type_def.name, subresource, is_update: old.is_some() };
         // A subresource needs no tags of its own, because unchanged fields are not validated again.
         let request = Request { object, old, subresource: "", options };
+
         let forbidden = handwritten.iter().filter(|error| error.origin == FORBIDDEN_WHOLE);
         let forbidden: BTreeSet<_> = forbidden.map(|error| error.field.clone()).collect();
         let untagged = self.row.tags_since.filter(|(change, _)| !self.features.has(*change));
@@ -36,6 +37,7 @@ impl BuiltInKind {
             untagged.is_some_and(|(_, path)| field.starts_with(path))
                 || field.match_indices('.').any(|(end, _)| forbidden.contains(&field[..end]))
         };
+
         combine(handwritten, identifier, context, || {
             validator
                 .validate(request)
@@ -66,6 +68,7 @@ pub(super) fn combine(
         identifier,
         observer: context.observer,
     };
+
     let mut stable = Vec::new();
     let errors = lifecycle.combine_by_field(handwritten, || {
         let errors = run_tags();
@@ -77,9 +80,11 @@ pub(super) fn combine(
             .filter(|error| error.level == Level::Standard || !twins.has(error))
             .collect()
     });
+
     if stable.is_empty() || errors.is_truncated() {
         return errors;
     }
+
     // Kubernetes deletes the twin of a stable tag. Ours stays for the earlier releases, so its error is dropped.
     let twins = Twins::of(&stable);
     let of_beta = errors.iter().filter(|error| error.level == Level::Beta).count();

@@ -53,6 +53,7 @@ fn reworded(mut error: Error, release: Release) -> Error {
             error.detail.replace_range(..now.len(), before);
         }
     }
+
     if !release.has(Change::OwnerReferenceIndex)
         && let Some((parent, rest)) = error.field.split_once("metadata.ownerReferences[")
         && let Some((_, field)) = rest.split_once(']')
@@ -65,6 +66,7 @@ fn reworded(mut error: Error, release: Release) -> Error {
             error = Error::invalid(&error.field, "", error.detail);
         }
     }
+
     if !release.has(Change::JsonErrorValues) {
         detail_of_1_33(&mut error);
         if let Some(value) = typed_value_of_1_33(&error) {
@@ -138,6 +140,7 @@ fn typed_value_of_1_33(error: &Error) -> Option<String> {
     if is_in_schema && error.field.contains("].default") {
         return untyped_value_of_1_33(error);
     }
+
     match composite_value(error)? {
         Value::Array(items) if STRING_LISTS.iter().any(|path| error.field.ends_with(path)) => {
             let items: Vec<String> = items.iter().map(go_text::syntax).collect();

@@ -93,10 +93,12 @@ fn assign(
     let previous = old.map(addresses).unwrap_or_default();
     let previous_spec = old.map_or(&Value::Null, |old| old.member("spec"));
     let requested = addresses(service);
+
     let Some(spec) = service.present_mut("spec") else { return Ok(()) };
     if spec.text("type") == "ExternalName" {
         return Ok(());
     }
+
     if !is_headless(spec) {
         for address in requested.into_iter().filter(|address| !previous.contains(address)) {
             check_address(spec, address, free, is_dry_run)?;
@@ -108,6 +110,7 @@ fn assign(
             allocate_addresses(spec, free)?;
         }
     }
+
     let mut ports = Ports {
         previous: previous_spec
             .items("ports")
@@ -199,6 +202,7 @@ impl Ports<'_> {
             "LoadBalancer" => spec.member("allocateLoadBalancerNodePorts") != &Value::Bool(false),
             _ => return Ok(()),
         };
+
         for (index, port) in spec.items("ports").iter().enumerate() {
             let requested = port.int("nodePort").unwrap_or(0);
             if requested != 0 {
@@ -207,9 +211,11 @@ impl Ports<'_> {
                 self.assign(number, requested);
             }
         }
+
         if !allocates {
             return Ok(());
         }
+
         for port in spec.items_mut("ports") {
             if port.int("nodePort").unwrap_or(0) != 0 {
                 continue;

@@ -28,8 +28,10 @@ pub fn settle(
     if spec.text("type") == "ExternalName" || old.is_some_and(|old| keeps_families(spec, old)) {
         return Ok(());
     }
+
     default_policy(spec, old);
     into_result(service::addresses(spec))?;
+
     let mut errors = ErrorList::default();
     if let Some(old) = old {
         release_secondary(&mut errors, spec, old);
@@ -37,11 +39,13 @@ pub fn settle(
     check_policy(&mut errors, spec);
     infer_families(&mut errors, spec, families);
     into_result(errors)?;
+
     let primary = families.first().copied().unwrap_or("IPv4");
     if is_headless(spec) && spec.is_blank("selector") {
         add_families(spec, primary, true);
         return Ok(());
     }
+
     into_result(unsupported(spec, families))?;
     add_families(spec, primary, families.len() > 1);
     Ok(())
@@ -244,11 +248,13 @@ mod tests {
             spec.set("ipFamilyPolicy", policy);
             spec
         };
+
         let wanted = settled(&with(&single, PREFER), Some(&single), two);
         assert_eq!(wanted, "PreferDualStack IPv4,IPv6 1");
         let left = settled(&with(&single, PREFER), Some(&with(&single, PREFER)), two);
         assert_eq!(left, "PreferDualStack IPv4 1");
         assert_eq!(settled(&with(&dual, SINGLE), Some(&dual), two), "SingleStack IPv4 1");
+
         let mut fewer = with(&dual, REQUIRE);
         fewer.set("ipFamilies", json!(["IPv4"]));
         assert_eq!(

@@ -85,6 +85,7 @@ impl Network {
         } else {
             (size / 16).clamp(RESERVED_ADDRESSES.0, RESERVED_ADDRESSES.1).min(size - 1)
         };
+
         let begin = low + reserved;
         let count = size - reserved;
         let start = u128::from(random) % count;

@@ -142,6 +142,7 @@ fn typos_are_caught_in_every_crate() {
 fn every_exception_is_needed() {
     let without_table: Vec<_> =
         NAMES.iter().filter(|name| TABLES.missing(&name.parents, &name.text).is_some()).collect();
+
     let mut stale = Vec::new();
     for format in FORMATS {
         let allowed: Vec<_> =
@@ -157,10 +158,12 @@ fn every_exception_is_needed() {
             }
         }
     }
+
     for path in NOT_SCANNED.map(|each| workspace().join(each)) {
         if !path.exists() && !path.with_extension("rs").exists() {
             stale.push(format!("NOT_SCANNED: {}", path.display()));
         }
     }
+
     assert!(stale.is_empty(), "remove these from field_names/exceptions.rs:\n{}", stale.join("\n"));
 }

@@ -50,6 +50,7 @@ fn a_gated_field_is_dropped_unless_its_gate_is_on_or_the_old_object_has_it() {
                     });
                 of_subresources.chain([resource.type_def])
             });
+
             for type_def in types {
                 for (row, object) in examples(&type_def) {
                     let off = |gate: &Gate| all_on.with(*gate, false);
@@ -60,6 +61,7 @@ fn a_gated_field_is_dropped_unless_its_gate_is_on_or_the_old_object_has_it() {
                     if !applies || !untested.remove(row.name()) {
                         continue;
                     }
+
                     let keeps = |features, old: &Value| {
                         let mut object = object.clone();
                         BuiltInKind::new(
@@ -82,5 +84,6 @@ fn a_gated_field_is_dropped_unless_its_gate_is_on_or_the_old_object_has_it() {
             }
         }
     }
+
     assert_eq!(Vec::from_iter(untested), [""; 0]);
 }

@@ -33,9 +33,11 @@ fn replay(case: &Value) -> (Value, ErrorList) {
     if resource.namespaced {
         object["metadata"]["namespace"] = "default".into();
     }
+
     defaults::prepare_create(group, kind, &mut object);
     resource.type_def.prune(&mut object);
     let mut errors = rules::validate_create(group, kind, &object);
+
     for step in case.items("patches") {
         if !errors.is_empty() {
             break;
@@ -45,6 +47,7 @@ fn replay(case: &Value) -> (Value, ErrorList) {
         let old = object.clone();
         merge(&mut object, &step[1]);
         object = defaulted(&object);
+
         if subresource.is_empty() {
             defaults::prepare_update(group, kind, &mut object, &old);
         } else {
@@ -53,6 +56,7 @@ fn replay(case: &Value) -> (Value, ErrorList) {
         resource.type_def.prune(&mut object);
         errors = rules::validate_part_update((group, kind, subresource), &object, &old);
     }
+
     (object, errors)
 }
 

@@ -51,10 +51,12 @@ fn validate_replication_controller(errors: &mut Errors, object: &Value) {
     let any = checks::required(errors, spec, &path, "selector");
     checks::not_negative(errors, spec, &path, &["replicas"]);
     let (template, path) = (spec.member("template"), path.child("template"));
+
     if template.is_null() {
         errors.push(Error::required(&path, ""));
         return;
     }
+
     let labels = template.member("metadata").member("labels");
     if any && !spec.entries("selector").all(|(key, value)| labels.member(key) == value) {
         let path = path.child("metadata").child("labels");

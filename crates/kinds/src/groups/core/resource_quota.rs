@@ -84,6 +84,7 @@ fn validate_selector(errors: &mut Errors, spec: &Value, path: &Path) {
             ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";
             errors.push(Error::invalid(&path.child("operator"), operator, detail));
         }
+
         match (operator, requirement.items("values")) {
             ("In" | "NotIn", []) => {
                 let detail = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector";
@@ -101,6 +102,7 @@ fn validate_selector(errors: &mut Errors, spec: &Value, path: &Path) {
             )),
         }
     }
+
     let mut scopes = checks::texts_of(selector, "matchExpressions", "scopeName");
     scopes.retain(|scope| scope_resources(scope).is_some());
     validate_scopes(
@@ -163,6 +165,7 @@ fn validate_scopes(
     let wrong = |detail| Error::invalid(path, shown_scopes(spec), detail);
     let mut seen = BTreeSet::new();
     scopes.retain(|scope| seen.insert(*scope));
+
     for scope in &scopes {
         // Each error repeats all scopes.
         if errors.is_truncated() {
@@ -183,6 +186,7 @@ fn validate_scopes(
             }
         }
     }
+
     for conflict in CONFLICTS {
         if conflict.iter().all(|scope| scopes.contains(scope)) {
             errors.push(wrong("conflicting scopes"));

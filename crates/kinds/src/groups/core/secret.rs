@@ -69,6 +69,7 @@ fn validate_secret(errors: &mut Errors, object: &Value) {
     if bytes > DATA_BYTES_MAX {
         errors.push(Error::too_long(&path, DATA_BYTES_MAX));
     }
+
     let secret_type = object.text("type");
     for (_, keys) in SECRET_KEYS.iter().filter(|(known, _)| *known == secret_type) {
         for key in *keys {
@@ -79,6 +80,7 @@ fn validate_secret(errors: &mut Errors, object: &Value) {
             }
         }
     }
+
     match secret_type {
         "kubernetes.io/service-account-token" => {
             let key = "kubernetes.io/service-account.name";

@@ -84,6 +84,7 @@ fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     } else if !host.is_empty() {
         validate_wildcard(errors, host, &host_path);
     }
+
     let http = rule.member("http");
     if http.is_null() {
         return;
@@ -127,6 +128,7 @@ fn validate_path(errors: &mut Errors, item: &Value, path: &Path) {
     if relative {
         errors.push(Error::invalid(&path.child("path"), text, "must be an absolute path"));
     }
+
     if matches!(item.text("pathType"), "Exact" | "Prefix") {
         let inside =
             ["//", "/./", "/../", "%2f", "%2F"].into_iter().filter(|part| text.contains(part));
@@ -136,6 +138,7 @@ fn validate_path(errors: &mut Errors, item: &Value, path: &Path) {
             .chain(ends.map(|end| format!("cannot end with '{end}'")));
         errors.push_invalid(&path.child("path"), text, details.collect());
     }
+
     validate_backend(errors, item.member("backend"), &path.child("backend"));
 }
 
@@ -192,6 +195,7 @@ pub(super) fn validate_ingress_class(errors: &mut Errors, class: &Value) {
     if parameters.is_null() {
         return;
     }
+
     if parameters.has("apiGroup") {
         checks::subdomain(errors, &path.child("apiGroup"), parameters.text("apiGroup"));
     }
@@ -199,6 +203,7 @@ pub(super) fn validate_ingress_class(errors: &mut Errors, class: &Value) {
         checks::path_segment(errors, parameters, &path, field);
     }
     validate_scope(errors, parameters, &path);
+
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     for field in ["kind", "name"] {
         checks::required(errors, parameters, &path, field);
@@ -302,6 +307,7 @@ fn validate_policy_port(errors: &mut Errors, port: &Value, path: &Path) {
     let last = port.int("endPort");
     let last_path = path.child("endPort");
     let without = |kind: &str| format!("may not be specified when `port` is {kind}");
+
     match (first, last) {
         (Value::Null, Some(last)) => {
             errors.push(Error::invalid(&last_path, last, without("not specified")));
@@ -311,6 +317,7 @@ fn validate_policy_port(errors: &mut Errors, port: &Value, path: &Path) {
         }
         _ => {}
     }
+
     if !first.is_null() {
         checks::port(errors, &path.child("port"), first);
     }
@@ -388,12 +395,14 @@ pub(super) fn validate_service_cidr(errors: &mut Errors, object: &Value) {
         errors.push(Error::invalid(&path, shown, "may only hold up to 2 values"));
         return;
     }
+
     for (index, cidr) in cidrs.iter().enumerate() {
         let cidr = cidr.as_str().unwrap_or_default();
         if let Err(why) = cidr::canonical(cidr) {
             errors.push(Error::invalid(&path.index(index), cidr, why));
         }
     }
+
     let families: Vec<_> =
         cidrs.iter().map(|cidr| cidr::family(cidr.as_str().unwrap_or_default())).collect();
     if let [Some(first), Some(second)] = families[..]

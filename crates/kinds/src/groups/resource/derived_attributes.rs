@@ -11,6 +11,7 @@ use crate::common::{Errors, checks};
 /// The items beyond a list's limit are not compiled. The caller rejects such a list.
 pub(super) fn validate(errors: &mut Errors, claim: &Value, path: &Path) {
     let mut cost = 0_u64;
+
     for (index, request) in claim.items("requests").iter().enumerate().take(ITEMS_MAX) {
         let path = path.child("requests").index(index);
         let name = request.text("name");
@@ -22,6 +23,7 @@ pub(super) fn validate(errors: &mut Errors, claim: &Value, path: &Path) {
             &path.child("exactly"),
         );
         cost = cost.saturating_add(own);
+
         for (index, each) in
             request.items("firstAvailable").iter().enumerate().take(SUBREQUESTS_MAX)
         {
@@ -36,6 +38,7 @@ pub(super) fn validate(errors: &mut Errors, claim: &Value, path: &Path) {
             ));
         }
     }
+
     if cost > device_selector::COST_MAX {
         let detail = "too complex, total cost of derived attribute CEL expressions in the claim \
             exceeds cost limit";
@@ -61,6 +64,7 @@ fn validate_request(
                 constraint targeting this request";
             errors.push(Error::invalid(&path.child("name"), name, detail));
         }
+
         if !checks::required(errors, attribute, path, "expression") {
             return;
         }
@@ -77,6 +81,7 @@ fn validate_request(
             Err(error) => errors.push(*error),
         }
     });
+
     cost
 }
 

@@ -33,17 +33,20 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, old: Option<&Value>,
         );
         errors.push(Error::invalid(path, count, detail));
     }
+
     let values: usize =
         device.entries("attributes").map(|(_, each)| list_length(each).max(1)).sum();
     if values > VALUES_MAX && has_list_attribute(device) {
         let detail = format!("the total number of attribute values must not exceed {VALUES_MAX}");
         errors.push(Error::invalid(path, values, detail));
     }
+
     for (name, attribute) in device.entries("attributes") {
         let path = device_names::entry_path(&path.child("attributes"), name);
         qualified(errors, name, &path);
         validate_attribute(errors, attribute, &path);
     }
+
     // What was stored with other feature gates may stay.
     let keeps_capacity = old.is_some_and(|old| {
         let is_kept = |field: &str| checks::is_same(device.member(field), old.member(field));
@@ -54,6 +57,7 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, old: Option<&Value>,
         qualified(errors, name, &path);
         device_capacity::validate(errors, capacity, device, &path.child("requestPolicy"));
     }
+
     let (taints_max, consumptions_max) = if errors.features.has(Change::SeparateCounterSets) {
         (TAINTS_MAX, CONSUMPTIONS_MAX)
     } else {
@@ -69,6 +73,7 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, old: Option<&Value>,
             validate_counters(errors, consumed, path, "counterSet");
         },
     );
+
     device_names::binding_conditions(errors, device, path);
     node_allocatable::validate_device(errors, device, path);
 }
@@ -111,10 +116,12 @@ fn validate_attribute(errors: &mut Errors, attribute: &Value, path: &Path) {
             validate_text(errors, text, is_version, &path.child(list).index(index));
         }
     }
+
     for list in LISTS.into_iter().filter(|list| attribute.has(list) && attribute.is_blank(list)) {
         let shown = Shown::json(attribute.member(list));
         errors.push(Error::invalid(&path.child(list), shown, "must not be empty if specified"));
     }
+
     let detail = "exactly one value must be specified";
     match VALUES.into_iter().filter(|value| attribute.has(value)).count() {
         0 if !errors.features.has(Change::DeviceValidationTags) => {

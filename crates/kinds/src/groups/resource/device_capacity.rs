@@ -20,6 +20,7 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
     if !policy.is_null() && !device.flag("allowMultipleAllocations") {
         return errors.push(Error::forbidden(path, "allowMultipleAllocations must be true"));
     }
+
     let field = match (!policy.is_blank("validValues"), policy.has("validRange")) {
         (false, false) => return,
         (true, false) => "validValues",
@@ -29,15 +30,18 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
             return errors.push(Error::forbidden(path, detail));
         }
     };
+
     let Some(default) = quantity(policy, "default") else {
         return errors.push(Error::required(
             &path.child("default"),
             format!("required when {field} is defined"),
         ));
     };
+
     if field == "validRange" {
         return validate_range(errors, policy.member(field), default, total, &path.child(field));
     }
+
     let values: Vec<_> = policy.items(field).iter().map(Quantity::of).collect();
     for (index, pair) in values.windows(2).enumerate().filter(|(_, pair)| pair[0] > pair[1]) {
         errors.push(Error::invalid(
@@ -46,6 +50,7 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
             "values must be sorted in ascending order",
         ));
     }
+
     device_names::each(errors, policy, path, (field, VALUES_MAX), |errors, value, path| {
         let value = Quantity::of(value);
         if value > total {
@@ -56,6 +61,7 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
             ));
         }
     });
+
     let checked = device_names::checked_items(errors, policy.items(field), VALUES_MAX);
     let values = &values[..checked.len()];
     validate_distinct(errors, values, &path.child(field));
@@ -116,12 +122,14 @@ fn validate_range(
         return errors
             .push(Error::required(&path.child("min"), "required when validRange is defined"));
     };
+
     let features = errors.features;
     let mut check = |is_wrong: bool, field: &str, shown: Quantity, detail: String| {
         if is_wrong {
             errors.push(Error::invalid(&path.child(field), &shown.to_string(), detail));
         }
     };
+
     check(min > total, "min", min, format!("min is larger than capacity value: {total}"));
     check(default < min, "default", default, format!("default is less than min: {min}"));
     let max = quantity(range, "max");
@@ -130,6 +138,7 @@ fn validate_range(
         check(max > total, "max", max, format!("max is larger than capacity value: {total}"));
         check(default > max, "default", default, format!("default is more than max: {max}"));
     }
+
     let step = quantity(range, "step");
     let named = [("default", Some(default)), ("min", Some(min)), ("max", max), ("step", step)];
     let given = || named.into_iter().filter_map(|(field, value)| Some((field, value?)));
@@ -142,6 +151,7 @@ fn validate_range(
         }
         return;
     }
+
     let Some(step) = step else { return };
     if step <= Quantity::ZERO {
         return check(true, "step", step, "must be greater than zero".to_owned());
@@ -153,6 +163,7 @@ fn validate_range(
         step,
         format!("one step {next} is larger than capacity value: {total}"),
     );
+
     let most = quantity_of_integer(i64::MAX);
     let are_in_bounds = given().all(|(_, value)| (Quantity::ZERO..=most).contains(&value));
     if features.release().includes("1.37") && !in_millis && !are_in_bounds {
@@ -163,6 +174,7 @@ fn validate_range(
         }
         return;
     }
+
     let rounded = |value: Quantity| if in_millis { value } else { value.rounded_to_whole() };
     for value in [default].into_iter().chain(max) {
         let detail = format!("value is not a multiple of a given step ({step}) from ({min})");
@@ -199,6 +211,7 @@ mod tests {
         let huge = Some("must not be larger than 9223372036854775807");
         let one = Some(r#"Duplicate value: "1""#);
         let kibi = Some(r#"Duplicate value: "1024""#);
+
         for (policy, off, on) in [
             (range("2500m", "2", "2"), off_step, off_step),
             (range("3500m", "2", "2"), None, off_step),

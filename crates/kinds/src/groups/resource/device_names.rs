@@ -35,6 +35,7 @@ pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
     let empty = |detail: &str| {
         if has_tags { Error::invalid(path, "", detail) } else { Error::required(path, detail) }
     };
+
     let identifier = match name.split_once('/') {
         None if name.is_empty() && !has_tags => return errors.push(empty("name required")),
         None => name,
@@ -61,6 +62,7 @@ pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
             identifier
         }
     };
+
     if identifier.len() > IDENTIFIER_BYTES_MAX {
         errors.push(Error::too_long(path, IDENTIFIER_BYTES_MAX));
     }
@@ -130,6 +132,7 @@ pub(super) fn binding_conditions(errors: &mut Errors, device: &Value, path: &Pat
             checks::qualified_name(errors, path, name.as_str().unwrap_or_default());
         });
     }
+
     let binding: BTreeSet<_> = checks::strings(device, LISTS[0]).map(|(_, name)| name).collect();
     for (index, name) in
         checks::strings(device, LISTS[1]).filter(|(_, name)| binding.contains(name))
@@ -137,6 +140,7 @@ pub(super) fn binding_conditions(errors: &mut Errors, device: &Value, path: &Pat
         let detail = "bindingFailureConditions must not overlap with bindingConditions";
         errors.push(Error::invalid(&path.child(LISTS[1]).index(index), name, detail));
     }
+
     for [list, other] in [LISTS, [LISTS[1], LISTS[0]]] {
         if device.is_blank(list) && !device.is_blank(other) {
             let detail = format!("{list} are required to use {other}");

@@ -23,6 +23,7 @@ pub(super) fn validate_device(errors: &mut Errors, device: &Value, path: &Path) 
             errors.push(Error::required(&path, "at least one of mapping or overhead must be set"));
         }
     }
+
     // The form of 1.36.
     for (name, mapping) in device.entries("nodeAllocatableResourceMappings") {
         let path = path.child("nodeAllocatableResourceMappings").key(name);
@@ -41,8 +42,10 @@ pub(crate) fn validate_pod_status(errors: &mut Errors, spec: &Value, status: &Va
     if status.is_blank(field) {
         return;
     }
+
     let mut claims = checks::texts_of(spec, "resourceClaims", "resourceClaimName");
     claims.extend(checks::texts_of(status, "resourceClaimStatuses", "resourceClaimName"));
+
     for (index, claim) in status.items(field).iter().enumerate() {
         let path = path.child(field).index(index);
         let name = claim.text("resourceClaimName");
@@ -51,6 +54,7 @@ pub(crate) fn validate_pod_status(errors: &mut Errors, spec: &Value, status: &Va
             let detail = "no mapping found in pod reference";
             errors.push(Error::invalid(&path.child("resourceClaimName"), name, detail));
         }
+
         if errors.features.release().has_field(CLAIM_STATUS, "resources") {
             validate_claimed_resources(errors, claim, &path);
         }
@@ -94,6 +98,7 @@ pub(crate) fn validate_extra_resources(
     if entries.is_empty() {
         return;
     }
+
     let path = path.child("extraNodeAllocatableResources");
     let mut containers = checks::texts_of(spec, "containers", "name");
     containers.extend(checks::texts_of(spec, "initContainers", "name"));
@@ -106,6 +111,7 @@ pub(crate) fn validate_extra_resources(
         }
         validate_amounts(errors, entry, &path.index(index));
     }
+
     match entries.iter().position(|entry| entry.is_blank("containerName")) {
         Some(whole) => validate_parts(errors, entries, whole, &path),
         None => {
@@ -153,6 +159,7 @@ fn validate_parts(errors: &mut Errors, entries: &[Value], whole: usize, path: &P
             }
         }
     }
+
     for (name, sum) in requested {
         let request = of_pod("requests", name);
         if sum > request {

@@ -30,9 +30,11 @@ fn validate_spec(errors: &mut Errors, spec: &Value, old_devices: &[Value]) {
     let path = Path::new("spec");
     volume_source::driver_name(errors, spec, &path, "driver");
     device_names::pool(errors, spec.member("pool"), &path.child("pool"), "name");
+
     let set_fields =
         node_selection(errors, spec, &path, "must be either unset or set to a non-empty string");
     require_exactly_one(errors, &set_fields, &path, ONE, ", but multiple fields are set");
+
     let are_separate = errors.features.has(Change::SeparateCounterSets);
     if !are_separate {
         validate_counter_references(errors, spec, &path);
@@ -43,6 +45,7 @@ fn validate_spec(errors: &mut Errors, spec: &Value, old_devices: &[Value]) {
             "only one of `sharedCounters` or `devices` is allowed",
         ));
     }
+
     let is_advanced = |each: &Value| {
         !each.is_blank("taints")
             || !each.is_blank("consumesCounters")
@@ -58,6 +61,7 @@ fn validate_spec(errors: &mut Errors, spec: &Value, old_devices: &[Value]) {
         device::validate(errors, each, old, path);
         validate_device_node_selection(errors, each, spec, path);
     });
+
     device_names::set(
         errors,
         spec,
@@ -67,6 +71,7 @@ fn validate_spec(errors: &mut Errors, spec: &Value, old_devices: &[Value]) {
             device::validate_counters(errors, set, path, "name");
         },
     );
+
     validate_partition_type(errors, spec, &path);
     validate_skipped_operations(errors, spec, &path);
 }
@@ -80,6 +85,7 @@ fn validate_partition_type(errors: &mut Errors, spec: &Value, path: &Path) {
         let detail = "may only be set on a slice which declares devices that consume counters";
         errors.push(Error::invalid(&path.child("partitionTypeAttribute"), name, detail));
     }
+
     // A validation tag reports a name without a domain.
     let Some((domain, short_name)) = name.split_once('/') else { return };
     for (index, partition) in partitions.take(DEVICES_MAX) {
@@ -173,6 +179,7 @@ fn node_selection(errors: &mut Errors, parent: &Value, path: &Path, if_empty: &s
             }
             _ => {}
         }
+
         set_fields.push(format!("`{field}`"));
     }
     set_fields
@@ -203,6 +210,7 @@ fn validate_counter_references(errors: &mut Errors, spec: &Value, path: &Path) {
         .iter()
         .map(|set| (set.text("name"), set.member("counters")))
         .collect();
+
     for (index, device) in spec.items("devices").iter().enumerate() {
         let path = path.child("devices").index(index).child("consumesCounters");
         for (index, consumed) in device.items("consumesCounters").iter().enumerate() {

@@ -22,6 +22,7 @@ const ADDRESSES_MAX: usize = 16;
 pub(super) fn validate_claim_status_update(errors: &mut Errors, claim: &Value, old: &Value) {
     let (status, before, path) =
         (claim.member("status"), old.member("status"), Path::new("status"));
+
     set(
         errors,
         status,
@@ -34,6 +35,7 @@ pub(super) fn validate_claim_status_update(errors: &mut Errors, claim: &Value, o
         },
     );
     validate_devices(errors, status, &path);
+
     let known = checks::texts_of(before, "reservedFor", "uid");
     let is_added = status.items("reservedFor").iter().any(|each| !known.contains(each.text("uid")));
     if !status.is_blank("reservedFor") && !status.has("allocation") {
@@ -45,6 +47,7 @@ pub(super) fn validate_claim_status_update(errors: &mut Errors, claim: &Value, o
         let detail = "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set";
         errors.push(Error::forbidden(&path.child("reservedFor"), detail));
     }
+
     if status.has("allocation") && before.has("allocation") {
         checks::immutable_of_type(
             errors,
@@ -67,6 +70,7 @@ fn validate_allocation(
 ) {
     let allocated = allocation.member("devices");
     let at = path.child("devices");
+
     each(
         errors,
         allocated,
@@ -90,6 +94,7 @@ fn validate_allocation(
             validate_share(errors, result, path);
         },
     );
+
     // The limit is doubled because `config` combines the entries of the class and the claim.
     each(
         errors,
@@ -102,6 +107,7 @@ fn validate_allocation(
             super::validation::validate_config(errors, config, path);
         },
     );
+
     if allocation.has("nodeSelector") {
         affinity::validate_terms(
             errors,
@@ -127,21 +133,25 @@ fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
         (results.iter().map(identity).collect(), BTreeSet::new());
     // The parts of kube-apiserver's device ID have no exported Go fields, so each prints as `{}`.
     let shown = || Shown::json(&json!({"Driver": {}, "Pool": {}, "Device": {}, "ShareID": {}}));
+
     for (index, device) in status.items("devices").iter().enumerate() {
         let path = path.child("devices").index(index);
         volume_source::driver_name(errors, device, &path, "driver");
         device_names::pool(errors, device, &path, "pool");
         checks::label(errors, &path.child("device"), device.text("device"));
         validate_share(errors, device, &path);
+
         if !allocated.contains(&identity(device)) {
             errors.push(Error::invalid(&path, shown(), "must be an allocated device in the claim"));
         }
+
         checks::at_most(errors, device, &path, "conditions", CONDITIONS_MAX);
         conditions::validate(errors, device, &path);
         if device.has("data") {
             super::validation::validate_raw(errors, device.member("data"), &path.child("data"));
         }
         validate_network(errors, device.member("networkData"), &path.child("networkData"));
+
         if !seen.insert(identity(device)) {
             let has_tags = errors.features.has(Change::DeviceValidationTags);
             let path = if has_tags { path } else { path.child("deviceID") };

@@ -89,6 +89,7 @@ fn validate_claim(errors: &mut Errors, claim: &Value, path: &Path) {
     let names = request_names(claim);
     set(errors, claim, path, ("requests", Some("name"), ITEMS_MAX), validate_request);
     derived_attributes::validate(errors, claim, path);
+
     each(errors, claim, path, ("constraints", ITEMS_MAX), |errors, constraint, path| {
         validate_references(errors, constraint, &names, path);
         let Some(field) =
@@ -100,6 +101,7 @@ fn validate_claim(errors: &mut Errors, claim: &Value, path: &Path) {
             let detail = "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set";
             return errors.push(Error::required(path, detail));
         };
+
         let name = constraint.text(field);
         let path = path.child(field);
         qualified(errors, name, &path);
@@ -113,6 +115,7 @@ fn validate_claim(errors: &mut Errors, claim: &Value, path: &Path) {
             errors.push(Error::invalid(&path, name, "must include a domain"));
         }
     });
+
     each(errors, claim, path, ("config", ITEMS_MAX), |errors, config, path| {
         validate_references(errors, config, &names, path);
         validate_config(errors, config, path);
@@ -160,6 +163,7 @@ fn validate_request(errors: &mut Errors, request: &Value, path: &Path) {
         }
         _ => {}
     }
+
     let subrequests = ("firstAvailable", Some("name"), SUBREQUESTS_MAX);
     set(errors, request, path, subrequests, |errors, request, path| {
         checks::label(errors, &path.child("name"), request.text("name"));
@@ -194,6 +198,7 @@ pub(super) fn validate_tolerations(errors: &mut Errors, parent: &Value, path: &P
         if !toleration.is_blank("key") {
             checks::qualified_name(errors, &path.child("key"), toleration.text("key"));
         }
+
         match toleration.text("operator") {
             "Exists" if !value.is_empty() => errors.push(Error::invalid(
                 &path.child("value"),
@@ -203,6 +208,7 @@ pub(super) fn validate_tolerations(errors: &mut Errors, parent: &Value, path: &P
             "Equal" => errors.push_invalid(&path.child("value"), value, format::label_value(value)),
             _ => checks::one_of(errors, toleration, &path, "operator", &["Equal", "Exists"]),
         }
+
         if !toleration.is_blank("effect") {
             checks::one_of_if_any(
                 &mut errors.list,

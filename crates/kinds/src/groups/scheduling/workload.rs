@@ -28,6 +28,7 @@ fn validate_workload(errors: &mut Errors, workload: &Value) {
     let mut parents = Vec::new();
     collect_parents(spec, Path::new("spec"), &mut parents);
     validate_names(errors, &parents);
+
     for (index, composite) in spec.items(COMPOSITES).iter().enumerate() {
         if levels(composite) > LEVELS_MAX {
             let path = Path::new("spec").child(COMPOSITES).index(index);
@@ -35,6 +36,7 @@ fn validate_workload(errors: &mut Errors, workload: &Value) {
             errors.push(Error::invalid(&path, Shown::json(composite.member(COMPOSITES)), detail));
         }
     }
+
     if has_several_priorities(spec.items(LEAVES).iter()) {
         let detail = "detected multiple priority configurations";
         errors.push(Error::invalid(&"spec", Shown::null(), detail));
@@ -43,6 +45,7 @@ fn validate_workload(errors: &mut Errors, workload: &Value) {
             "all priority and priorityClassName values must be identical, detected multiple values";
         errors.push(Error::invalid(&"spec", Shown::null(), detail));
     }
+
     for (path, composite) in &parents[1..] {
         if children(composite).next().is_none() {
             let detail =

@@ -45,6 +45,7 @@ pub(super) fn validate_driver(errors: &mut Errors, driver: &Value) {
             errors.push(Error::required(&path.child(reported), ""));
         }
     }
+
     checks::one_of_if_any(errors, spec, &path, "fsGroupPolicy", &GROUP_POLICIES);
     validate_tokens(errors, spec, &path.child("tokenRequests"));
     let modes_path = path.child("volumeLifecycleModes");
@@ -53,14 +54,17 @@ pub(super) fn validate_driver(errors: &mut Errors, driver: &Value) {
             errors.push(Error::not_supported(&modes_path, Shown::json(mode), &LIFECYCLES));
         }
     }
+
     if !spec.has("seLinuxMount") && errors.features.on(Gate::SELinuxMountReadWriteOncePod) {
         errors.push(Error::required(&path.child("seLinuxMount"), ""));
     }
+
     let period = "nodeAllocatableUpdatePeriodSeconds";
     if let Some(seconds) = spec.int(period).filter(|seconds| *seconds < UPDATE_SECONDS_MIN) {
         let detail = "must be greater than or equal to 10 seconds";
         errors.push(Error::invalid(&path.child(period), seconds, detail));
     }
+
     let in_secrets = "serviceAccountTokenInSecrets";
     if spec.has(in_secrets) && spec.is_blank("tokenRequests") {
         let shown = Shown::json(spec.member(in_secrets));
@@ -202,6 +206,7 @@ pub(super) fn validate_attachment_create(errors: &mut Errors, attachment: &Value
         let path = path.child("source").child(name);
         errors.push_invalid(&path, text, format::dns_subdomain(text, Unit::Characters));
     }
+
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     volume_source::driver_name(errors, spec, &path, "attacher");
 }
@@ -261,6 +266,7 @@ fn validate_inline_volume(errors: &mut Errors, spec: &Value, path: &Path) {
         let detail = "has to be specified in the context of inline volumes";
         errors.push(Error::required(&path.child("csi"), detail));
     }
+
     validate_volume_modes(errors, spec, path);
     let policy = "persistentVolumeReclaimPolicy";
     if !matches!(spec.text(policy), "" | "Retain") {
@@ -270,6 +276,7 @@ fn validate_inline_volume(errors: &mut Errors, spec: &Value, path: &Path) {
     if spec.has("nodeAffinity") {
         errors.push(Error::forbidden(&path.child("nodeAffinity"), detail));
     }
+
     volume_source::validate(errors, spec, path, Holder::PersistentVolume);
     if !spec.is_blank("storageClassName") {
         errors.push(Error::forbidden(&path.child("storageClassName"), detail));
@@ -315,6 +322,7 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
     for (index, term) in class.items("allowedTopologies").iter().enumerate() {
         let path = path.index(index).child("matchLabelExpressions");
         let mut keys = BTreeMap::new();
+
         for (index, requirement) in term.items("matchLabelExpressions").iter().enumerate() {
             let path = path.index(index);
             let key = requirement.text("key");
@@ -326,11 +334,13 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
                     errors.push(Error::duplicate(&values_path.index(index), value));
                 }
             }
+
             errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
             if keys.insert(key, values).is_some() {
                 errors.push(Error::duplicate(&path.child("key"), key));
             }
         }
+
         // kube-apiserver pre-fills its list with empty terms, so an empty one is a duplicate.
         if keys.is_empty() || !terms.insert(keys) {
             errors.push(Error::duplicate(&path, ""));

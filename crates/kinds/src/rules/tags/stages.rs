@@ -92,6 +92,7 @@ impl Check {
         if let Some(line) = self.recorded.remove(&type_name) {
             assert_eq!(owner.rules, tags_in(&line), "{type_name}");
         }
+
         let validator = OnceLock::<Validator>::new();
         for field in &owner.fields {
             let name = format!("{type_name}.{}", field.name);
@@ -103,6 +104,7 @@ impl Check {
                     assert!(has_tag(field, leaf) || leaf == "enum", "{label}");
                     continue;
                 };
+
                 let features = self.features_for(&tag);
                 let errors = validator.get_or_init(|| super::compile(owner)).validate(Request {
                     object: &violation.0,
@@ -110,6 +112,7 @@ impl Check {
                     subresource: "",
                     options: &tag_options_for(&features),
                 });
+
                 let stage = self.stage(&name, &tag);
                 let is_expected = |error: &&Error| {
                     error.level == stage && violations::is_error_of(error, field, &tag)
@@ -118,6 +121,7 @@ impl Check {
                     self.wrong.push(format!("{label} is not found as {stage:?}: {errors:?}"));
                     continue;
                 };
+
                 let finding = Finding { label, features, violation, error };
                 self.findings.entry(type_name.clone()).or_default().push(finding);
             }
@@ -164,11 +168,13 @@ impl Check {
                 self.completed(&short_name(parent), value)
             })
         });
+
         let path = path_of(way, &finding.error.field);
         let (subresource, old) = match path.starts_with("status") {
             true => ("status", old.or_else(|| Some(json!({})))),
             false => ("", old),
         };
+
         [false, true].into_iter().find_map(|declarative_beta| {
             let context = Context { gates: Gates { declarative_beta }, observer: &Silent };
             let errors = kind.validate(subresource, &object, old.as_ref(), context);
@@ -235,6 +241,7 @@ fn every_recorded_tag_runs_at_its_stage() {
             findings: BTreeMap::new(),
             wrong: Vec::new(),
         };
+
         for version in group_versions() {
             let group = version.group_version().group.as_str();
             for resource in version.resources_in(release) {
@@ -246,9 +253,11 @@ fn every_recorded_tag_runs_at_its_stage() {
                 }
             }
         }
+
         assert!(!check.findings.is_empty(), "{release}");
         check.wrong.extend(check.recorded.keys().map(|name| format!("no kind has {name}")));
         wrong.extend(check.wrong.iter().map(|problem| format!("{release}: {problem}")));
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }

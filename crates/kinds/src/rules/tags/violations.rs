@@ -41,6 +41,7 @@ pub(super) fn in_struct(owner: &TypeDef, field: &Field, tag: &Tag) -> Option<Vio
             _ => {}
         }
     }
+
     Some(wrapped(of_value(&field.shape, tag)?, |value| {
         let mut object = siblings.clone();
         if !value.is_null() {
@@ -56,6 +57,7 @@ fn of_value(shape: &Shape, tag: &Tag) -> Option<Violation> {
         Payload::Literal(literal) => plain(literal),
         Payload::None => String::new(),
     };
+
     let above = || payload.parse::<usize>().unwrap() + 1;
     let items = |count| (1..=count).map(|index| sample(item_of(shape), index)).collect::<Value>();
     let new = match (tag.name.as_str(), payload.as_str(), shape) {

@@ -61,6 +61,7 @@ fn a_typo_is_found_however_the_name_is_passed() {
             [format!("a.rs:1: {path}")]
         );
     }
+
     let helper = r#"fn f(pod: &Value) { required(&pod["spec"], "contianers") }
         fn required(object: &Value, name: &str) { object.has(name); }"#;
     assert_eq!(unknown_in(helper), ["a.rs:1: spec.contianers"]);

@@ -52,6 +52,7 @@ pub(super) fn validate_pod(errors: &mut Errors, pod: &Value) {
 pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value) {
     validate(errors, pod);
     pod_annotations::validate_update(errors, pod, old, &Path::new("metadata").child("annotations"));
+
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec"));
     for list in ["containers", "initContainers"] {
         let path = path.child(list);
@@ -60,13 +61,16 @@ pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value)
             return;
         }
     }
+
     let before = errors.iter().count();
     validate_deadline_update(errors, spec, old, &path);
     if errors.iter().count() > before && spec.has("activeDeadlineSeconds") {
         return;
     }
+
     validate_tolerations_update(errors, spec, old, &path);
     scheduling_gates::validate_update(errors, spec, old, &path);
+
     let unchanged = reset_mutable_fields(spec, old);
     if !checks::is_same(&unchanged, old) {
         let difference =
@@ -81,6 +85,7 @@ pub(super) fn ephemeral_containers_update(errors: &mut Errors, pod: &Value, old:
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec").child(LIST));
     pod_spec::validate(errors, spec, &Path::new("spec"));
     not_in_static_pod(errors, pod, LIST, "ephemeral containers");
+
     // Reversed, so that the first container with each name wins.
     let by_name: BTreeMap<_, _> =
         spec.items(LIST).iter().rev().map(|now| (now.text("name"), now)).collect();
@@ -279,10 +284,12 @@ mod tests {
             fill("", "Pod", &mut pod);
             pod
         };
+
         let old = pod(json!([{"name": "d", "image": "d:1"}]));
         let errors_of = |ephemeral: Value| {
             messages(|errors| ephemeral_containers_update(errors, &pod(ephemeral), &old))
         };
+
         let more = json!([{"name": "d", "image": "d:1"}, {"name": "e", "image": "e:1"}]);
         assert_eq!(errors_of(more), Vec::<String>::new());
         let text =
@@ -291,6 +298,7 @@ mod tests {
         let changed = errors_of(json!([{"name": "d", "image": "d:2"}])).concat();
         let difference = " {\n  \"Name\": \"d\",\n- \"Image\": \"d:1\",\n+ \"Image\": \"d:2\",\n";
         assert!(changed.starts_with(&format!("{text} changed\n@@ -1,6 +1,6 @@\n{difference}")));
+
         let twice = json!([{"name": "d", "image": "d:1"}, {"name": "c"}]);
         assert_eq!(
             errors_of(twice),

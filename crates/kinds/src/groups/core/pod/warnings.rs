@@ -123,16 +123,20 @@ impl Scope<'_> {
                 warnings.at(&self.annotation_path(key), why);
             }
         }
+
         self.of_volumes(warnings);
         self.check_duplicates(warnings);
+
         let overhead = self.spec().member("overhead");
         for name in ["memory", "ephemeral-storage"] {
             container::of_amount(overhead, name, &self.at(&["overhead"]), warnings);
         }
+
         let profile = self.spec().member("securityContext").member("seccompProfile");
         if profile.is_null() && self.annotation(SECCOMP_OF_POD).is_some() {
             warnings.at(&self.annotation_path(SECCOMP_OF_POD), NO_SECCOMP);
         }
+
         self.of_containers(warnings);
         if self.spec().int("terminationGracePeriodSeconds").is_some_and(|seconds| seconds < 0) {
             warnings.at(
@@ -140,6 +144,7 @@ impl Scope<'_> {
                 "must be >= 0; negative values are invalid and will be treated as 1",
             );
         }
+
         self.of_affinity(warnings);
         self.of_addresses(warnings);
     }
@@ -150,6 +155,7 @@ impl Scope<'_> {
                 warnings.at(&self.at(&["nodeSelector"]).key(key), why);
             }
         }
+
         const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
         const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
         let affinity = self.spec().member("affinity").member("nodeAffinity");

@@ -20,6 +20,7 @@ pub(super) fn fill(service: &mut Value) {
         }
         _ => {}
     }
+
     spec.set_default("type", "ClusterIP");
     spec.items_mut("ports").for_each(fill_port);
     if is_externally_accessible(spec) {
@@ -28,6 +29,7 @@ pub(super) fn fill(service: &mut Value) {
     if has_node_ports(spec) || spec.text("type") == "ClusterIP" {
         spec.set_absent("internalTrafficPolicy", "Cluster");
     }
+
     if is_load_balancer(spec) {
         spec.set_default("allocateLoadBalancerNodePorts", true);
         let balancer =
@@ -68,11 +70,13 @@ pub(super) fn prepare_update(service: &mut Value, old: &Value) {
         service.ensure("status").set("loadBalancer", json!({}));
     }
     let Some(spec) = service.present_mut("spec") else { return };
+
     if needs_cluster_ip(spec) && needs_cluster_ip(old) {
         keep_cluster_ips(spec, old);
         keep_node_ports(spec, old);
     }
     drop_type_dependent_fields(spec, old);
+
     if !spec.is_blank("clusterIP") && spec.is_blank("clusterIPs") {
         let address = spec.text("clusterIP").to_owned();
         spec.set("clusterIPs", vec![address]);
@@ -120,6 +124,7 @@ fn drop_type_dependent_fields(spec: &mut Value, old: &Value) {
         })
         .map(|(field, _)| field)
         .collect();
+
     let numbers = |spec: &Value| -> BTreeSet<i64> {
         spec.items("ports").iter().filter_map(|port| port.int("nodePort")).collect()
     };
@@ -128,6 +133,7 @@ fn drop_type_dependent_fields(spec: &mut Value, old: &Value) {
             port.take_member("nodePort");
         }
     }
+
     for field in fields {
         spec.take_member(field);
     }
@@ -146,6 +152,7 @@ fn keep_cluster_ips(spec: &mut Value, old: &Value) {
         let address = spec.text("clusterIP").to_owned();
         spec.set("clusterIPs", vec![address]);
     }
+
     // The families follow from the cluster IPs, so a headless Service gets the default ones again.
     if spec.is_blank("ipFamilies") && old.has("ipFamilies") && old.text("clusterIP") != "None" {
         spec.set("ipFamilies", old.member("ipFamilies").clone());
@@ -164,6 +171,7 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
     {
         spec.set("healthCheckNodePort", port);
     }
+
     let allocates = |spec: &Value| {
         spec.text("type") == "NodePort"
             || (is_load_balancer(spec) && spec.member("allocateLoadBalancerNodePorts") != false)
@@ -171,6 +179,7 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
     if !allocates(spec) || !allocates(old) {
         return;
     }
+
     let number = |port: &Value| port.int("nodePort").filter(|number| *number != 0);
     let asked: BTreeSet<_> = spec.items("ports").iter().filter_map(number).collect();
     let before: BTreeMap<_, _> = old
@@ -178,6 +187,7 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
         .iter()
         .filter_map(|port| Some((port.text("name"), number(port)?)))
         .collect();
+
     for port in spec.items_mut("ports").filter(|port| number(port).is_none()) {
         if let Some(had) = before.get(port.text("name")).filter(|had| !asked.contains(had)) {
             port.set("nodePort", *had);

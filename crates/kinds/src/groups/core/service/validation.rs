@@ -33,6 +33,7 @@ pub(super) fn validate_service(errors: &mut Errors, service: &Value) {
 /// Upstream: `ValidateServiceUpdate`.
 pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old: &Value) {
     let (spec, before, path) = (service.member("spec"), old.member("spec"), Path::new("spec"));
+
     let external = |spec: &Value| spec.text("type") == "ExternalName";
     if !external(spec) && !external(before) {
         for field in ["clusterIPs"].into_iter().chain((!is_headless(spec)).then_some("ipFamilies"))
@@ -45,6 +46,7 @@ pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old:
             }
         }
     }
+
     let are_balancers = [spec, before].iter().all(|spec| spec.text("type") == "LoadBalancer");
     let class = spec.member("loadBalancerClass");
     if are_balancers && class != before.member("loadBalancerClass") {
@@ -54,11 +56,13 @@ pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old:
             "may not change once set",
         ));
     }
+
     let ports = [spec, before].map(|spec| spec.int("healthCheckNodePort"));
     let are_local = [spec, before].iter().all(|spec| spec.text("externalTrafficPolicy") == "Local");
     if are_balancers && are_local && matches!(ports, [Some(now), Some(had)] if now != had) {
         errors.push(Error::forbidden(&path.child("healthCheckNodePort"), checks::IMMUTABLE));
     }
+
     validate_service(errors, service);
 }
 
@@ -81,6 +85,7 @@ fn validate(errors: &mut Errors, spec: &Value, annotations: &Value, path: &Path)
     if spec.is_blank("ports") && !headless && kind != "ExternalName" {
         errors.push(Error::required(&path.child("ports"), ""));
     }
+
     validate_type(errors, spec, path);
     validate_ports(errors, spec, &path.child("ports"));
     checks::labels(errors, spec, path, "selector");
@@ -88,6 +93,7 @@ fn validate(errors: &mut Errors, spec: &Value, annotations: &Value, path: &Path)
     if kind != "ExternalName" {
         validate_addresses(errors, spec, path);
     }
+
     for (index, address) in spec.items("externalIPs").iter().enumerate() {
         let path = path.child("externalIPs").index(index);
         let text = address.as_str().unwrap_or_default();
@@ -95,6 +101,7 @@ fn validate(errors: &mut Errors, spec: &Value, annotations: &Value, path: &Path)
             checks::reachable(errors, &path, text, address);
         }
     }
+
     checks::one_of(errors, spec, path, "type", &TYPES);
     validate_node_ports(errors, spec, path);
     validate_source_ranges(errors, spec, annotations, path);
@@ -189,6 +196,7 @@ fn validate_ports(errors: &mut Errors, spec: &Value, path: &Path) {
 
 fn validate_affinity(errors: &mut Errors, spec: &Value, path: &Path) {
     checks::one_of(errors, spec, path, "sessionAffinity", &["ClientIP", "None"]);
+
     let config = spec.member("sessionAffinityConfig");
     let path = path.child("sessionAffinityConfig");
     match spec.text("sessionAffinity") {
@@ -227,6 +235,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
     let first = spec.text("clusterIP");
     let list = path.child("clusterIPs");
     let of_list = |detail: &str| Error::invalid(&list, Shown::json(&addresses), detail);
+
     match (first, addresses.first()) {
         ("", None) => {}
         ("", Some(_)) => {
@@ -238,6 +247,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
         }
         _ => {}
     }
+
     validate_families(errors, spec, path);
     let before = errors.iter().count();
     for (index, address) in addresses.iter().enumerate() {
@@ -249,6 +259,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
             (_, text) => drop(checks::address(errors, &list.index(index), text)),
         }
     }
+
     let are_addresses = errors.iter().count() == before;
     if addresses.len() > 2 {
         errors.push(of_list("may only hold up to 2 values"));
@@ -256,11 +267,13 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
     if !are_addresses {
         return;
     }
+
     let families: Vec<_> =
         addresses.iter().map(|address| address.as_str().and_then(family_of)).collect();
     if addresses.len() > 1 && !matches!(families[..], [first, second] if first != second) {
         errors.push(of_list("may specify no more than one IP for each IP family"));
     }
+
     if is_headless(spec) {
         return;
     }
@@ -297,10 +310,12 @@ fn validate_node_ports(errors: &mut Errors, spec: &Value, path: &Path) {
     let mut node_ports = BTreeSet::new();
     let mut ports = BTreeSet::new();
     let internal = spec.text("type") == "ClusterIP";
+
     for (index, port) in spec.items("ports").iter().enumerate() {
         let path = path.child("ports").index(index);
         let protocol = port.text("protocol");
         let node_port = port.int("nodePort").unwrap_or(0);
+
         if node_port != 0 {
             if internal {
                 let detail = "may not be used when `type` is 'ClusterIP'";
@@ -310,6 +325,7 @@ fn validate_node_ports(errors: &mut Errors, spec: &Value, path: &Path) {
                 errors.push(Error::duplicate(&path.child("nodePort"), node_port));
             }
         }
+
         let number = port.int("port").unwrap_or(0);
         if !ports.insert((protocol, number)) {
             let shown = json!({"Name": "", "Protocol": protocol, "AppProtocol": null, "Port": number,
@@ -328,12 +344,14 @@ fn validate_policies(errors: &mut Errors, spec: &Value, path: &Path) {
         let detail = "may only be used when `type` is 'LoadBalancer'";
         errors.push(Error::forbidden(&path.child(field), detail));
     }
+
     if !load_balancer && spec.has("loadBalancerClass") {
         let detail = "may only be used when `type` is 'LoadBalancer'";
         errors.push(Error::forbidden(&path.child("loadBalancerClass"), detail));
     } else if let Some(class) = spec.member("loadBalancerClass").as_str() {
         checks::qualified_name(errors, &path.child("loadBalancerClass"), class);
     }
+
     let field = "externalTrafficPolicy";
     let external = load_balancer
         || spec.text("type") == "NodePort"
@@ -345,6 +363,7 @@ fn validate_policies(errors: &mut Errors, spec: &Value, path: &Path) {
         let shown = Shown::json(spec.member(field));
         errors.push(Error::invalid(&path.child(field), shown, detail));
     }
+
     validate_health_check_node_port(errors, spec, path);
 }
 

@@ -17,15 +17,18 @@ pub(super) fn of(service: &Value, warnings: &mut Warnings) {
              instead"
         ));
     }
+
     let spec = service.member("spec");
     let path = Path::new("spec");
     let kind = spec.text("type");
     let external = kind == "ExternalName";
     let headless = kind == "ClusterIP" && spec.text("clusterIP") == "None";
     let external_ips = !spec.items("externalIPs").is_empty();
+
     if !external && !matches!(spec.text("clusterIP"), "" | "None") {
         of_ips(spec, "clusterIPs", &path, warnings);
     }
+
     if headless {
         if !spec.text("loadBalancerIP").is_empty() {
             warnings.say("spec.loadBalancerIP is ignored for headless services");
@@ -37,6 +40,7 @@ pub(super) fn of(service: &Value, warnings: &mut Warnings) {
             warnings.say("spec.SessionAffinity is ignored for headless services");
         }
     }
+
     of_ips(spec, "externalIPs", &path, warnings);
     let deprecates = warnings.features.has(Change::ServiceDeprecations);
     if external_ips && !headless && !external && deprecates {
@@ -44,6 +48,7 @@ pub(super) fn of(service: &Value, warnings: &mut Warnings) {
             "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
         );
     }
+
     let balancer = spec.text("loadBalancerIP");
     if !balancer.is_empty() {
         address_warnings::of_ip(balancer, &path.child("loadBalancerIP"), warnings);
@@ -52,12 +57,14 @@ pub(super) fn of(service: &Value, warnings: &mut Warnings) {
         let path = path.child("loadBalancerSourceRanges").index(index);
         address_warnings::of_cidr(range.as_str().unwrap_or_default(), &path, warnings);
     }
+
     if external && external_ips {
         warnings.say("spec.externalIPs is ignored when spec.type is \"ExternalName\"");
     }
     if !external && !spec.text("externalName").is_empty() {
         warnings.say("spec.externalName is ignored when spec.type is not \"ExternalName\"");
     }
+
     if spec.text("trafficDistribution") == "PreferClose" && deprecates {
         warnings
             .say("spec.trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\"");

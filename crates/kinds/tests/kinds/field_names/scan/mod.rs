@@ -134,6 +134,7 @@ impl<'s> Scan<'s> {
         if self.stack.contains(&index) {
             return UNKNOWN;
         }
+
         let result = self.within(index, Vec::new(), |scan| match scan.current().body {
             Body::Constant(value) => scan.eval(value),
             Body::Function(signature, block) => {
@@ -218,6 +219,7 @@ impl<'s> Scan<'s> {
         {
             return value.clone();
         }
+
         let key = (self.current().source, segments.to_vec());
         if !self.resolved.contains_key(&key) {
             self.resolved.insert(key.clone(), self.resolve_path(segments));
@@ -349,6 +351,7 @@ impl<'s> Scan<'s> {
         let receiver = self.eval(&call.receiver);
         let arguments = self.eval_all(&call.args);
         let is = |methods| is_among(methods, &method);
+
         if let Some(callee) = arguments.last().filter(|_| is(MAPPING) || is(VISITING)) {
             let items = receiver.clone().each().into_iter();
             let results = items.map(|item| self.call(callee, vec![item])).collect();
@@ -356,6 +359,7 @@ impl<'s> Scan<'s> {
                 return Known::AnyOf(results);
             }
         }
+
         match arguments.first().cloned() {
             _ if is(TRANSPARENT) => receiver,
             None if is("enumerate") => {

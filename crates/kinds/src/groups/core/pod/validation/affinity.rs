@@ -105,6 +105,7 @@ fn validate_field_requirement(errors: &mut Errors, requirement: &Value, path: &P
             "must be only one value when `operator` is 'In' or 'NotIn' for node field selector";
         errors.push(Error::required(&path.child("values"), detail));
     }
+
     let key = requirement.text("key");
     if key != "metadata.name" {
         let detail = "not a valid field selector key";
@@ -160,11 +161,13 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
             errors.push_invalid(&path, text, format::qualified_name(text));
         }
     }
+
     let matched: BTreeMap<_, _> =
         checks::strings(parent, "matchLabelKeys").map(|(index, key)| (key, index)).collect();
     if matched.is_empty() {
         return;
     }
+
     // Each key has already been merged into a pod's selector, so only a second use is an error.
     let mut seen: BTreeSet<_> = selected.entries("matchLabels").map(|(key, _)| &**key).collect();
     for key in selected.items("matchExpressions").iter().map(|each| each.text("key")) {
@@ -173,6 +176,7 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
             errors.push(Error::invalid(&path.index(*index), key, detail));
         }
     }
+
     let mismatched: BTreeSet<_> =
         checks::strings(parent, "mismatchLabelKeys").map(|(_, key)| key).collect();
     for (index, key) in checks::strings(parent, "matchLabelKeys") {
@@ -190,12 +194,14 @@ pub(super) fn validate_spread(errors: &mut Errors, spec: &Value, path: &Path) {
         .clone()
         .map(|(index, each)| ((each.text("topologyKey"), each.text("whenUnsatisfiable")), index))
         .collect();
+
     for (index, constraint) in constraints {
         let path = path.index(index);
         let skew = constraint.int("maxSkew").unwrap_or(0);
         if skew <= 0 {
             errors.push(Error::invalid(&path.child("maxSkew"), skew, "must be greater than zero"));
         }
+
         if constraint.is_blank("topologyKey") {
             errors.push(Error::required(&path.child("topologyKey"), "can not be empty"));
         }
@@ -205,6 +211,7 @@ pub(super) fn validate_spread(errors: &mut Errors, spec: &Value, path: &Path) {
             let path = path.child("whenUnsatisfiable");
             errors.push(Error::not_supported(&path, Shown::json(&action), &actions));
         }
+
         let key = constraint.text("topologyKey");
         if last.get(&(key, action)) != Some(&index) {
             let path = path.child("{topologyKey, whenUnsatisfiable}");
@@ -215,6 +222,7 @@ pub(super) fn validate_spread(errors: &mut Errors, spec: &Value, path: &Path) {
                 format!("can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {action}");
             errors.push(Error::invalid(&path.child("minDomains"), least, detail));
         }
+
         validate_label_keys(errors, constraint, &path, &["matchLabelKeys"]);
         if !errors.features.on(Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge) {
             forbid_selected_keys(errors, constraint, &path);
@@ -253,6 +261,7 @@ mod tests {
                 [{"key": "a", "operator": "Gt", "values": ["1", "2"]}]}]}},
             "podAffinity": {PREFERRED: [{"weight": 0, "podAffinityTerm": {}}]},
         });
+
         let texts = messages(|errors| validate(errors, &affinity, &Path::new("a")));
         let terms =
             "a.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";

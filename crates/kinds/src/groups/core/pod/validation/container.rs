@@ -44,6 +44,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, volumes: &BTreeSet<&st
         image_volumes: names_where(|it| it.has("image")),
         claims: checks::texts_of(spec, "resourceClaims", "name"),
     };
+
     let all = path.child("containers");
     if spec.is_blank("containers") {
         errors.push(Error::required(&all, ""));
@@ -60,6 +61,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, volumes: &BTreeSet<&st
         restart::validate(errors, container, &path, true);
     }
     validate_host_ports(errors, spec.items("containers"), &all);
+
     let all = path.child("initContainers");
     for (index, container) in spec.items("initContainers").iter().enumerate() {
         let path = all.index(index);
@@ -70,6 +72,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, volumes: &BTreeSet<&st
         validate_host_ports(errors, std::slice::from_ref(container), &all);
         validate_init(errors, container, &path, grace_seconds(spec));
     }
+
     validate_ephemeral(errors, spec, named, &path.child("ephemeralContainers"));
     if spec.flag("hostNetwork") {
         validate_host_network_ports(errors, spec.items("containers"), &path.child("containers"));
@@ -86,6 +89,7 @@ fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &Named<'_>, path
     let others: BTreeSet<&str> = others.map(|container| container.text("name")).collect();
     let mut names = others.clone();
     super::forbid_padded_images(errors, spec.items("ephemeralContainers"), path);
+
     for (index, container) in spec.items("ephemeralContainers").iter().enumerate() {
         let path = path.index(index);
         validate_common(errors, container, spec, named, &path);
@@ -93,6 +97,7 @@ fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &Named<'_>, path
         if !names.insert(name) {
             errors.push(Error::duplicate(&path.child("name"), name));
         }
+
         let target = container.text("targetContainerName");
         if !target.is_empty() && !others.contains(target) {
             errors.push(checks::not_found(&path.child("targetContainerName"), target));
@@ -107,6 +112,7 @@ fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &Named<'_>, path
                 errors.push(checks::forbidden_whole(&path.child(field), detail));
             }
         }
+
         for (index, mount) in container.items("volumeMounts").iter().enumerate() {
             let path = path.child("volumeMounts").index(index);
             for field in ["subPath", "subPathExpr"] {
@@ -171,6 +177,7 @@ fn validate_common(
         "terminationMessagePolicy",
         &["File", "FallbackToLogsOnError"],
     );
+
     validate_ports(errors, container, &path.child("ports"));
     env::validate(errors, container, &path.child("env"));
     env::validate_env_from(errors, container, &path.child("envFrom"));
@@ -183,11 +190,13 @@ fn validate_common(
         "imagePullPolicy",
         &["Always", "IfNotPresent", "Never"],
     );
+
     let (resources, resources_path) = (container.member("resources"), path.child("resources"));
     resources::validate(errors, resources, &resources_path);
     resources::validate_claims(errors, resources, &named.claims, &resources_path.child("claims"));
     let resizing = path.child("resizePolicy");
     restart::validate_resizing(errors, container, &resizing, spec.text("restartPolicy"));
+
     pod_security::validate_container(errors, container, spec, path);
     validate_stop_signal(errors, container, spec, path);
 }

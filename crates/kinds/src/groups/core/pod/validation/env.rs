@@ -117,6 +117,7 @@ fn validate_source(errors: &mut Errors, variable: &Value, path: &Path) {
     if !resource.is_null() {
         validate_resource(errors, resource, &path.child("resourceFieldRef"));
     }
+
     for field in ["configMapKeyRef", "secretKeyRef"] {
         if source.has(field) {
             validate_key(errors, source.member(field), &path.child(field));
@@ -126,6 +127,7 @@ fn validate_source(errors: &mut Errors, variable: &Value, path: &Path) {
     if !file.is_null() {
         validate_file_key(errors, file, &path.child("fileKeyRef"));
     }
+
     let sources = ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
     let detail = match sources.iter().filter(|field| source.has(field)).count() {
         0 if !errors.features.on(Gate::EnvFiles) => {
@@ -169,6 +171,7 @@ pub(super) fn validate_field(errors: &mut Errors, field: &Value, supported: &[&s
     {
         return;
     }
+
     let text = field.text("fieldPath");
     let parent = path;
     let path = path.child("fieldPath");
@@ -177,6 +180,7 @@ pub(super) fn validate_field(errors: &mut Errors, field: &Value, supported: &[&s
         let detail = format!("error converting fieldPath: unsupported pod version: {version}");
         return errors.push(Error::invalid(&path, text, detail));
     }
+
     if let Some((map, key)) = text.strip_suffix("']").and_then(|text| text.split_once("['")) {
         return match map {
             "metadata.annotations" => {
@@ -191,10 +195,12 @@ pub(super) fn validate_field(errors: &mut Errors, field: &Value, supported: &[&s
             }
         };
     }
+
     // `spec.host` is a legacy alias of `spec.nodeName`.
     if supported.contains(&if text == "spec.host" { "spec.nodeName" } else { text }) {
         return;
     }
+
     let known = FIELDS.contains(&text)
         || matches!(
             text,
@@ -223,6 +229,7 @@ pub(super) fn validate_resource(errors: &mut Errors, field: &Value, path: &Path)
         let shown = Shown::json(&resource);
         errors.push(Error::not_supported(&path.child("resource"), shown, &RESOURCES));
     }
+
     let divisor = Quantity::of(field.member("divisor")).to_string();
     let (divisors, what): (&[&str], _) = match resource.split_once('.') {
         _ if divisor == "0" => return,
@@ -234,6 +241,7 @@ pub(super) fn validate_resource(errors: &mut Errors, field: &Value, path: &Path)
         }
         _ => return,
     };
+
     if !divisors.contains(&divisor.as_str()) {
         let listed = divisors.join(if what == "cpu" { " and " } else { ", " });
         let detail =
@@ -246,6 +254,7 @@ pub(super) fn validate_resource(errors: &mut Errors, field: &Value, path: &Path)
 pub(super) fn validate_file_key_volumes(errors: &mut Errors, spec: &Value, path: &Path) {
     let volumes: BTreeMap<_, _> =
         spec.items("volumes").iter().map(|each| (each.text("name"), each)).collect();
+
     for list in ["containers", "initContainers", "ephemeralContainers"] {
         for (position, container) in spec.items(list).iter().enumerate() {
             for (index, variable) in container.items("env").iter().enumerate() {
@@ -253,6 +262,7 @@ pub(super) fn validate_file_key_volumes(errors: &mut Errors, spec: &Value, path:
                 if reference.is_null() {
                     continue;
                 }
+
                 let path = path.child(list).index(position).child("env").index(index);
                 let path = path.child("valueFrom").child("fileKeyRef").child("volumeName");
                 let name = reference.text("volumeName");

@@ -20,6 +20,7 @@ pub(super) fn validate_mounts(
     let [device_names, device_paths] =
         ["name", "devicePath"].map(|field| checks::texts_of(container, "volumeDevices", field));
     let mut targets = BTreeSet::new();
+
     for (index, mount) in container.items("volumeMounts").iter().enumerate() {
         let path = list.index(index);
         let name = mount.text("name");
@@ -27,11 +28,13 @@ pub(super) fn validate_mounts(
         if !named.volumes.contains(name) {
             errors.push(checks::not_found(&path.child("name"), name));
         }
+
         let target = mount.text("mountPath");
         checks::required(errors, mount, &path, "mountPath");
         if !targets.insert(target) {
             errors.push(Error::invalid(&path.child("mountPath"), target, "must be unique"));
         }
+
         if device_names.contains(name) {
             let detail = "must not already exist in volumeDevices";
             errors.push(Error::invalid(&path.child("name"), name, detail));
@@ -40,6 +43,7 @@ pub(super) fn validate_mounts(
             let detail = "must not already exist as a path in volumeDevices";
             errors.push(Error::invalid(&path.child("mountPath"), target, detail));
         }
+
         let expression = mount.text("subPathExpr");
         if !mount.is_blank("subPath") {
             volume::relative(errors, &list.child("subPath"), mount.text("subPath"));
@@ -51,6 +55,7 @@ pub(super) fn validate_mounts(
         if !expression.is_empty() {
             volume::relative(errors, &list.child("subPathExpr"), expression);
         }
+
         validate_propagation(errors, mount, container, list);
         validate_bind_options(errors, mount, named, &path);
     }
@@ -89,11 +94,13 @@ pub(super) fn validate_devices(
         ["name", "mountPath"].map(|field| checks::texts_of(container, "volumeMounts", field));
     let mut names = BTreeSet::new();
     let mut targets = BTreeSet::new();
+
     for (index, device) in container.items("volumeDevices").iter().enumerate() {
         let path = path.index(index);
         let (name, name_path) = (device.text("name"), path.child("name"));
         let target = device.text("devicePath");
         let target_path = path.child("devicePath");
+
         checks::required(errors, device, &path, "name");
         if names.contains(name) {
             errors.push(Error::invalid(&name_path, name, "must be unique"));
@@ -105,6 +112,7 @@ pub(super) fn validate_devices(
                 block mode";
             errors.push(Error::invalid(&name_path, name, detail));
         }
+
         checks::required(errors, device, &path, "devicePath");
         if targets.contains(target) {
             errors.push(Error::invalid(&target_path, target, "must be unique"));
@@ -115,6 +123,7 @@ pub(super) fn validate_devices(
         } else {
             targets.insert(target);
         }
+
         if mount_names.contains(name) {
             let detail = "must not already exist in volumeMounts";
             errors.push(Error::invalid(&name_path, name, detail));
@@ -123,6 +132,7 @@ pub(super) fn validate_devices(
             let detail = "must not already exist as a path in volumeMounts";
             errors.push(Error::invalid(&target_path, target, detail));
         }
+
         if !name.is_empty() {
             names.insert(name);
         }
@@ -138,6 +148,7 @@ fn validate_propagation(errors: &mut Errors, mount: &Value, container: &Value, p
         let detail = "Bidirectional mount propagation is available only to privileged containers";
         errors.push(Error::forbidden(&path.child("mountPropagation"), detail));
     }
+
     let field = "recursiveReadOnly";
     checks::one_of_if_any(errors, mount, path, field, &["Disabled", "Enabled", "IfPossible"]);
     if !matches!(mount.text(field), "Enabled" | "IfPossible") {

@@ -102,6 +102,7 @@ fn validate_host_process(errors: &mut Errors, spec: &Value, path: &Path) {
     if of_pod.is_none() && all.all(|container| host_process(container).is_none()) {
         return;
     }
+
     let mut on_host = 0;
     let mut others = 0;
     for (container, path) in container::all(spec, path) {
@@ -115,6 +116,7 @@ fn validate_host_process(errors: &mut Errors, spec: &Value, path: &Path) {
         }
         *(if own.or(of_pod) == Some(true) { &mut on_host } else { &mut others }) += 1;
     }
+
     if on_host > 0 && others > 0 {
         let detail = "If pod contains any hostProcess containers then all containers must be HostProcess containers";
         errors.push(Error::invalid(path, "", detail));
@@ -131,10 +133,12 @@ pub(super) fn validate_windows_options(errors: &mut Errors, context: &Value, pat
     if options.is_null() {
         return;
     }
+
     let path = path.child("windowsOptions");
     if let Some(name) = options.member("gmsaCredentialSpecName").as_str() {
         checks::subdomain(errors, &path.child("gmsaCredentialSpecName"), name);
     }
+
     if let Some(text) = options.member("gmsaCredentialSpec").as_str() {
         let path = path.child("gmsaCredentialSpec");
         if text.is_empty() {
@@ -151,6 +155,7 @@ pub(super) fn validate_windows_options(errors: &mut Errors, context: &Value, pat
             ));
         }
     }
+
     if let Some(name) = options.member("runAsUserName").as_str() {
         let path = path.child("runAsUserName");
         errors.extend(
@@ -172,6 +177,7 @@ fn user_name_errors(name: &str) -> Vec<&'static str> {
     } else if user.contains('\\') {
         return vec![" cannot contain more than one backslash"];
     }
+
     let checks = [
         (
             domain.is_some_and(|domain| domain.len() > DOMAIN_BYTES_MAX),

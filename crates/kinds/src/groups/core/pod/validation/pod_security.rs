@@ -41,6 +41,7 @@ pub(super) fn validate_container(
     if context.is_null() {
         return;
     }
+
     let path = path.child("securityContext");
     checks::one_of_if_any(errors, context, &path, "procMount", &["Default", "Unmasked"]);
     if context.text("procMount") == "Unmasked" && spec.member("hostUsers") != false {
@@ -48,9 +49,11 @@ pub(super) fn validate_container(
         errors.push(Error::invalid(&path.child("procMount"), "Unmasked", detail));
     }
     validate_profiles(errors, context, &path);
+
     if context.member("allowPrivilegeEscalation") != false {
         return;
     }
+
     let is_admin =
         context.member("capabilities").items("add").iter().any(|name| name == "CAP_SYS_ADMIN");
     for (escalates, how) in [
@@ -122,11 +125,13 @@ fn validate_seccomp(errors: &mut Errors, profile: &Value, path: &Path) {
     if !is_oci {
         validate_type(errors, profile, path, "seccompProfile");
     }
+
     if is_oci != profile.has("oci") {
         let detail = "must be set if and only if seccomp type is OCI";
         let error = Error::invalid(&path.child("oci"), Shown::json(profile.member("oci")), detail);
         errors.push(error.with_origin("union"));
     }
+
     let text = profile.text("localhostProfile");
     let at = path.child("localhostProfile");
     match (profile.text("type") == "Localhost", profile.has("localhostProfile")) {

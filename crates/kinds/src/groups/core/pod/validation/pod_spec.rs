@@ -45,6 +45,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
     if spec.has("resources") {
         validate_resources(errors, spec, &path.child("resources"));
     }
+
     checks::one_of(errors, spec, path, "restartPolicy", &RESTART_POLICIES);
     checks::one_of(errors, spec, path, "dnsPolicy", &DNS_POLICIES);
     checks::labels(errors, spec, path, "nodeSelector");
@@ -55,6 +56,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
     validate_gates(errors, spec, &path.child("schedulingGates"));
     affinity::validate_spread(errors, spec, &path.child("topologySpreadConstraints"));
     validate_host_name(errors, spec, path);
+
     if let Some(seconds) = spec.int("activeDeadlineSeconds")
         && !(1..=i64::from(i32::MAX)).contains(&seconds)
     {
@@ -65,6 +67,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
             checks::label(errors, &path.child(field), spec.text(field));
         }
     }
+
     validate_tolerations(errors, spec, &path.child("tolerations"));
     validate_host_aliases(errors, spec, &path.child("hostAliases"));
     let preemption = ["PreemptLowerPriority", "Never"];
@@ -75,6 +78,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
         let limits = json!({"limits": spec.member("overhead")});
         resources::validate(errors, &limits, &path.child("overhead"));
     }
+
     pod_os::validate(errors, spec, path);
     validate_workload_reference(errors, spec, path);
     validate_scheduling_group(errors, spec, path);
@@ -126,6 +130,7 @@ fn validate_claims(errors: &mut Errors, spec: &Value, path: &Path) {
             checks::required_label(errors, claim, &path, "name");
             names.insert(name);
         }
+
         let sources = ["resourceClaimName", "resourceClaimTemplateName"];
         let detail = match sources.iter().filter(|field| claim.has(field)).count() {
             0 => Some("must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"),
@@ -139,6 +144,7 @@ fn validate_claims(errors: &mut Errors, spec: &Value, path: &Path) {
         let shown = json!({"Name": name, "ResourceClaimName": claim.member(sources[0]),
             "ResourceClaimTemplateName": claim.member(sources[1])});
         errors.extend(detail.map(|detail| Error::invalid(&path, Shown::json(&shown), detail)));
+
         for field in sources.into_iter().filter(|field| claim.has(field)) {
             checks::subdomain(errors, &path.child(field), claim.text(field));
         }
@@ -169,6 +175,7 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
             return errors.push(Error::required(&path.child("nameservers"), detail));
         }
     }
+
     let servers = config.items("nameservers");
     if servers.len() > NAME_SERVERS_MAX {
         let detail = format!("must not have more than {NAME_SERVERS_MAX} nameservers");
@@ -178,12 +185,14 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
     for (index, server) in servers.iter().filter_map(Value::as_str).enumerate() {
         checks::address(errors, &path.child("nameservers").index(index), server);
     }
+
     let searches = config.items("searches");
     if searches.len() > SEARCHES_MAX {
         let detail = format!("must not have more than {SEARCHES_MAX} search paths");
         let shown = Shown::json(&searches);
         errors.push(Error::invalid(&path.child("searches"), shown, detail));
     }
+
     let characters: usize =
         checks::strings(config, "searches").map(|(_, name)| name.len() + 1).sum();
     if characters > SEARCH_CHARACTERS_MAX + 1 {
@@ -192,6 +201,7 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
         );
         errors.push(Error::invalid(&path.child("searches"), Shown::json(&searches), detail));
     }
+
     for (index, search) in searches.iter().filter_map(Value::as_str).enumerate() {
         let name = search.strip_suffix('.').unwrap_or(search);
         if !errors.features.on(Gate::RelaxedDNSSearchValidation) {
@@ -204,6 +214,7 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
             errors.push(Error::invalid(&path.child("searches").index(index), name, detail));
         }
     }
+
     for (index, option) in config.items("options").iter().enumerate() {
         if option.is_blank("name") {
             let path = path.child("options").index(index);
@@ -260,6 +271,7 @@ fn validate_toleration(errors: &mut Errors, toleration: &Value, path: &Path) {
     let operator = toleration.text("operator");
     let effect = toleration.text("effect");
     let operator_path = path.child("operator");
+
     if key.is_empty() {
         if operator != "Exists" {
             let detail = "operator must be Exists when `key` is empty, which means \"match all \
@@ -269,10 +281,12 @@ fn validate_toleration(errors: &mut Errors, toleration: &Value, path: &Path) {
     } else {
         errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
     }
+
     if toleration.has("tolerationSeconds") && effect != "NoExecute" {
         let detail = "effect must be 'NoExecute' when `tolerationSeconds` is set";
         errors.push(Error::invalid(&path.child("effect"), Shown::json(&effect), detail));
     }
+
     match operator {
         "Equal" | "" => {
             let wrong = format::label_value(value);
@@ -310,6 +324,7 @@ fn validate_toleration(errors: &mut Errors, toleration: &Value, path: &Path) {
             errors.push(Error::not_supported(&operator_path, Shown::json(&operator), &known));
         }
     }
+
     if !effect.is_empty() {
         checks::one_of(errors, toleration, path, "effect", &TAINT_EFFECTS);
     }

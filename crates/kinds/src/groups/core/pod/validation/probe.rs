@@ -29,6 +29,7 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, grac
             }
         }
     }
+
     for name in ["livenessProbe", "readinessProbe", "startupProbe"] {
         let probe = container.member(name);
         if probe.is_null() {
@@ -36,6 +37,7 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, grac
         }
         let path = path.child(name);
         validate_probe(errors, probe, &path);
+
         let successes = probe.int("successThreshold").unwrap_or(0);
         if name != "readinessProbe" && successes != 1 {
             errors.push(Error::invalid(&path.child("successThreshold"), successes, "must be 1"));
@@ -109,6 +111,7 @@ fn validate_http_get(errors: &mut Errors, get: &Value, path: &Path) {
     checks::required(errors, get, path, "path");
     checks::port(errors, &path.child("port"), get.member("port"));
     checks::one_of_if_any(errors, get, path, "scheme", &["HTTP", "HTTPS"]);
+
     for header in get.items("httpHeaders") {
         let name = header.text("name");
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-".contains(&byte);
@@ -120,6 +123,7 @@ fn validate_http_get(errors: &mut Errors, get: &Value, path: &Path) {
             errors.push(Error::invalid(&path, name, detail));
         }
     }
+
     checks::one_of_if_any(errors, get, path, "protocol", &["HTTP1", "HTTP2"]);
     if get.text("protocol") != "HTTP2" {
         return;

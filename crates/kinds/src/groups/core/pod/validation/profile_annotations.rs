@@ -17,10 +17,12 @@ pub(super) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
     if !pod.member("metadata").entries("annotations").any(|(key, _)| names_profile(key)) {
         return;
     }
+
     let of_pod = spec.member("securityContext");
     let at = path.child("securityContext").child("seccompProfile");
     let annotation = annotations.member(SECCOMP_OF_POD);
     compare(errors, "seccomp", of_pod.member("seccompProfile"), annotation, &at);
+
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         for (index, container) in spec.items(list).iter().enumerate() {
             let own = container.member("securityContext");
@@ -29,6 +31,7 @@ pub(super) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
             let annotation = annotations.member(&format!("{SECCOMP_PREFIX}{name}"));
             let at = path.child("seccompProfile");
             compare(errors, "seccomp", own.member("seccompProfile"), annotation, &at);
+
             if spec.member("os").text("name") != "windows" {
                 let context = if own.has("appArmorProfile") { own } else { of_pod };
                 let annotation = annotations.member(&format!("{APP_ARMOR_PREFIX}{name}"));

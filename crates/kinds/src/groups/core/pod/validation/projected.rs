@@ -66,6 +66,7 @@ fn validate_source<'a>(
             }
         }
     }
+
     let downward = source.member("downwardAPI");
     for item in downward.items("items") {
         downward_file(errors, item, &path.child("downwardAPI"));
@@ -73,15 +74,18 @@ fn validate_source<'a>(
             reserve_path(errors, item.text("path"), item.text("path"), volume_path, used);
         }
     }
+
     let token = source.member("serviceAccountToken");
     if !token.is_null() {
         service_account_token(errors, token, &path.child("serviceAccountToken"), volume_path);
     }
+
     let bundle = source.member("clusterTrustBundle");
     if !bundle.is_null() {
         validate_bundle(errors, bundle, &path.child("clusterTrustBundle"));
         reserve_path(errors, bundle.text("path"), bundle.text("path"), volume_path, used);
     }
+
     let certificate = source.member("podCertificate");
     if certificate.is_object() {
         pod_certificate(errors, certificate, &path.child("podCertificate"));
@@ -165,6 +169,7 @@ fn validate_bundle(errors: &mut Errors, bundle: &Value, path: &Path) {
             if name.is_empty() {
                 errors.push(Error::required(&name_path, "must be a valid object name"));
             }
+
             // A bundle's name is prefixed with its signer's name, with `:` in place of `/`.
             let signer =
                 name.rsplit_once(':').map_or(String::new(), |(signer, _)| signer.replace(':', "/"));
@@ -172,6 +177,7 @@ fn validate_bundle(errors: &mut Errors, bundle: &Value, path: &Path) {
                 let detail = format!("not a valid clustertrustbundlename: {fault}");
                 errors.push(Error::invalid(&name_path, name, detail));
             }
+
             if bundle.has("labelSelector") {
                 let shown = Shown::json(bundle.member("labelSelector"));
                 let detail = "labelSelector must be unset if name is specified";
@@ -192,6 +198,7 @@ fn validate_bundle(errors: &mut Errors, bundle: &Value, path: &Path) {
             errors.push(Error::required(path, "either name or signerName must be specified"));
         }
     }
+
     checks::required(errors, bundle, path, "path");
     volume::validate_user(errors, bundle, path, "user");
     volume::not_reserved(errors, &path.child("path"), bundle.text("path"));

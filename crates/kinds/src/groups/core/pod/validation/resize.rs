@@ -18,6 +18,7 @@ const RESTART: &str = "RestartContainer";
 pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
     let old_spec = old.member("spec");
+
     let has_own = |spec: &Value| {
         ["limits", "requests"].iter().any(|list| !spec.member("resources").is_blank(list))
     };
@@ -31,27 +32,33 @@ pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value) {
         errors.push(Error::forbidden(&Path::new("[]"), why));
         return;
     }
+
     pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
     pod_spec::validate(errors, spec, &path);
+
     let status = old.member("status");
     if qos_class_of(old) != qos_class_in(spec, &errors.features) {
         let shown = Shown::from(pod.member("status").text("qosClass"));
         let why = "Pod QOS Class may not change as a result of resizing";
         errors.push(Error::invalid(&path, shown, why));
     }
+
     let mut running = status.items("containerStatuses").iter();
     let running = running.find(|container| container.member("state").has("running"));
     if running.is_some_and(|container| !container.has("resources")) {
         let why = "Pod running on node without support for resize";
         errors.push(Error::forbidden(&path, why));
     }
+
     validate_pod_level(errors, spec, old_spec, &path);
     if validate_order(errors, spec, old_spec, &path) {
         return;
     }
+
     for list in ["initContainers", "containers"] {
         forbid_removals(errors, spec, old_spec, list, &path);
     }
+
     let before = errors.iter().count();
     for list in ["containers", "initContainers"] {
         forbid_other_changes(errors, spec, old_spec, list, &path);
@@ -151,6 +158,7 @@ fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &s
         if !is_init {
             continue;
         }
+
         if !is_resizable_init(errors, now) {
             errors.extend((now != had).then(|| {
                 Error::forbidden(path, "resources for non-sidecar init containers are immutable")
@@ -164,11 +172,13 @@ fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &s
             ));
             continue;
         }
+
         let path = path.child(list).index(index);
         if changes_others {
             let why = "only cpu and memory resources for init or sidecar containers are mutable";
             errors.push(Error::forbidden(&path, why));
         }
+
         let restarts = now.items("resizePolicy").iter();
         let mut restarts = restarts.filter(|policy| policy.text("restartPolicy") == RESTART);
         if now != had && now.text("restartPolicy") != "Always" && restarts.next().is_some() {

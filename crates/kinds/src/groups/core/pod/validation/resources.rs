@@ -34,6 +34,7 @@ pub(super) fn validate_of_pod(errors: &mut Errors, spec: &Value, path: &Path) {
             ));
         }
     });
+
     for field in ["requests", "limits"] {
         for (name, sum) in container_sums(spec, field) {
             let own = resources.member(field).member(&name);
@@ -50,6 +51,7 @@ pub(super) fn validate_of_pod(errors: &mut Errors, spec: &Value, path: &Path) {
             }
         }
     }
+
     for (index, container) in spec.items("containers").iter().enumerate() {
         for (name, limit) in container.member("resources").entries("limits") {
             let own = resources.member("limits").member(name);
@@ -101,6 +103,7 @@ fn validate_quantities(
         amount(errors, name, value, &path);
         validate_huge_pages(errors, name, value, &path);
     }
+
     let requests = path.child("requests");
     for (name, value) in resources.entries("requests") {
         let path = requests.key(name);
@@ -116,6 +119,7 @@ fn validate_quantities(
             limit => within_limit(errors, name, value, limit, &requests),
         }
     }
+
     let names =
         || resources.entries("limits").chain(resources.entries("requests")).map(|(name, _)| name);
     if names().any(|name| name.starts_with("hugepages-"))
@@ -175,12 +179,14 @@ pub(super) fn validate_claims(
         if errors.is_truncated() {
             break;
         }
+
         let path = path.index(index);
         let name = claim.text("name");
         if name.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;
         }
+
         // An entry without `request` covers the whole claim, so it duplicates any other for it.
         let request = claim.text("request");
         if seen.contains(&(name, "")) || (request.is_empty() && !names.insert(name)) {
@@ -189,10 +195,12 @@ pub(super) fn validate_claims(
             errors.push(Error::duplicate(&path, &format!("{name}/{request}")));
         }
         names.insert(name);
+
         // Checked here because a validation tag would also apply in the pod's status.
         if !request.is_empty() && !seen.contains(&(name, "")) {
             checks::label(errors, &path.child("request"), request);
         }
+
         if !known.contains(name) {
             let listed: Vec<&str> = known.iter().copied().collect();
             let detail = if listed.is_empty() {

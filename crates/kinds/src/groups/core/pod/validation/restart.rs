@@ -63,6 +63,7 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, regu
         }
         return;
     }
+
     let restarts_all = features.on(Gate::RestartAllContainersOnContainerExits);
     let actions = if restarts_all { &ACTIONS } else { &ACTIONS[..1] };
     if !regular && !restarts_all && !rules.is_empty() && container.text("restartPolicy") == "Always"
@@ -71,6 +72,7 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, regu
             "restartPolicyRules are not allowed for init containers with restart policy Always";
         return errors.push(Error::forbidden(&path.child("restartPolicyRules"), detail));
     }
+
     if container.has("restartPolicy") {
         checks::one_of_if_any(errors, container, path, "restartPolicy", &POLICIES);
     } else if rules.is_empty() || !(regular || features.has(Change::InitRestartRules)) {
@@ -83,6 +85,7 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, regu
             return;
         }
     }
+
     let path = path.child("restartPolicyRules");
     if rules.len() > RULES_MAX {
         errors.push(Error::too_many(&path, rules.len(), RULES_MAX));

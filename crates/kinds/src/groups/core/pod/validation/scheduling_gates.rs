@@ -29,9 +29,11 @@ pub(super) fn validate_update(errors: &mut Errors, spec: &Value, old: &Value, pa
             detail,
         ));
     }
+
     if gates.is_empty() {
         return;
     }
+
     let selector = spec.member("nodeSelector");
     if old.entries("nodeSelector").any(|(key, value)| selector.member(key) != value) {
         let detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)";
@@ -41,6 +43,7 @@ pub(super) fn validate_update(errors: &mut Errors, spec: &Value, old: &Value, pa
             detail,
         ));
     }
+
     validate_terms_update(errors, spec, old, path);
 }
 
@@ -56,6 +59,7 @@ fn validate_terms_update(errors: &mut Errors, spec: &Value, old: &Value, path: &
         let detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed";
         return errors.push(Error::invalid(&path, shown(new), detail));
     };
+
     for (index, (term, old)) in terms.iter().zip(old).enumerate() {
         let lists = ["matchExpressions", "matchFields"];
         // An empty term matches no node, so adding to it would widen the selection.

@@ -21,6 +21,7 @@ pub(super) fn validate<'a>(errors: &mut Errors, spec: &'a Value, path: &Path) ->
         let mut wrong = Errors::new(errors.features);
         volume_source::validate(&mut wrong, volume, &path, Holder::Pod);
         checks::required_label(&mut wrong, volume, &path, "name");
+
         let name = volume.text("name");
         if volume_source::is_too_long_for_iscsi(name, volume) {
             wrong.push(Error::invalid(
@@ -32,6 +33,7 @@ pub(super) fn validate<'a>(errors: &mut Errors, spec: &'a Value, path: &Path) ->
         if names.contains(name) {
             wrong.push(Error::duplicate(&path.child("name"), name));
         }
+
         if wrong.is_empty() {
             names.insert(name);
         }
@@ -45,6 +47,7 @@ pub(super) fn validate_generated_claims(errors: &mut Errors, pod: &Value, path: 
     let name = pod.member("metadata").text("name");
     let volumes = pod.member("spec").items("volumes");
     let mut generated = BTreeSet::new();
+
     for (index, volume) in volumes.iter().enumerate() {
         // Each error repeats the pod's name.
         if errors.is_truncated() {
@@ -53,6 +56,7 @@ pub(super) fn validate_generated_claims(errors: &mut Errors, pod: &Value, path: 
         if !volume.has("ephemeral") || volume.is_blank("name") || name.is_empty() {
             continue;
         }
+
         let claim = format!("{name}-{}", volume.text("name"));
         for message in format::dns_subdomain(&claim, format::Unit::Characters) {
             let detail = format!("PVC name {}: {message}", go_quote(&claim));
@@ -64,6 +68,7 @@ pub(super) fn validate_generated_claims(errors: &mut Errors, pod: &Value, path: 
         }
         generated.insert(claim);
     }
+
     for (index, volume) in volumes.iter().enumerate() {
         let claim = volume.member("persistentVolumeClaim").text("claimName");
         if generated.contains(claim) {

@@ -171,6 +171,7 @@ fn validate_one(errors: &mut Errors, name: &str, source: &Value, path: &Path, ho
     for field in required.into_iter().flat_map(|(_, fields)| fields.iter()) {
         checks::required(errors, source, path, field);
     }
+
     let secret = |errors: &mut Errors| secret_reference(errors, source, path, holder);
     match name {
         "emptyDir" => validate_empty_dir(errors, source, path),
@@ -476,12 +477,14 @@ fn validate_csi(errors: &mut Errors, source: &Value, path: &Path, holder: Holder
     driver_name(errors, source, path, "driver");
     if holder == Holder::PersistentVolume {
         checks::required(errors, source, path, "volumeHandle");
+
         let references = [
             "controllerPublishSecretRef",
             "controllerExpandSecretRef",
             "nodePublishSecretRef",
             "nodeExpandSecretRef",
         ];
+
         for field in references.into_iter().filter(|field| source.has(field)) {
             let reference = source.member(field);
             let path = path.child(field);
@@ -591,6 +594,7 @@ mod tests {
                 vec!["v.cephFS: Forbidden: may not specify more than 1 volume type"],
             ),
         ];
+
         for (volume, expected) in cases {
             assert_eq!(errors_of(&volume, Holder::PersistentVolume), expected);
         }

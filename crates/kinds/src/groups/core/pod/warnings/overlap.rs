@@ -73,6 +73,7 @@ fn of_projected(volume: &Value, warnings: &mut Warnings) {
 fn files_of_source(source: &Value) -> Vec<File> {
     let quoted = |field: &str, name: &str| go_quote(source.member(field).text(name));
     let has_items = |field: &str| !source.member(field).items("items").is_empty();
+
     if has_items("configMap") {
         let described = format!("ConfigMap {}", quoted("configMap", "name"));
         return files(source.member("configMap"), &described);
@@ -94,6 +95,7 @@ fn files_of_source(source: &Value) -> Vec<File> {
         let described = format!("ClusterTrustBundle {}", go_quote(bundle.text(name)));
         return vec![File::new(bundle.text("path"), &described)];
     }
+
     let certificate = source.member("podCertificate");
     let parts = [
         ("certificateChainPath", "PodCertificate chain"),
