@@ -20,13 +20,15 @@ pub use crate::simulated_addresses::{
 pub use crate::table_choice::TableChoice;
 pub use crate::traits::Traits;
 
-/// Why an object must not be deleted, whichever admission plugins run.
+/// The reason why an object must not be deleted, if any. It applies regardless of which admission
+/// plugins are enabled.
 #[must_use]
 pub fn deletion_refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
     (crate::groups::find(group, kind)?.deletion.forbidden)(name)
 }
 
-/// Like [`quota::charge`], for a status. That reports what is in use already, so it may exceed the limits.
+/// Like [`quota::charge`], for a status update. A status reports resources that are already in use,
+/// so the charge may exceed the quota's limits.
 ///
 /// # Errors
 ///
@@ -40,7 +42,7 @@ pub fn charge_status(
     quota::add_usage(quota, counted, object, delta, true)
 }
 
-/// Why a PodDisruptionBudget can record no further eviction, if so.
+/// The error message if a PodDisruptionBudget's `disruptedPods` is too full for another eviction.
 #[must_use]
 pub fn eviction_backlog(budget: &Value) -> Option<&'static str> {
     crate::eviction::is_overfull(budget)

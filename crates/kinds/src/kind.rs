@@ -1,4 +1,4 @@
-//! [`Kind`], the row that holds everything specific to a kind, and the types of its columns.
+//! [`Kind`], one row in the list of built-in kinds, and the types of its fields.
 
 use api::json::Fields;
 use api::time::Timestamp;
@@ -20,72 +20,85 @@ pub(crate) struct Kind {
     pub(crate) plural: &'static str,
     /// The columns that kubectl prints.
     pub(crate) table: TableChoice,
-    /// A change, and the Table of the releases before it.
+    /// The Table to use instead in Kubernetes releases that lack the given change.
     pub(crate) table_before: Option<(Change, TableChoice)>,
     /// The fields that field selectors support, besides name and namespace.
     pub(crate) selectable: Option<&'static [&'static str]>,
-    /// Adds the warnings about a valid object; the second argument is the old one.
+    /// Adds the warnings about a valid object. In an update, the second argument is the old object.
     pub(crate) warnings: fn(&Value, Option<&Value>, &mut Warnings),
     pub(crate) names: Names,
     pub(crate) traits: Traits,
     /// Sets defaults.
     pub(crate) fill: fn(&mut Value),
-    /// Sets the defaults that depend on the features, after `fill`.
+    /// Sets the defaults that depend on feature gates or the Kubernetes version. Runs after `fill`.
     pub(crate) gated_defaults: fn(&mut Value, &Features),
-    /// Sets the defaults that admission has made due. kube-apiserver sets them when it reads the object.
+    /// Sets the defaults that follow from fields added by admission. kube-apiserver sets these
+    /// defaults when it reads the stored object.
     pub(crate) fill_late: fn(&mut Value, &Features),
-    /// The part of `prepare_create` and `prepare_update` that depends on the features. It runs first.
+    /// Runs just before `prepare_create` and `prepare_update`, for changes that depend on feature
+    /// gates or the Kubernetes version.
     pub(crate) gated_prepare: fn(&mut Value, Option<&Value>, &Features),
     /// Runs before a new object is validated.
     pub(crate) prepare_create: fn(&mut Value),
     /// Runs before an update is validated; the second argument is the old object.
     pub(crate) prepare_update: fn(&mut Value, &Value),
-    /// The initial status, if clients cannot set it on create or update.
+    /// Builds the initial status. If this is set, a create or update of the main resource cannot
+    /// set the status.
     pub(crate) no_status: Option<fn(&Value) -> Value>,
-    /// The gate without which clients can set the status all the same.
+    /// If this feature gate is off, a write to the main resource can set the status despite
+    /// `no_status`.
     pub(crate) status_gate: Option<Gate>,
     /// Validates a new object, except for its metadata.
     pub(crate) validate_create: fn(&mut Errors, &Value),
-    /// A further rule for the name, which updates are exempt from.
+    /// An additional check of the name that runs only on create.
     pub(crate) validate_new_name: fn(&mut Errors, &Value),
     /// Validates an update, except for its metadata; `None` to use `validate_create`.
     pub(crate) validate_update: Option<UpdateRules>,
-    /// JSON pointers to the fields whose change increments `metadata.generation`, if there is one.
+    /// JSON pointers to the fields whose change increments `metadata.generation`. `None` if the
+    /// kind has no generation.
     pub(crate) generation: Option<&'static [&'static str]>,
-    /// Whether a change of a field that is then dropped increments the generation too.
+    /// Whether an update also increments the generation if it sets a disabled or retired field,
+    /// although that field is dropped.
     pub(crate) generation_counts_dropped: bool,
-    /// The change before which the validation tags below a path do not apply.
+    /// In Kubernetes releases that lack the change, validation tags under the field path are
+    /// ignored.
     pub(crate) tags_since: Option<(Change, &'static str)>,
-    /// The gate without which there is no generation.
+    /// If this feature gate is off, the kind has no `metadata.generation`.
     pub(crate) generation_gate: Option<Gate>,
-    /// The further rules for an object that a write to its status creates.
+    /// Additional validation for an object that is created by a write to its `status` subresource.
     pub(crate) validate_create_by_status: fn(&mut Errors, &Value),
-    /// Where kube-apiserver keeps the objects in etcd, if not under the plural.
+    /// The key prefix under which kube-apiserver stores the objects in etcd, if it is not the
+    /// plural.
     pub(crate) etcd_folder: Option<&'static str>,
     /// The fields that hold raw JSON.
     pub(crate) raw: &'static [RawMember],
-    /// How a write to `status` is validated. A test requires it of every kind that has one.
+    /// How a write to `status` is validated. A test checks that every kind with that subresource
+    /// sets this.
     pub(crate) validate_status: Option<StatusRules>,
-    /// How writes to other subresources are validated; one that is not listed counts as an update.
+    /// How writes to other subresources are validated. A write to an unlisted subresource is
+    /// validated like an ordinary update.
     pub(crate) subresources: &'static [(&'static str, Subresource)],
     /// Runs before a subresource write is validated. Takes the subresource, the new and the old
     /// object and the time, and returns whether it may have changed the object.
     pub(crate) prepare_subresource: fn(&str, &mut Value, &Value, &str) -> bool,
-    /// The part of `prepare_subresource` that depends on the features.
+    /// Runs just before `prepare_subresource`, for changes that depend on feature gates or the
+    /// Kubernetes version.
     pub(crate) gated_subresource: fn(&str, &mut Value, &Value, &Features),
-    /// By subresource, the fields left out of `managedFields`, if not those that the write resets.
+    /// For each listed subresource, the fields that a write leaves out of `managedFields`. An
+    /// unlisted subresource leaves out the fields that it resets.
     pub(crate) reset_fields: &'static [(&'static str, &'static [&'static str])],
-    /// Paths of the fields of removed features, which are dropped.
+    /// Paths of fields that belong to removed features. Such a field is dropped unless the old
+    /// object already uses it.
     pub(crate) retired: &'static [&'static [&'static str]],
-    /// Decodes the parts that the type table leaves untyped.
+    /// Decodes the parts of an object that its `TypeDef` leaves untyped.
     pub(crate) finish_decoding: fn(&mut Value) -> Result<(), String>,
-    /// Whether those parts have empty values that are not stored.
+    /// Whether the untyped parts contain empty values that must not be stored.
     pub(crate) needs_pruning: fn(&Value) -> bool,
-    /// Drops them.
+    /// Removes the empty values from the untyped parts.
     pub(crate) prune: fn(&mut Value),
     /// The error of converting a decoded object to kube-apiserver's internal type, if any.
     pub(crate) conversion_error: fn(&Value) -> Option<String>,
-    /// The conversion of a version that is stored as another.
+    /// Returns the conversion for an API version whose objects are stored in another version.
     pub(crate) conversion: fn(&str) -> Option<Conversion>,
     /// An annotation that mirrors a field of kube-apiserver's internal type.
     pub(crate) derived_annotation: Option<&'static str>,
@@ -97,12 +110,12 @@ pub(crate) struct Kind {
     pub(crate) selects_namespace: bool,
     /// The error message for a field that is not selectable.
     pub(crate) selector_error: fn(&str) -> String,
-    /// Selectable fields that have another name in the storage version, with that name.
+    /// Selectable fields that are named differently in the storage version, as (name, stored name).
     pub(crate) renamed_fields: &'static [(&'static str, &'static str)],
     /// Whether an update may set `generateName` to any valid path segment.
     pub(crate) lenient_generate_name: bool,
     pub(crate) deletion: Deletion,
-    /// What a read changes in the stored object.
+    /// Adjusts a stored object when it is read.
     pub(crate) on_read: Option<fn(&mut Value)>,
 }
 
@@ -253,11 +266,12 @@ pub(crate) enum Subresource {
 pub(crate) struct Deletion {
     /// The reason why the object of this name must not be deleted, if any.
     pub(crate) forbidden: fn(&str) -> Option<&'static str>,
-    /// The grace period, given the one that the client requested; `None` if there is never one.
+    /// Computes the grace period from the object and the period that the client requested. Returns
+    /// `None` if the kind has no graceful deletion.
     pub(crate) grace_seconds: fn(&Value, Option<i64>) -> Option<i64>,
-    /// Other changes to the object when deletion begins.
+    /// Makes kind-specific changes to the object when its deletion begins.
     pub(crate) begin: fn(&mut Value),
-    /// Whether something other than `metadata.finalizers` still keeps the object.
+    /// Whether something other than `metadata.finalizers` still blocks the object's removal.
     pub(crate) is_blocked: fn(&Value) -> bool,
 }
 
@@ -295,7 +309,7 @@ pub(crate) const SPEC: &[&str] = &["/spec"];
 pub(crate) enum Names {
     Subdomain,
     Label,
-    /// A label, which without `RelaxedServiceNameValidation` must start with a letter.
+    /// A DNS label. Without `RelaxedServiceNameValidation`, it must start with a letter.
     Service,
     /// Any valid URL path segment.
     PathSegment,
@@ -322,8 +336,8 @@ pub struct Column {
     pub cell_type: &'static str,
     /// The OpenAPI format: `name` for the Name column, and usually empty otherwise.
     pub format: &'static str,
-    /// A human-readable description. Those of at most 40 characters are kube-apiserver's, which
-    /// clients may compare; all others are longer, and our own.
+    /// A human-readable description. Descriptions of at most 40 characters match kube-apiserver's,
+    /// because clients may compare them. The longer ones are this project's own text.
     pub description: &'static str,
     /// 0 for a column that is always shown, higher for one shown only with `-o wide`.
     pub priority: i32,
@@ -390,7 +404,7 @@ impl Table {
         Self { columns, cells, sort_key: None }
     }
 
-    /// The `columnDefinitions`.
+    /// Returns the `columnDefinitions` of a Table response.
     #[must_use]
     pub fn column_definitions(&self) -> Value {
         let definition = |column: &Column| {
@@ -406,7 +420,7 @@ impl Table {
     }
 }
 
-/// The most warnings that are collected. A response has no room for this many.
+/// The maximum number of warnings collected per request. It is more than fit in a response.
 const WARNINGS_MAX: usize = 100;
 
 /// Collects the warnings for one request.

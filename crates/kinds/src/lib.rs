@@ -1,13 +1,17 @@
-//! Defaulting, validation, admission and Tables for the built-in kinds, except for the rules of
-//! flow control. These are pure functions over canonical JSON; the types themselves are recorded
-//! tables in the crate `openapi`.
+//! Defaulting, validation, admission and Tables for the built-in kinds, except for the validation
+//! of flow control objects. These are pure functions over canonical JSON. The type definitions are
+//! recorded from kube-apiserver, and are in the crate `openapi`.
 //!
-//! A new object is decoded with its type table, and [`api::quantity`] normalizes its quantities.
-//! The table's defaults and [`BuiltInKind::fill`] are applied, and it gets its name, UID and creation
-//! time. Then the [`admission`] plugins and [`BuiltInKind::prepare_create`] run, the caller allocates
-//! addresses and ports, and [`BuiltInKind::validate`] validates it. Before it is stored, it is
-//! decoded once more to restore the field order. An update takes the same steps with the
-//! corresponding methods.
+//! A new object passes these steps:
+//!
+//! 1. It is decoded with its type definition, and [`api::quantity`] normalizes its quantities.
+//! 2. The type's defaults and [`BuiltInKind::fill`] are applied.
+//! 3. It gets its name, UID and creation time.
+//! 4. The [`admission`] plugins and [`BuiltInKind::prepare_create`] run.
+//! 5. The caller allocates addresses and ports, and [`BuiltInKind::validate`] validates the object.
+//! 6. Before it is stored, it is decoded once more to restore the field order.
+//!
+//! An update takes the same steps with the corresponding methods.
 
 pub mod admission;
 pub mod api_service;

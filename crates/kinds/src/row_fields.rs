@@ -1,14 +1,15 @@
-//! The fields that the Table of a built-in kind reads, so that a row need not parse its whole object.
-//! Debug builds compare each row with the one made from the whole object.
+//! Lists the fields that the Table of a built-in kind reads, so that a row can be built without
+//! parsing the whole object. Debug builds compare each row with one built from the whole object.
 
 use crate::groups;
 use crate::table_choice::TableChoice;
 
-/// What every Table may read.
+/// The metadata fields that every Table may read.
 const METADATA: &[&str] =
     &["metadata.name", "metadata.creationTimestamp", "metadata.deletionTimestamp"];
 
-/// The metadata of a kind that is not listed in [`of_large_kind`]: all but managedFields.
+/// The additional metadata for a kind that has its own Table and is not listed in
+/// [`of_large_kind`]. It leaves out managedFields.
 const MORE_METADATA: &[&str] = &[
     "metadata.namespace",
     "metadata.generation",
@@ -66,7 +67,8 @@ const WORKLOAD: &[&str] = &[
 const DEFINITION: &[&str] =
     &["spec.scope", "spec.group", "spec.names", "spec.versions.name", "status.conditions"];
 
-/// Paths of field names, separated by dots. A path goes through lists.
+/// The fields that a Table reads, as dot-separated paths. A path applies to every item of a list
+/// that it passes through.
 #[derive(Debug, Default)]
 pub struct RowFields {
     /// The fields whose values are read.
@@ -93,7 +95,8 @@ pub fn row_fields(group: &str, plural: &str) -> RowFields {
 
 type Paths = &'static [&'static str];
 
-/// The read and the counted fields of the kinds whose objects are large or numerous.
+/// Returns `RowFields::read` and `RowFields::counted` for kinds whose objects are large or
+/// numerous.
 fn of_large_kind(group: &str, plural: &str) -> Option<(Paths, Paths)> {
     Some(match (group, plural) {
         ("", "pods") => (POD, &[]),

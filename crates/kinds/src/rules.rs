@@ -23,7 +23,7 @@ use crate::kind::{Kind, Names, StatusRules, Subresource};
 pub use own_tags::meaning_of_own_tag;
 pub use wording::reword;
 
-/// The gates that change which values are valid, each with its lenient setting.
+/// The feature gates that change which values are valid, each with the setting that accepts more.
 const LENIENT: [(Gate, bool); 14] = [
     (Gate::ContainerRestartRules, true),
     (Gate::HPAScaleToZero, true),
@@ -42,7 +42,8 @@ const LENIENT: [(Gate, bool); 14] = [
 ];
 
 impl BuiltInKind {
-    /// The errors that the handwritten rules find, then those of the validation tags.
+    /// Validates a write. Errors of the handwritten rules come first, then errors of validation
+    /// tags.
     #[must_use]
     pub fn validate(
         &self,
@@ -58,7 +59,8 @@ impl BuiltInKind {
             let needed = needed_features(self.features, |features| {
                 check(old, features).map_or(0, |errors| errors.iter().count())
             });
-            // Of non-standard addresses, only those that are stored are excused.
+            // `StrictIPCIDRValidation` is not relaxed for the whole object. A non-standard IP
+            // address or CIDR is accepted only if the old object already has it.
             let strict = needed
                 .with(Gate::StrictIPCIDRValidation, self.features.on(Gate::StrictIPCIDRValidation));
             if strict != self.features {
@@ -81,14 +83,16 @@ impl BuiltInKind {
     }
 }
 
-/// The features that a stored object needs to be valid. It may come from another release or other
-/// gates, and as in kube-apiserver an update may keep using what it uses.
+/// Returns the features under which the stored object has the fewest errors. The object may have
+/// been written under another Kubernetes release or other feature gates. As in kube-apiserver, an
+/// update may keep using the features that the stored object uses.
 fn needed_features(given: Features, count_errors: impl Fn(Features) -> usize) -> Features {
     if count_errors(given) == 0 {
         return given;
     }
 
-    // One field may need several gates, so all are relaxed and the needless ones are taken back.
+    // One field may need several gates. So relax all of them first, and then restore each gate that
+    // makes no difference.
     let lenient = LENIENT.iter().fold(given, |features, (gate, on)| features.with(*gate, *on));
     let releases = [given.release()].into_iter().chain(Release::all().rev());
     let counted = releases
@@ -122,7 +126,7 @@ fn handwritten(
         (_, Some((_, Subresource::TagsOnly)), _) => {}
         (Some(old), Some((_, Subresource::Rules(rules))), _) => {
             validate_metadata_update(&mut errors, kind, object, old);
-            // These two check the whole pod.
+            // These two subresources validate the whole pod, including `generateName`.
             if matches!(subresource, "ephemeralcontainers" | "resize") {
                 errors.extend(metadata::validate_generate_name(object, old, kind));
             }

@@ -1,17 +1,20 @@
-//! The address ranges of `--simulate-nodes`. The simulation assigns them, and the server must not dial them.
+//! The IP address ranges of `--simulate-nodes`. The simulation assigns addresses from them, and the
+//! server must not connect to those addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::Range;
 
-/// The range that is reserved for benchmarks.
+/// 198.18.0.0/15, which is reserved for network benchmarks.
 pub const FIRST_RANGE: Range<u32> =
     Ipv4Addr::new(198, 18, 0, 0).to_bits()..Ipv4Addr::new(198, 20, 0, 0).to_bits();
 
-/// A large cluster has more pods than that range has addresses, so it also uses a reserved range.
+/// 240.0.0.0/12, from the reserved IPv4 space. A large cluster needs it, because it has more pods
+/// than `FIRST_RANGE` has addresses.
 pub const SECOND_RANGE: Range<u32> =
     Ipv4Addr::new(240, 0, 0, 0).to_bits()..Ipv4Addr::new(240, 16, 0, 0).to_bits();
 
-/// A pod's IPv6 address is this prefix and its IPv4 address, so it needs no reservation.
+/// A pod's IPv6 address is this prefix followed by its IPv4 address, so IPv6 addresses need no
+/// allocation of their own.
 pub const IPV6_PREFIX: u128 = Ipv6Addr::new(0x2001, 2, 0, 0, 0, 0, 0, 0).to_bits();
 
 /// Whether an address lies in 198.18.0.0/15, 240.0.0.0/12 or `2001:2::/96`.

@@ -1,4 +1,4 @@
-//! Which Table a kind has.
+//! Selects the Table of a kind.
 
 use features::Release;
 use serde_json::Value;
@@ -7,21 +7,24 @@ use crate::common::cells::{GENERIC, PLAIN};
 use crate::groups::{self, core::pod};
 use crate::kind::Table;
 
-/// The Table of a kind. Those with a variant of their own differ in more than their columns and cells.
+/// The Table of a kind. `Generic`, `Plain` and `Pod` are separate variants because they are handled
+/// specially, beyond their columns and cells.
 #[derive(Debug, Clone, Copy)]
 pub enum TableChoice {
-    /// Name and creation time, for a kind without a printer. Without objects, its rows are `null`.
+    /// Name and creation time, for a kind that has no columns of its own. For an empty list, the
+    /// Table's `rows` is `null`.
     Generic,
     /// Name and age, so a row needs only the metadata.
     Plain,
-    /// That of pods, whose rows can have conditions.
+    /// The Table of pods, whose rows can have conditions.
     Pod,
-    /// Any other.
+    /// A Table that is specific to the kind and needs no special handling.
     Own(&'static Table),
 }
 
 impl TableChoice {
-    /// That of a built-in resource, such as `apps` and `deployments`.
+    /// Looks up the Table of a built-in resource by group and plural, such as `apps` and
+    /// `deployments`.
     #[must_use]
     pub fn in_release(group: &str, plural: &str, release: Release) -> Self {
         let Some(kind) = groups::find_resource(group, plural) else { return Self::Generic };
@@ -29,15 +32,15 @@ impl TableChoice {
         earlier.map_or(kind.table, |(_, table)| table)
     }
 
-    /// The inverse of [`Self::table`], for released functions that take a bare Table. `None` stands
-    /// for [`Self::Own`].
+    /// The inverse of [`Self::table`], for public functions of earlier releases that take a
+    /// `Table`. Returns `None` instead of [`Self::Own`].
     #[must_use]
     pub fn from_released(table: &Table) -> Option<Self> {
         let mut named = [Self::Generic, Self::Plain, Self::Pod].into_iter();
         named.find(|choice| std::ptr::eq(choice.table(), table))
     }
 
-    /// Its columns and cells.
+    /// Returns the selected Table.
     #[must_use]
     pub fn table(self) -> &'static Table {
         match self {
@@ -48,7 +51,7 @@ impl TableChoice {
         }
     }
 
-    /// The conditions of an object's row; only that of a finished pod has any.
+    /// The conditions of an object's row. Only the row of a finished pod has any.
     #[must_use]
     pub fn row_conditions(self, object: &Value) -> Option<Value> {
         match self {

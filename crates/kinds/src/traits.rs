@@ -4,42 +4,46 @@ use crate::BuiltInKind;
 use crate::common::metadata::STATUS_METADATA;
 use crate::kind::Kind;
 
-/// How a kind differs from the usual one. A new fact is a field, with its default in [`Self::PLAIN`].
+/// How reads and writes of a kind differ from the default behaviour. To add a trait, add a field,
+/// and set its default in [`Self::PLAIN`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Traits {
     /// An update may omit the resourceVersion.
     pub allows_unconditional_update: bool,
     /// An update of a missing object creates it.
     pub allows_create_on_update: bool,
-    /// An apply to the status creates a missing object.
+    /// A server-side apply to the `status` subresource creates a missing object.
     pub is_created_by_status_apply: bool,
     /// An object with neither `name` nor `generateName` gets a UUID as its name.
     pub generates_name: bool,
     /// The status that a client sends on create reaches `prepare_create`.
     pub keeps_status_on_create: bool,
-    /// `prepare_create` adds labels to the pod template, and also to the object if it has the same
-    /// labels. The registry undoes the latter unless the object got its labels by default.
+    /// `prepare_create` adds labels to the pod template, and also to the object if both have the
+    /// same labels. The registry restores the object's labels unless they were defaulted from the
+    /// template.
     pub shares_template_labels: bool,
-    /// A write to the main resource also writes the status, although that is a subresource.
+    /// A write to the main resource also writes the status, although the kind has a `status`
+    /// subresource.
     pub main_writes_status: bool,
-    /// Every change outside metadata and status increments `metadata.generation`. Rows name the
-    /// fields that count instead.
+    /// Every change outside metadata and status increments `metadata.generation`, as for custom
+    /// resources. Other kinds list the fields that count in their `Kind::generation`.
     pub counts_every_change: bool,
-    /// An empty list or map in place of an absent one counts as a change.
+    /// Replacing an absent list or map with an empty one counts as a change.
     pub tells_empty_from_absent: bool,
-    /// An object may change on its way through another version and back.
+    /// Converting an object to another API version and back may change it.
     pub has_lossy_conversion: bool,
-    /// A read may change the stored object.
+    /// A read may return an object that differs from the stored one.
     pub changes_on_read: bool,
     /// The metadata fields that a status update also writes.
     pub metadata_with_status: &'static [&'static str],
-    /// A subresource write must have the object's uid or none, and a status update writes `generateName`.
+    /// If a subresource write has a `uid`, it must match the object's. A status update also writes
+    /// `generateName`.
     pub subresources_read_metadata: bool,
     /// The first delete only sets the deletionTimestamp, even if nothing blocks the removal.
     pub marks_first: bool,
     /// The finalizer that is added when deletion begins.
     pub finalizer: Option<&'static str>,
-    /// Propagation policies have no effect.
+    /// A deletion's `propagationPolicy` has no effect.
     pub ignores_propagation: bool,
     /// The default propagation policy is `Orphan`.
     pub orphans_by_default: bool,
@@ -48,7 +52,7 @@ pub struct Traits {
 }
 
 impl Traits {
-    /// Those of the usual built-in kind.
+    /// The default traits of a built-in kind.
     pub const PLAIN: Self = Self {
         allows_unconditional_update: true,
         allows_create_on_update: false,
@@ -70,7 +74,8 @@ impl Traits {
         deletion_warning: None,
     };
 
-    /// Those of a kind's row, with what follows from its other columns and from feature gates.
+    /// The traits that a kind declares, plus the traits derived from its other settings and from
+    /// feature gates.
     #[must_use]
     pub fn of(kind: &BuiltInKind) -> Self {
         let Kind { traits, status_gate, on_read, group, .. } = *kind.row;
@@ -84,7 +89,8 @@ impl Traits {
         }
     }
 
-    /// Where a row of the oldest API groups names no fields, it means all that clients set.
+    /// The metadata fields that a status update writes. In the oldest API groups, an empty
+    /// `metadata_with_status` means all metadata fields that clients can change.
     pub(crate) fn metadata_with_status_in(&self, group: &str) -> &'static [&'static str] {
         match (self.metadata_with_status, group) {
             ([], "" | "apps" | "autoscaling" | "batch" | "policy") => STATUS_METADATA,

@@ -52,7 +52,9 @@ fn validate_slice_create(errors: &mut Errors, slice: &Value) {
 fn validate_slice(errors: &mut Errors, slice: &Value) {
     let kinds = ["FQDN", "IPv4", "IPv6"];
     checks::one_of(errors, slice, &Path::default(), "addressType", &kinds);
-    let (endpoints, path) = (slice.items("endpoints"), Path::new("endpoints"));
+
+    let endpoints = slice.items("endpoints");
+    let path = Path::new("endpoints");
     if endpoints.len() > ENDPOINTS_MAX {
         errors.push(Error::too_many(&path, endpoints.len(), ENDPOINTS_MAX));
         return;
@@ -60,7 +62,8 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
 
     for (index, endpoint) in endpoints.iter().enumerate() {
         let endpoint_path = path.index(index);
-        let (addresses, path) = (endpoint.items("addresses"), endpoint_path.child("addresses"));
+        let addresses = endpoint.items("addresses");
+        let path = endpoint_path.child("addresses");
         if addresses.len() > ADDRESSES_MAX {
             errors.push(Error::too_many(&path, addresses.len(), ADDRESSES_MAX));
         }
@@ -87,7 +90,8 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
         checks::one_of_if_any(errors, port, &path, "protocol", &checks::PROTOCOLS);
     }
 
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // Missing addresses are reported last, because kube-apiserver finds them with a validation tag,
+    // and tags run after the other rules.
     for (index, endpoint) in endpoints.iter().enumerate() {
         if endpoint.is_blank("addresses") {
             let detail = if errors.features.has(Change::BetaValidationTags) {
@@ -154,7 +158,8 @@ fn validate_endpoint(errors: &mut Errors, endpoint: &Value, path: &Path) {
         }
 
         for (index, hint) in hints.iter().enumerate() {
-            let (name, path) = (hint.text("name"), path.index(index).child("name"));
+            let name = hint.text("name");
+            let path = path.index(index).child("name");
             if !seen.insert(name) {
                 errors.push(Error::duplicate(&path, name));
             }

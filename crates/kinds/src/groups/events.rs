@@ -58,7 +58,8 @@ const NAMES: [(&str, &str); 7] = [
     ("reportingComponent", "reportingController"),
 ];
 
-/// Only a create rejects them.
+/// Clears deprecated timestamps that hold Go's zero time. An update accepts that value, whereas a
+/// create rejects it.
 fn drop_zero_times(event: &mut Value, _: &Value) {
     for field in ["deprecatedFirstTimestamp", "deprecatedLastTimestamp"] {
         if event.text(field) == ZERO_TIME {

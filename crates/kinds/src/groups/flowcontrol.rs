@@ -100,7 +100,7 @@ fn set_annotation(level: &mut Value, present: bool) {
     }
 }
 
-/// The conversion of an older version that differs from `v1` only in name.
+/// The conversion between `v1` and a beta version whose objects have the same fields.
 fn unchanged(version: &str) -> Option<Conversion> {
     let same = Conversion { group: GROUP, version: v1::VERSION, to_hub: |_| {}, from_hub: |_| {} };
     shares(version).map(|_| same)

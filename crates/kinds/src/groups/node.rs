@@ -33,7 +33,9 @@ fn validate_runtime_class(errors: &mut Errors, class: &Value) {
     let overhead = class.member("overhead").member("podFixed");
     let limits = json!({ "limits": overhead });
     resources::validate(errors, &limits, &Path::new("overhead"));
-    let (scheduling, path) = (class.member("scheduling"), Path::new("scheduling"));
+
+    let scheduling = class.member("scheduling");
+    let path = Path::new("scheduling");
     checks::labels(errors, scheduling, &path, "nodeSelector");
     let path = path.child("tolerations");
     let reported = if errors.features.has(Change::RuntimeClassTolerationPath) {

@@ -27,7 +27,8 @@ pub(super) const KINDS: &[Kind] =
 
 /// Upstream: `ValidatePodDisruptionBudgetSpec`.
 fn validate_budget(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     let fields = ["minAvailable", "maxUnavailable"];
     if fields.iter().all(|field| spec.has(field)) {
         let detail = "minAvailable and maxUnavailable cannot be both set";

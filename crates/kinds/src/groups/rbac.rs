@@ -94,7 +94,8 @@ fn validate_rules(errors: &mut Errors, role: &Value, namespaced: bool) {
         validate_rule(errors, rule, namespaced, &Path::new("rules").index(index));
     }
 
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // Missing verbs are reported last, because kube-apiserver finds them with a validation tag, and
+    // tags run after the other rules.
     for (index, rule) in role.items("rules").iter().enumerate() {
         if rule.is_blank("verbs") {
             let detail = if errors.features.enforces_beta_tags() {
@@ -188,7 +189,8 @@ fn validate_binding(errors: &mut Errors, binding: &Value, namespaced: bool) {
         validate_subject(errors, subject, namespaced, &Path::new("subjects").index(index));
     }
 
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // Missing names are reported last, because kube-apiserver finds them with validation tags, and
+    // tags run after the other rules.
     for (index, subject) in binding.items("subjects").iter().enumerate() {
         checks::required(errors, subject, &Path::new("subjects").index(index), "name");
     }

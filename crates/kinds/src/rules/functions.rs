@@ -1,4 +1,4 @@
-//! The functions that Kubernetes' `customValidation` tags name.
+//! Implements the functions named by Kubernetes' `customValidation` tags.
 
 use std::sync::LazyLock;
 
@@ -8,7 +8,7 @@ use validation::field::{Error, ErrorList, PathRef};
 use validation::rules::CustomRules;
 
 const REFERENCE_FORM: &str = "<registry>/<repository>@<algorithm>:<digest>";
-/// The `maxLength` tags of the same fields report longer values.
+// Values longer than the next two limits are skipped here, because `maxLength` tags report them.
 const REFERENCE_CHARACTERS_MAX: usize = 1024;
 const PROFILE_CHARACTERS_MAX: usize = 4096;
 const REPOSITORY_BYTES_MAX: usize = 255;
@@ -70,7 +70,7 @@ fn reference_problem(text: &str) -> Option<String> {
 
     let (name, digest) = text.split_once('@').unwrap_or((text, ""));
     let (registry, repository) = name.split_once('/').unwrap_or(("", name));
-    // A short form, which a runtime would complete for Docker Hub, is not canonical.
+    // A short name, which a container runtime would expand to a Docker Hub name, is not canonical.
     let is_canonical = match registry {
         "localhost" => true,
         "docker.io" => repository.contains('/'),

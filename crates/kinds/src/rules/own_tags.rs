@@ -78,7 +78,7 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The arguments that are strings.
+/// The tag's string arguments.
 fn strings(tag: &Tag) -> impl Iterator<Item = &str> {
     tag.arguments.iter().filter_map(|argument| match &argument.value {
         Literal::Text(text) => Some(text.as_str()),

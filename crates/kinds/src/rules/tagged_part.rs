@@ -1,4 +1,5 @@
-//! Runs validation tags for the objects that no `BuiltInKind` validates.
+//! Runs validation tags on objects that are not validated by a `BuiltInKind`: custom resources,
+//! Scales and access reviews.
 
 use std::sync::OnceLock;
 
@@ -14,7 +15,7 @@ use validation::rules::{Request, Validator};
 
 use super::tags;
 
-/// The field of such an object that has tags.
+/// The part of a custom resource, Scale or access review that has validation tags.
 #[derive(Debug, Clone, Copy)]
 pub enum TaggedPart {
     /// The `metadata` of a custom resource.
@@ -27,7 +28,7 @@ pub enum TaggedPart {
     SelfAccessReview,
 }
 
-/// The field and the type of each [`TaggedPart`], in its order.
+/// The field name and OpenAPI type of each [`TaggedPart`], in the order of the variants.
 const PARTS: [(&str, &str); 4] = [
     ("metadata", "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"),
     ("spec", "io.k8s.api.autoscaling.v1.ScaleSpec"),
@@ -36,7 +37,7 @@ const PARTS: [(&str, &str); 4] = [
 ];
 
 impl TaggedPart {
-    /// Merges the errors of this part's tags into those of the object's handwritten rules.
+    /// Runs this part's validation tags, and merges their errors into the `handwritten` errors.
     #[must_use]
     pub fn add_tag_errors(
         self,

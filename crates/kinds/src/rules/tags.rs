@@ -1,4 +1,6 @@
 //! Runs the validation tags of a kind, which are in `crates/openapi/data/tags`.
+//!
+//! A tag's *twin* is a handwritten rule that reports the same error. Alpha and beta tags need one.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +17,7 @@ use crate::BuiltInKind;
 use crate::common::checks::FORBIDDEN_WHOLE;
 
 impl BuiltInKind {
-    /// Merges the errors of the validation tags into those of the handwritten rules.
+    /// Runs the kind's validation tags, and merges their errors into the `handwritten` errors.
     pub(super) fn add_tag_errors(
         &self,
         handwritten: ErrorList,
@@ -53,7 +55,8 @@ pub(super) fn compile(type_def: &TypeDef) -> Validator {
     Validator::new(type_def, functions::register(own_tags::all())).expect("valid tags")
 }
 
-/// Enforces or shadows each error of the tags according to its stage.
+/// Merges the errors from `run_tags` into the `handwritten` errors. A tag's stage (alpha, beta or
+/// stable) decides whether its error is returned, or only compared with the error of its twin.
 pub(super) fn combine(
     handwritten: ErrorList,
     identifier: Identifier<'_>,
@@ -73,7 +76,8 @@ pub(super) fn combine(
     let errors = lifecycle.combine_by_field(handwritten, || {
         let errors = run_tags();
         stable.extend(errors.iter().filter(|error| error.level == Level::Standard).cloned());
-        // The twin of an alpha or beta tag may be one of our own tags.
+        // The twin of an alpha or beta tag may be an `own:` tag, which is stable. Keep only the
+        // stable error in that case.
         let twins = Twins::of(&stable);
         errors
             .into_iter()
@@ -85,7 +89,8 @@ pub(super) fn combine(
         return errors;
     }
 
-    // Kubernetes deletes the twin of a stable tag. Ours stays for the earlier releases, so its error is dropped.
+    // Kubernetes deletes the handwritten twin once a tag is stable. This server keeps the twin for
+    // earlier releases, so the twin's error is dropped here.
     let twins = Twins::of(&stable);
     let of_beta = errors.iter().filter(|error| error.level == Level::Beta).count();
     let first_of_tags = errors.iter().len().saturating_sub(stable.len() + of_beta);
@@ -96,7 +101,7 @@ pub(super) fn combine(
     kept.map(|(_, error)| error).collect()
 }
 
-/// Recognizes the errors that say the same as one of a set.
+/// A set of errors, indexed to tell whether another error reports the same problem as one of them.
 struct Twins<'a>(BTreeSet<(ErrorType, &'a str, &'a str)>);
 
 impl<'a> Twins<'a> {
@@ -109,7 +114,8 @@ impl<'a> Twins<'a> {
     }
 }
 
-/// A field can be invalid for several reasons, so such errors must also share their detail or their origin.
+/// The keys by which errors are matched. Matching errors have the same type and field. `Invalid`
+/// errors must also share their detail or origin, because a field can be invalid in several ways.
 fn twin_keys(error: &Error) -> [(ErrorType, &str, &str); 2] {
     let reasons = match (error.error_type, error.origin) {
         (ErrorType::Invalid, "") => [error.detail.as_str(); 2],

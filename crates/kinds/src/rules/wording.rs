@@ -1,4 +1,5 @@
-//! The errors that earlier releases word differently, for the same verdict.
+//! Rewords validation errors for earlier Kubernetes releases that reject the same input with a
+//! different message.
 
 use api::json::Fields as _;
 use api::quote::go_quote;
@@ -9,7 +10,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Shown};
 use validation::internal::shown_text;
 
-/// A change, the start of a detail with it, and that start without it.
+/// Reworded error details, as (change, prefix with the change, prefix in earlier releases).
 #[rustfmt::skip]
 const DETAILS: &[(Change, &str, &str)] = &[
     (Change::LabelKeyWording, "a valid label key must", "a qualified name must"),
@@ -19,7 +20,8 @@ const DETAILS: &[(Change, &str, &str)] = &[
     (Change::ResizePolicyRules, "must be 'NotRequired' when pod ", "must be 'NotRequired' when "),
 ];
 
-/// The fields that 1.33 names again at the start of these details: the end of a path, and of a detail.
+/// Errors whose detail starts with the field's name in Kubernetes 1.33, as (end of the field path,
+/// detail without the name).
 const NAMED_AGAIN: &[(&str, &str)] = &[
     ("ownerReferences.kind", "must not be empty"),
     ("ownerReferences.name", "must not be empty"),
@@ -33,7 +35,7 @@ const NAMED_AGAIN: &[(&str, &str)] = &[
     (".selectableFields", "may only be set when `version.schema.openAPIV3Schema` is not included"),
 ];
 
-/// The ends of the paths whose values are `[]string` in Go.
+/// Field path suffixes of the fields whose Go type is `[]string`.
 const STRING_LISTS: [&str; 4] = [
     "metadata.finalizers",
     ".x-kubernetes-list-map-keys",
@@ -41,7 +43,7 @@ const STRING_LISTS: [&str; 4] = [
     "status.storedVersions",
 ];
 
-/// Rewrites the latest release's errors in the words of an earlier one.
+/// Rewrites errors from the wording of the latest Kubernetes release to the wording of `release`.
 #[must_use]
 pub fn reword(errors: ErrorList, release: Release) -> ErrorList {
     errors.into_iter().map(|error| reworded(error, release)).collect()
@@ -76,8 +78,8 @@ fn reworded(mut error: Error, release: Release) -> Error {
     error
 }
 
-/// Like [`reword`], for an error that the schema of a custom resource gave. A detail may be the message
-/// of the CRD's author, and stays as it is.
+/// Like [`reword`], for an error from a custom resource's schema. The detail may be a message that
+/// the CRD's author wrote, so the general rewording applies only to errors in embedded metadata.
 #[must_use]
 pub fn reword_custom(error: Error, release: Release) -> Error {
     let is_of_metadata = error.origin == EMBEDDED_METADATA;
@@ -113,7 +115,7 @@ fn is_missing_in_condition(error: &Error) -> bool {
         && ["].lastTransitionTime", "].reason"].iter().any(|end| error.field.ends_with(end))
 }
 
-/// 1.33 says `1 bytes` and `1 items`.
+/// Kubernetes 1.33 writes `1 bytes` and `1 items` in size errors.
 fn add_plural(error: &mut Error) {
     let is_of_size = matches!(error.error_type, ErrorType::TooLong | ErrorType::TooMany);
     if is_of_size && [" 1 byte", " 1 item"].iter().any(|one| error.detail.ends_with(one)) {
@@ -121,20 +123,21 @@ fn add_plural(error: &mut Error) {
     }
 }
 
-/// The bad value, unless it is a scalar or no JSON.
+/// The error's invalid value, if it is a JSON object, an array or `null`.
 fn composite_value(error: &Error) -> Option<Value> {
     let text = shown_text(&error.value);
     text.starts_with(['{', '[', 'n']).then(|| api::json::parse(text.as_bytes()))?
 }
 
-/// A value of a custom resource in Go's syntax.
+/// Formats an invalid value from a custom resource in Go syntax, as Kubernetes 1.33 does.
 fn untyped_value_of_1_33(error: &Error) -> Option<String> {
     let value = composite_value(error)?;
     Some(if value.is_null() { go_quote("null") } else { go_text::syntax(&value) })
 }
 
-/// A value of metadata or of a CRD in Go's syntax. Other structs stay JSON, and so do those that Go would
-/// show with memory addresses.
+/// Formats an invalid value from metadata or a CRD in Go syntax, as Kubernetes 1.33 does. Returns
+/// `None`, which keeps the JSON, for other structs and for values that Go would print with memory
+/// addresses.
 fn typed_value_of_1_33(error: &Error) -> Option<String> {
     let is_in_schema = error.field.contains(".openAPIV3Schema.");
     if is_in_schema && error.field.contains("].default") {

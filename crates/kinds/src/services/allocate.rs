@@ -62,7 +62,8 @@ pub fn node_ports(service: &Value) -> Vec<i64> {
     ports.filter(|port| *port != 0).collect()
 }
 
-/// Allocates the cluster IPs and node ports that a Service lacks. Those in `old` remain its own.
+/// Allocates the cluster IPs and node ports that a Service lacks. The Service may keep the IPs and
+/// ports that `old` has.
 ///
 /// # Errors
 ///
@@ -71,11 +72,12 @@ pub fn allocate(service: &mut Value, old: Option<&Value>, free: &Free<'_>) -> Re
     assign(service, old, free, false)
 }
 
-/// Like [`allocate`]. As in kube-apiserver, a dry run accepts a node port outside the range.
+/// Like [`allocate`], for a dry run. As in kube-apiserver, a dry run accepts a node port outside
+/// the range, and a cluster IP that is already taken.
 ///
 /// # Errors
 ///
-/// The same otherwise.
+/// A requested cluster IP is out of range, a requested node port is taken, or a range is full.
 pub fn allocate_dry_run(
     service: &mut Value,
     old: Option<&Value>,
@@ -103,7 +105,8 @@ fn assign(
         for address in requested.into_iter().filter(|address| !previous.contains(address)) {
             check_address(spec, address, free, is_dry_run)?;
         }
-        // A Service that was created through its status stays without an address.
+        // A Service that was created through its `status` subresource has no cluster IP, and an
+        // update does not allocate one.
         let had_none = previous_spec.is_blank("clusterIPs")
             && matches!(previous_spec.text("type"), "ClusterIP" | "NodePort" | "LoadBalancer");
         if !had_none {
@@ -160,7 +163,8 @@ fn check_address(
     free: &Free<'_>,
     is_dry_run: bool,
 ) -> Result<(), Refused> {
-    // In a dry run, kube-apiserver names the range, and does not look up whether the address is taken.
+    // In a dry run, kube-apiserver's error includes the valid range, and it does not check whether
+    // the address is taken.
     let message = if !free.networks.iter().any(|network| network.offers(address)) {
         match free.networks.iter().find(|it| (it.family() == "IPv6") == address.is_ipv6()) {
             Some(network) if is_dry_run => format!(
@@ -188,7 +192,7 @@ struct Ports<'a> {
     assigned: BTreeSet<i64>,
     /// The first node port assigned to each Service port number.
     by_port: BTreeMap<i64, i64>,
-    /// Each search for a free port goes on where the last one ended.
+    /// The remaining candidates. Each search for a free port continues where the last one ended.
     untried: Box<dyn Iterator<Item = i64>>,
     is_new: bool,
     is_dry_run: bool,
@@ -290,7 +294,8 @@ impl Ports<'_> {
             spec.set("healthCheckNodePort", assigned);
             return Ok(());
         }
-        // Validation rejects a change of the port.
+        // The old Service already has a health check port. Validation rejects a change of that
+        // port.
         if self.previous_health_check.is_some() {
             return Ok(());
         }
@@ -300,7 +305,8 @@ impl Ports<'_> {
     }
 }
 
-/// The failure for a new `healthCheckNodePort` outside the range. kube-apiserver finds it before it validates.
+/// The error message if a newly requested `healthCheckNodePort` is outside the node port range.
+/// kube-apiserver reports this before it validates the Service.
 #[must_use]
 pub fn health_check_out_of_range(
     service: &Value,

@@ -12,8 +12,8 @@ const SINGLE: &str = "SingleStack";
 const PREFER: &str = "PreferDualStack";
 const REQUIRE: &str = "RequireDualStack";
 
-/// Sets `ipFamilyPolicy` and `ipFamilies` on a new or updated Service. `families` are the
-/// cluster's, the primary one first. Upstream: `initIPFamilies`.
+/// Sets `ipFamilyPolicy` and `ipFamilies` on a new or updated Service. `families` lists the
+/// cluster's IP families, the primary one first. Upstream: `initIPFamilies`.
 ///
 /// # Errors
 ///

@@ -4,8 +4,8 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// The bounds on the size of a range's lower band, which is allocated last to keep it free for
-/// explicit requests. The band is 1/16 of a network and 1/32 of a port range.
+// The minimum and maximum size of a range's lower band, which is allocated last to keep it free for
+// explicit requests. Within these bounds, the band is 1/16 of a network or 1/32 of a port range.
 const RESERVED_ADDRESSES: (u128, u128) = (16, 256);
 const RESERVED_PORTS: (u32, u32) = (16, 128);
 
@@ -105,7 +105,7 @@ impl Network {
         if self.base.is_ipv4() { 32 } else { 128 }
     }
 
-    /// The host bits.
+    /// The mask of the host bits.
     fn mask(self) -> u128 {
         let rest = self.width().saturating_sub(self.length);
         1_u128.checked_shl(rest).map_or(u128::MAX, |power| power - 1)

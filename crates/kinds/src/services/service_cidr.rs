@@ -25,7 +25,8 @@ pub fn with_further<'v>(
     networks
 }
 
-/// Whether a ServiceCIDR is not being deleted and is ready. No `Ready` condition counts as ready.
+/// Whether a ServiceCIDR is ready and not being deleted. A missing `Ready` condition counts as
+/// ready.
 fn is_usable(cidr: &Value) -> bool {
     let conditions = cidr.member("status").items("conditions");
     let ready = conditions.iter().find(|condition| condition.text("type") == "Ready");

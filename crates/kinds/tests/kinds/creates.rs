@@ -105,10 +105,9 @@ fn replace_times(recorded: &mut Value, ours: &Value) {
             }
         }
         (Value::Array(recorded), Value::Array(ours)) => {
-            recorded
-                .iter_mut()
-                .zip(ours)
-                .for_each(|(recorded, ours)| replace_times(recorded, ours));
+            for (recorded, ours) in recorded.iter_mut().zip(ours) {
+                replace_times(recorded, ours);
+            }
         }
         _ => {}
     }

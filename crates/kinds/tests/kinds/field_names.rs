@@ -22,8 +22,8 @@ use exceptions::{FORMATS, Format, NOT_SCANNED};
 use sources::{Source, crate_of, module_of, workspace};
 use tables::Tables;
 
-/// The fewest typos that must be caught in each crate that has many names. The numbers leave a margin
-/// of about a third, so that only a scan that misses much of a crate falls below them.
+/// The minimum number of deliberate typos that must be caught in each crate with many field names.
+/// The numbers leave a margin of about a third, so a scan fails only if it misses much of a crate.
 const MINIMUM_CAUGHT: &[(&str, usize)] = &[
     ("apiserver", 400),
     ("crates/admission", 150),
@@ -48,7 +48,7 @@ const MINIMUM_CAUGHT: &[(&str, usize)] = &[
 
 static TABLES: LazyLock<Tables> = LazyLock::new(Tables::load);
 
-/// The names in all crates. The scan takes long, so the tests share it.
+/// The field names used in all crates. The scan is slow, so the tests share its result.
 static NAMES: LazyLock<Vec<Name>> =
     LazyLock::new(|| names_in(&sources::product_code(&NOT_SCANNED)));
 
@@ -58,7 +58,8 @@ struct Name {
     text: String,
     file: PathBuf,
     line: usize,
-    /// The paths of the values that it is used on. An empty path is a value of unknown origin.
+    /// The field paths of the values that the name is looked up in. An empty path stands for a
+    /// value of unknown origin.
     parents: BTreeSet<Vec<String>>,
 }
 
@@ -67,7 +68,8 @@ impl Name {
         format.allows(&module_of(&self.file), &self.text)
     }
 
-    /// The place and path of the name, if neither a type table nor a format of its module has it.
+    /// Returns `file:line: path` if the name is neither in a type table nor in the exceptions for
+    /// its module.
     fn report(&self) -> Option<String> {
         let path = TABLES.missing(&self.parents, &self.text)?;
         if FORMATS.iter().any(|format| self.is_allowed_by(format)) {
@@ -100,7 +102,8 @@ fn every_field_name_is_in_the_type_tables() {
     );
 }
 
-/// A scan that saw nothing would pass too, so this misspells every name and counts the reports.
+/// A scan that finds no names would pass the test above. So this test misspells every name, and
+/// counts how many typos are reported.
 #[test]
 #[ignore = "slow: analyses the source of every crate"]
 fn typos_are_caught_in_every_crate() {

@@ -1,4 +1,5 @@
-//! Checks every row of the table of fields against the types and the dropping of fields.
+//! Checks that every field with a `FieldHistory` exists in a type, and is dropped when its feature
+//! gate is off.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,8 @@ use kinds::BuiltInKind;
 use openapi::recorded;
 use serde_json::{Value, json};
 
-/// For each field below a type that has a row: the row, and an object that sets only that field.
+/// For each field with a `FieldHistory` at any depth in a type, returns that history and an object
+/// that sets only that field.
 fn examples(type_def: &TypeDef) -> Vec<(&'static FieldHistory, Value)> {
     let mut found = Vec::new();
     let recursive: &[&str] = match &*type_def.name {

@@ -22,7 +22,8 @@ fn pod(body: &Value) -> Value {
     object
 }
 
-/// The findings at a level, for each version at which they change, in the recording's format.
+/// The PodSecurity violations at a level, as `[version, message]` for each version at which the
+/// message changes. This is the recording's format.
 fn results(level: &str, pod: &Value) -> Value {
     let minors = (0..=LAST_MINOR).map(Version::Minor);
     let mut runs: Vec<(String, Value)> = Vec::new();

@@ -1,7 +1,7 @@
 //! Replays kube-apiserver's validation of objects that have one invalid field.
 //!
 //! Each line of `data/refusals.jsonl` has a body and the causes of its rejection, as
-//! `[field, reason, message]`. An accepted object has no causes.
+//! `[field, message]`. An accepted object has no causes.
 
 use serde_json::Value;
 

@@ -8,7 +8,7 @@ use kinds::table::{self, Table};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Descriptions of more characters than this were not recorded, and are our own.
+/// Column descriptions longer than this were not recorded. This project has its own text for them.
 const LONG_DESCRIPTION: usize = 40;
 const LONG: &str = "<text>";
 
@@ -39,7 +39,7 @@ fn recorded_columns() -> BTreeMap<String, Value> {
     serde_json::from_str(include_str!("../data/tables.json")).unwrap()
 }
 
-/// By path, then by the name of the column.
+/// The recorded column descriptions, by resource path and then by column name.
 fn recorded_descriptions() -> BTreeMap<String, BTreeMap<String, String>> {
     serde_json::from_str(include_str!("../data/descriptions.json")).unwrap()
 }
@@ -53,7 +53,7 @@ fn resource(path: &str) -> (&str, &str) {
     }
 }
 
-/// The columns without descriptions, of which most are ours.
+/// The column definitions without their descriptions, most of which differ from kube-apiserver's.
 fn columns(table: &Table) -> Value {
     let mut columns = table.column_definitions();
     for column in columns.as_array_mut().unwrap() {

@@ -30,7 +30,8 @@ pub(crate) const KINDS: &[Kind] =
         .traits(Traits { orphans_by_default: true, ..Traits::PLAIN })
         .status_rules(workload::replicas)];
 
-/// Labels and selector default to the pod labels. Upstream: `SetDefaults_ReplicationController`.
+/// The labels and the selector default to the labels of the pod template.
+/// Upstream: `SetDefaults_ReplicationController`.
 fn fill_replication_controller(object: &mut Value) {
     let spec = object.member("spec");
     let labels = spec.member("template").member("metadata").member("labels").clone();
@@ -46,11 +47,14 @@ fn fill_replication_controller(object: &mut Value) {
 
 /// Upstream: `ValidateReplicationControllerSpec`.
 fn validate_replication_controller(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     checks::not_negative(errors, spec, &path, &["minReadySeconds"]);
     let any = checks::required(errors, spec, &path, "selector");
     checks::not_negative(errors, spec, &path, &["replicas"]);
-    let (template, path) = (spec.member("template"), path.child("template"));
+
+    let template = spec.member("template");
+    let path = path.child("template");
 
     if template.is_null() {
         errors.push(Error::required(&path, ""));

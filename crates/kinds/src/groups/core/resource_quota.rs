@@ -45,7 +45,8 @@ const CONFLICTS: [[&str; 2]; 2] =
 
 /// Upstream: `ValidateResourceQuota`.
 fn validate_quota(errors: &mut Errors, object: &Value) {
-    let (spec, path) = (object.member("spec"), Path::new("spec"));
+    let spec = object.member("spec");
+    let path = Path::new("spec");
     for (name, value) in spec.entries("hard") {
         let path = path.child("hard").key(name);
         validate_name(errors, name, &path);
@@ -58,7 +59,8 @@ fn validate_quota(errors: &mut Errors, object: &Value) {
 
 /// Upstream: `ValidateResourceQuotaStatusUpdate`.
 fn status(errors: &mut Errors, object: &Value, _: &Value) {
-    let (status, path) = (object.member("status"), &Path::new("status"));
+    let status = object.member("status");
+    let path = Path::new("status");
     for list in ["hard", "used"] {
         for (name, value) in status.entries(list) {
             let path = path.child(list).key(name);
@@ -117,7 +119,8 @@ fn validate_selector(errors: &mut Errors, spec: &Value, path: &Path) {
 /// `spec.scopes` is immutable. Upstream: `ValidateResourceQuotaUpdate`.
 fn validate_quota_update(errors: &mut Errors, object: &Value, old: &Value) {
     validate_quota(errors, object);
-    let (spec, before) = (object.member("spec"), old.member("spec"));
+    let spec = object.member("spec");
+    let before = old.member("spec");
     let sorted = |spec: &Value| {
         let mut scopes = spec.items("scopes").to_vec();
         scopes.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
@@ -167,7 +170,7 @@ fn validate_scopes(
     scopes.retain(|scope| seen.insert(*scope));
 
     for scope in &scopes {
-        // Each error repeats all scopes.
+        // Stop at the error limit, because each error lists all scopes and can be large.
         if errors.is_truncated() {
             break;
         }

@@ -138,7 +138,9 @@ fn tls_warnings(secret: &Value, warnings: &mut Warnings) {
     });
     let fault = certificate_fault(&certificate).or_else(|| key_fault(&key));
     let fault = fault.or_else(|| malformed(&certificate));
-    fault.into_iter().for_each(|fault| warnings.say(fault));
+    if let Some(fault) = fault {
+        warnings.say(fault);
+    }
 }
 
 fn certificate_fault(blocks: &[Block]) -> Option<String> {

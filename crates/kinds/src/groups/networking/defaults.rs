@@ -11,12 +11,15 @@ pub(super) fn default_ingress_class(class: &mut Value) {
     }
 }
 
-/// Defaults protocols to TCP, and `policyTypes` to `Ingress`, plus `Egress` if it has such rules.
+/// Defaults protocols to TCP. `policyTypes` defaults to `Ingress`, plus `Egress` if the policy has
+/// egress rules.
 pub(super) fn default_network_policy(policy: &mut Value) {
     let Some(spec) = policy.present_mut("spec") else { return };
     for direction in ["ingress", "egress"] {
         for rule in spec.items_mut(direction) {
-            rule.items_mut("ports").for_each(|port| port.set_absent("protocol", "TCP"));
+            for port in rule.items_mut("ports") {
+                port.set_absent("protocol", "TCP");
+            }
         }
     }
     if spec.is_blank("policyTypes") {

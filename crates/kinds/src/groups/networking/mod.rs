@@ -50,7 +50,8 @@ pub(super) const KINDS: &[Kind] = &[
         .traits(Traits { tells_empty_from_absent: true, ..Traits::PLAIN })
         .status(empty)
         .status_gate(Gate::ServiceCIDRStatusFieldWiping)
-        // A status update is recorded in `managedFields` whole, although only its status is stored.
+        // `managedFields` records all fields of a status update, although only the status is
+        // stored.
         .reset_fields(&[("status", &[])])
         .lenient_generate_name()
         .status_rules_as_update(),

@@ -33,7 +33,8 @@ pub(super) fn validate_ingress_create(errors: &mut Errors, ingress: &Value) {
 
 /// The checks shared by create and update. Upstream: `ValidateIngressSpec`.
 pub(super) fn validate_ingress(errors: &mut Errors, ingress: &Value) {
-    let (spec, path) = (ingress.member("spec"), Path::new("spec"));
+    let spec = ingress.member("spec");
+    let path = Path::new("spec");
     if spec.is_blank("rules") && !spec.has("defaultBackend") {
         let detail = "either `defaultBackend` or `rules` must be specified";
         errors.push(Error::invalid(&path, Shown::json(spec.member("rules")), detail));
@@ -74,7 +75,8 @@ fn validate_reference(errors: &mut Errors, reference: &Value, path: &Path) {
 }
 
 fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
-    let (host, host_path) = (rule.text("host"), path.child("host"));
+    let host = rule.text("host");
+    let host_path = path.child("host");
     if !cidr::is_no_address(host) {
         let detail = "must be a DNS name, not an IP address";
         errors.push(Error::invalid(&host_path, host, detail));
@@ -161,14 +163,17 @@ fn validate_backend(errors: &mut Errors, backend: &Value, path: &Path) {
 fn validate_service(errors: &mut Errors, service: &Value, backend: &Path) {
     let path = backend.child("service");
     if checks::required(errors, service, &path, "name") {
-        let (name, path) = (service.text("name"), path.child("name"));
+        let name = service.text("name");
+        let path = path.child("name");
         if errors.features.on(Gate::RelaxedServiceNameValidation) {
             checks::label(errors, &path, name);
         } else {
             errors.push_invalid(&path, name, checks::dns_1035_label(name));
         }
     }
-    let (port, path) = (service.member("port"), path.child("port"));
+
+    let port = service.member("port");
+    let path = path.child("port");
     let name = port.text("name");
     let number = port.int("number").unwrap_or(0);
     match (name.is_empty(), number) {
@@ -185,13 +190,17 @@ fn validate_service(errors: &mut Errors, service: &Value, backend: &Path) {
 
 /// Upstream: `ValidateIngressClass`.
 pub(super) fn validate_ingress_class(errors: &mut Errors, class: &Value) {
-    let (spec, path) = (class.member("spec"), Path::new("spec"));
-    let (controller, controller_path) = (spec.text("controller"), path.child("controller"));
+    let spec = class.member("spec");
+    let path = Path::new("spec");
+    let controller = spec.text("controller");
+    let controller_path = path.child("controller");
     if controller.len() > CONTROLLER_CHARACTERS_MAX {
         errors.push(Error::too_long(&controller_path, CONTROLLER_CHARACTERS_MAX));
     }
     domain_prefixed(errors, controller, &controller_path);
-    let (parameters, path) = (spec.member("parameters"), path.child("parameters"));
+
+    let parameters = spec.member("parameters");
+    let path = path.child("parameters");
     if parameters.is_null() {
         return;
     }
@@ -204,7 +213,8 @@ pub(super) fn validate_ingress_class(errors: &mut Errors, class: &Value) {
     }
     validate_scope(errors, parameters, &path);
 
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // A missing `kind` or `name` is reported last, because kube-apiserver finds it with a
+    // validation tag, and tags run after the other rules.
     for field in ["kind", "name"] {
         checks::required(errors, parameters, &path, field);
     }
@@ -269,7 +279,8 @@ pub(super) fn validate_ingress_class_update(errors: &mut Errors, class: &Value, 
 
 /// Upstream: `ValidateNetworkPolicySpec`.
 pub(super) fn validate_network_policy(errors: &mut Errors, policy: &Value) {
-    let (spec, path) = (policy.member("spec"), Path::new("spec"));
+    let spec = policy.member("spec");
+    let path = Path::new("spec");
     selector::validate(errors, spec.member("podSelector"), &path.child("podSelector"));
     for (direction, peers) in [("ingress", "from"), ("egress", "to")] {
         for (index, rule) in spec.items(direction).iter().enumerate() {
@@ -353,7 +364,8 @@ fn validate_peer(errors: &mut Errors, peer: &Value, path: &Path) {
     }
 }
 
-/// Reported last: kube-apiserver checks this with validation tags, which run last.
+/// Requires `cidr` in each `ipBlock`. This runs last, because kube-apiserver checks the field with
+/// a validation tag, and tags run after the other rules.
 fn require_ip_block_cidrs(errors: &mut Errors, spec: &Value, path: &Path) {
     for (direction, peers) in [("ingress", "from"), ("egress", "to")] {
         for (index, rule) in spec.items(direction).iter().enumerate() {
@@ -443,7 +455,9 @@ pub(super) fn validate_service_cidr_update(errors: &mut Errors, object: &Value, 
 pub(super) fn validate_address(errors: &mut Errors, object: &Value) {
     address_name(errors, object, "generateName");
     address_name(errors, object, "name");
-    let (spec, path) = (object.member("spec"), Path::new("spec").child("parentRef"));
+
+    let spec = object.member("spec");
+    let path = Path::new("spec").child("parentRef");
     if !spec.has("parentRef") {
         errors.push(Error::required(&path, ""));
         return;

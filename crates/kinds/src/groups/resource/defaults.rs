@@ -13,9 +13,12 @@ pub(super) fn default_resource_claim(claim: &mut Value) {
 pub(super) fn stamp_taints(object: &mut Value) {
     let now = object.member("metadata").member("creationTimestamp").clone();
     let Some(spec) = object.present_mut("spec") else { return };
-    let stamp = |taint: &mut Value| taint.set_absent("timeAdded", now.clone());
-    spec.items_mut("devices").flat_map(|device| device.items_mut("taints")).for_each(stamp);
-    spec.present_mut("taint").into_iter().for_each(stamp);
+    for taint in spec.items_mut("devices").flat_map(|device| device.items_mut("taints")) {
+        taint.set_absent("timeAdded", now.clone());
+    }
+    if let Some(taint) = spec.present_mut("taint") {
+        taint.set_absent("timeAdded", now);
+    }
 }
 
 pub(super) fn default_resource_claim_template(template: &mut Value) {
@@ -39,7 +42,9 @@ fn default_device_request(request: &mut Value) {
     if request.text("allocationMode") == "ExactCount" && request.int("count").unwrap_or(0) == 0 {
         request.set("count", 1);
     }
-    request.items_mut("tolerations").for_each(|each| each.set_default("operator", "Equal"));
+    for toleration in request.items_mut("tolerations") {
+        toleration.set_default("operator", "Equal");
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use super::validation::{ITEMS_MAX, SUBREQUESTS_MAX};
 use super::{device_names, device_selector};
 use crate::common::{Errors, checks};
 
-/// The items beyond a list's limit are not compiled. The caller rejects such a list.
+/// Validates the derived attributes of all requests and subrequests, and their total CEL cost.
+/// Requests beyond a list's length limit are skipped, because the caller rejects such a list.
 pub(super) fn validate(errors: &mut Errors, claim: &Value, path: &Path) {
     let mut cost = 0_u64;
 
@@ -46,7 +47,8 @@ pub(super) fn validate(errors: &mut Errors, claim: &Value, path: &Path) {
     }
 }
 
-/// Returns the estimated cost. A constraint can refer to the request by any of `names`.
+/// Validates the derived attributes of one request, and returns the estimated cost of their CEL
+/// expressions. A constraint can refer to the request by any of `names`.
 fn validate_request(
     errors: &mut Errors,
     claim: &Value,

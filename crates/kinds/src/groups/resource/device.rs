@@ -14,7 +14,7 @@ use crate::common::checks;
 const VALUES: [&str; 8] =
     ["bool", "bools", "int", "ints", "string", "strings", "version", "versions"];
 const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
-/// The limit on the values in all attributes of a device.
+/// The maximum number of values in all attributes of a device. Each list item counts as one.
 const VALUES_MAX: usize = 48;
 const VALUE_BYTES_MAX: usize = 64;
 /// The limit on a device's attributes and capacities combined.
@@ -47,7 +47,8 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, old: Option<&Value>,
         validate_attribute(errors, attribute, &path);
     }
 
-    // What was stored with other feature gates may stay.
+    // An unchanged capacity is not validated again: it may have been stored under other feature
+    // gates.
     let keeps_capacity = old.is_some_and(|old| {
         let is_kept = |field: &str| checks::is_same(device.member(field), old.member(field));
         is_kept("capacity") && is_kept("allowMultipleAllocations")
@@ -92,8 +93,9 @@ pub(super) fn validate_counters(errors: &mut Errors, set: &Value, path: &Path, n
     if checks::required(errors, set, path, "counters")
         && checks::at_most(errors, set, path, "counters", COUNTERS_MAX)
     {
-        set.entries("counters")
-            .for_each(|(name, _)| checks::label(errors, &path.child("counters"), name));
+        for (name, _) in set.entries("counters") {
+            checks::label(errors, &path.child("counters"), name);
+        }
     }
 }
 

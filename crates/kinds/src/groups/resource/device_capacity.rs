@@ -82,7 +82,8 @@ fn validate_distinct(errors: &mut Errors, values: &[Quantity], path: &Path) {
     }
 }
 
-/// A quantity without a suffix, such as `1024` or `0.100`, unless it has too many digits.
+/// Formats a quantity as a plain decimal, such as `1024` or `0.100`. A quantity with too many
+/// digits keeps its usual form.
 fn decimal(value: Quantity) -> String {
     if let Some(whole) = value.whole() {
         return whole.to_string();
@@ -101,7 +102,7 @@ fn decimal(value: Quantity) -> String {
     }
 }
 
-/// Whether it is a number of thousandths that fits 64 bits.
+/// Whether `value` is a whole number of milli-units, and that number fits in an `i64`.
 fn fits_millis(value: Quantity) -> bool {
     let [least, most] = [i64::MIN, i64::MAX].map(|end| Quantity::of(&format!("{end}m").into()));
     value.rounded_to_millis().equals(value) && (least..=most).contains(&value)

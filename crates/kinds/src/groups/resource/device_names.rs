@@ -26,7 +26,9 @@ pub(super) fn pool(errors: &mut Errors, parent: &Value, path: &Path, field: &str
     if name.len() > POOL_BYTES_MAX {
         errors.push(Error::too_long(&path, POOL_BYTES_MAX));
     }
-    name.split('/').for_each(|part| checks::subdomain(errors, &path, part));
+    for part in name.split('/') {
+        checks::subdomain(errors, &path, part);
+    }
 }
 
 /// Validates an attribute or capacity name: a C identifier with an optional `domain/` prefix.
@@ -91,14 +93,15 @@ pub(super) fn set<'a>(
     }
 }
 
-/// Later releases skip the items of a list that is too long. Earlier ones check them all, but items
-/// may hold CEL, so the rejection of a huge list would take seconds.
+/// Returns the items of a list that should be validated. With `DeviceValidationTags`, a list of
+/// more than `max` items is skipped. Earlier Kubernetes releases validate all items, but this stops
+/// at twice `max`: items may hold CEL expressions, so rejecting a huge list would take seconds.
 pub(super) fn checked_items<'a>(errors: &Errors, items: &'a [Value], max: usize) -> &'a [Value] {
     let skips = items.len() > max && errors.features.has(Change::DeviceValidationTags);
     if skips { &[] } else { &items[..items.len().min(max.saturating_mul(2))] }
 }
 
-/// The path of an attribute or capacity. A name that is too long loses its middle.
+/// The field path of an attribute or capacity. The middle of an overlong name is replaced by `...`.
 pub(super) fn entry_path(map: &Path, name: &str) -> Path {
     const MAX: usize = DOMAIN_BYTES_MAX + 1 + IDENTIFIER_BYTES_MAX;
     const KEPT: usize = MAX - "...".len();
@@ -110,7 +113,7 @@ pub(super) fn entry_path(map: &Path, name: &str) -> Path {
     map.key(&ends.map(String::from_utf8_lossy).join("..."))
 }
 
-/// Runs `check` on each item of `list`, which may have at most `max`.
+/// Runs `check` on the items of `list`, and rejects a list of more than `max` items.
 pub(super) fn each<'a>(
     errors: &mut Errors,
     parent: &'a Value,

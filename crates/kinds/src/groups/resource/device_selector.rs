@@ -65,7 +65,7 @@ fn problem(text: &str, path: &Path, release: features::Release) -> Option<Error>
     cost_problem(&program, path)
 }
 
-/// Compiles an expression about a device.
+/// Compiles a CEL expression that can use the variable `device`.
 pub(super) fn compile(
     text: &str,
     path: &Path,
@@ -75,7 +75,8 @@ pub(super) fn compile(
         return Err(Box::new(Error::too_long(path, EXPRESSION_BYTES_MAX)));
     }
     let invalid = |error: CompileError| Box::new(Error::invalid(path, text, error.to_string()));
-    // Selectors got other functions earlier than the remaining expressions did.
+    // Only `includes` is checked against the Kubernetes release. The other CEL functions became
+    // available to device selectors earlier than to other expressions.
     if text.contains("includes") {
         expressions::cel::check_release(text, release).map_err(invalid)?;
     }

@@ -1,4 +1,5 @@
-//! Validation of what devices take from a node's CPU and memory, in a device and in a pod's status.
+//! Validation of the node resources (CPU, memory and huge pages) that devices consume, as declared
+//! in a device and as reported in a pod's status.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,7 @@ pub(super) fn validate_device(errors: &mut Errors, device: &Value, path: &Path) 
         }
     }
 
-    // The form of 1.36.
+    // Kubernetes 1.36 has this field instead of `nodeAllocatableResources`.
     for (name, mapping) in device.entries("nodeAllocatableResourceMappings") {
         let path = path.child("nodeAllocatableResourceMappings").key(name);
         validate_native_name(errors, name, &path);
@@ -49,7 +50,7 @@ pub(crate) fn validate_pod_status(errors: &mut Errors, spec: &Value, status: &Va
     for (index, claim) in status.items(field).iter().enumerate() {
         let path = path.child(field).index(index);
         let name = claim.text("resourceClaimName");
-        // A validation tag reports an empty name.
+        // An empty name is reported by a validation tag, not here.
         if !name.is_empty() && !claims.contains(name) {
             let detail = "no mapping found in pod reference";
             errors.push(Error::invalid(&path.child("resourceClaimName"), name, detail));
@@ -71,7 +72,8 @@ pub(crate) fn validate_pod_status(errors: &mut Errors, spec: &Value, status: &Va
     }
 }
 
-/// Validates a claim's status in the form of 1.36, which has no validation tags.
+/// Validates an entry of `nodeAllocatableResourceClaimStatuses` as Kubernetes 1.36 defines it. That
+/// definition has no validation tags.
 fn validate_claimed_resources(errors: &mut Errors, claim: &Value, path: &Path) {
     for field in ["resourceClaimName", "containers", "resources"] {
         if claim.is_blank(field) {
@@ -87,7 +89,8 @@ fn validate_claimed_resources(errors: &mut Errors, claim: &Value, path: &Path) {
     }
 }
 
-/// Validates a pod's status in the form of 1.38: an entry for the whole pod, and the containers' parts of it.
+/// Validates `extraNodeAllocatableResources` in a pod's status (Kubernetes 1.38). One entry covers
+/// the whole pod, and each other entry gives a container's share of it.
 pub(crate) fn validate_extra_resources(
     errors: &mut Errors,
     spec: &Value,
@@ -138,7 +141,7 @@ fn validate_amounts(errors: &mut Errors, entry: &Value, path: &Path) {
     }
 }
 
-/// Checks that the containers' entries fit into the pod's, which is at the index `whole`.
+/// Checks that the containers' requests and limits fit into the pod's entry, `entries[whole]`.
 fn validate_parts(errors: &mut Errors, entries: &[Value], whole: usize, path: &Path) {
     let of_pod = |field: &str, name: &str| Quantity::of(&entries[whole][field][name]);
     let mut requested = BTreeMap::new();

@@ -12,7 +12,8 @@ use crate::common::Errors;
 use crate::common::checks;
 use crate::groups::core::pod::validation::{affinity, volume_source};
 
-/// A slice sets exactly one of these. With the last, each device sets one of the first three.
+/// A ResourceSlice sets exactly one of these fields. With `perDeviceNodeSelection`, each device
+/// sets one of the other three.
 const NODE_SELECTION_FIELDS: [&str; 4] =
     ["nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection"];
 const DEVICES_MAX: usize = 128;
@@ -76,7 +77,8 @@ fn validate_spec(errors: &mut Errors, spec: &Value, old_devices: &[Value]) {
     validate_skipped_operations(errors, spec, &path);
 }
 
-/// Each device that consumes counters has the string attribute that `partitionTypeAttribute` names.
+/// Requires each device that consumes counters to have the string attribute named by
+/// `partitionTypeAttribute`.
 fn validate_partition_type(errors: &mut Errors, spec: &Value, path: &Path) {
     let Some(name) = spec.member("partitionTypeAttribute").as_str() else { return };
     let devices = spec.items("devices").iter().enumerate();
@@ -86,7 +88,7 @@ fn validate_partition_type(errors: &mut Errors, spec: &Value, path: &Path) {
         errors.push(Error::invalid(&path.child("partitionTypeAttribute"), name, detail));
     }
 
-    // A validation tag reports a name without a domain.
+    // A name without a domain is reported by a validation tag, not here.
     let Some((domain, short_name)) = name.split_once('/') else { return };
     for (index, partition) in partitions.take(DEVICES_MAX) {
         let attributes = partition.member("attributes");
@@ -122,7 +124,9 @@ pub(super) fn validate_skipped_operations(errors: &mut Errors, parent: &Value, p
 
 /// Upstream: `ValidateResourceSliceUpdate`.
 pub(super) fn validate_slice_update(errors: &mut Errors, slice: &Value, old: &Value) {
-    let (spec, before, path) = (slice.member("spec"), old.member("spec"), Path::new("spec"));
+    let spec = slice.member("spec");
+    let before = old.member("spec");
+    let path = Path::new("spec");
     checks::immutable(
         errors,
         spec.member("pool"),

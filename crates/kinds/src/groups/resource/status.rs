@@ -20,8 +20,9 @@ const ADDRESSES_MAX: usize = 16;
 
 /// Upstream: `ValidateResourceClaimStatusUpdate`.
 pub(super) fn validate_claim_status_update(errors: &mut Errors, claim: &Value, old: &Value) {
-    let (status, before, path) =
-        (claim.member("status"), old.member("status"), Path::new("status"));
+    let status = claim.member("status");
+    let before = old.member("status");
+    let path = Path::new("status");
 
     set(
         errors,
@@ -129,8 +130,8 @@ fn identity(device: &Value) -> [&str; 4] {
 
 fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
     let results = status.member("allocation").member("devices").items("results");
-    let (allocated, mut seen): (BTreeSet<_>, _) =
-        (results.iter().map(identity).collect(), BTreeSet::new());
+    let allocated: BTreeSet<_> = results.iter().map(identity).collect();
+    let mut seen = BTreeSet::new();
     // The parts of kube-apiserver's device ID have no exported Go fields, so each prints as `{}`.
     let shown = || Shown::json(&json!({"Driver": {}, "Pool": {}, "Device": {}, "ShareID": {}}));
 
@@ -176,7 +177,8 @@ fn validate_network(errors: &mut Errors, network: &Value, path: &Path) {
     });
 }
 
-/// Drops the status of the devices that an update deallocates, and returns whether there are such devices.
+/// Removes the devices that an update deallocates from `status.devices`. Returns whether the update
+/// deallocates any device.
 pub(super) fn drop_deallocated(claim: &mut Value, old: &Value) -> bool {
     let allocated = |claim: &Value| -> BTreeSet<_> {
         let results = claim["status"]["allocation"]["devices"].items("results").iter();

@@ -41,7 +41,8 @@ pub(super) fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Va
 
 /// Upstream: `ValidateResourceClaimTemplate`.
 pub(super) fn validate_template(errors: &mut Errors, template: &Value) {
-    let (spec, path) = (template.member("spec"), Path::new("spec"));
+    let spec = template.member("spec");
+    let path = Path::new("spec");
     volume_source::validate_template_metadata(
         errors,
         spec.member("metadata"),
@@ -69,7 +70,7 @@ pub(super) fn validate_template_update(errors: &mut Errors, template: &Value, ol
 /// Returns every valid request reference: `request` and `request/subrequest`.
 pub(super) fn request_names(claim: &Value) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    // Of requests with one name, the last counts.
+    // If several requests have the same name, only the subrequests of the last one count.
     for request in claim.items("requests").iter().rev() {
         let name = request.text("name");
         if !names.insert(name.to_owned()) {
@@ -142,7 +143,9 @@ pub(super) fn validate_reference(
     path: &Path,
 ) {
     if name.split('/').count() <= 2 {
-        name.split('/').for_each(|part| checks::label(errors, path, part));
+        for part in name.split('/') {
+            checks::label(errors, path, part);
+        }
     }
     if !names.contains(name) {
         errors.push(Error::invalid(path, name, NO_REQUEST));
@@ -223,7 +226,8 @@ pub(super) fn validate_tolerations(errors: &mut Errors, parent: &Value, path: &P
 
 /// Validates an opaque driver configuration. Upstream: `validateDeviceConfiguration`.
 pub(super) fn validate_config(errors: &mut Errors, config: &Value, path: &Path) {
-    let (opaque, path) = (config.member("opaque"), path.child("opaque"));
+    let opaque = config.member("opaque");
+    let path = path.child("opaque");
     if opaque.is_null() {
         return errors.push(Error::required(&path, ""));
     }
@@ -244,7 +248,8 @@ pub(super) fn validate_raw(errors: &mut Errors, raw: &Value, path: &Path) {
 
 /// Upstream: `ValidateDeviceClass`.
 pub(super) fn validate_class(errors: &mut Errors, class: &Value) {
-    let (spec, path) = (class.member("spec"), Path::new("spec"));
+    let spec = class.member("spec");
+    let path = Path::new("spec");
     device_selector::validate(errors, spec, &path);
     each(errors, spec, &path, ("config", ITEMS_MAX), validate_config);
     if let Some(name) = spec.member("extendedResourceName").as_str()
@@ -260,7 +265,8 @@ pub(super) fn validate_class(errors: &mut Errors, class: &Value) {
 
 /// Upstream: `ValidateDeviceTaintRule`.
 pub(super) fn validate_taint_rule(errors: &mut Errors, rule: &Value) {
-    let (spec, path) = (rule.member("spec"), Path::new("spec"));
+    let spec = rule.member("spec");
+    let path = Path::new("spec");
     let selector = spec.member("deviceSelector");
     let selector_path = path.child("deviceSelector");
     if selector.has("driver") {

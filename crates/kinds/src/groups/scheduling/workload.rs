@@ -1,4 +1,5 @@
-//! Workload. Validation tags check each template; the rules here are about the tree of templates.
+//! Workload. Validation tags check each template on its own; this module checks the template
+//! hierarchy as a whole.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ pub(super) const KIND: Kind = Kind::new("scheduling.k8s.io", "Workload", "worklo
     .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
     .lenient_generate_name();
 
-/// The most levels of templates, with that of the leaves.
+/// The maximum depth of the template hierarchy, including the level of the leaf templates.
 pub(crate) const LEVELS_MAX: usize = 4;
 const LEAVES: &str = "podGroupTemplates";
 const COMPOSITES: &str = "compositePodGroupTemplates";
@@ -68,12 +69,14 @@ fn children(parent: &Value) -> impl Iterator<Item = &Value> {
     parent.items(LEAVES).iter().chain(parent.items(COMPOSITES))
 }
 
-/// The levels from a composite template down to its leaves, which it must have.
+/// The depth of the hierarchy from `composite` down. The level of the leaf templates always counts,
+/// because a valid hierarchy ends in leaves.
 fn levels(composite: &Value) -> usize {
     1 + composite.items(COMPOSITES).iter().map(levels).max().unwrap_or(1)
 }
 
-/// Rejects a name that an earlier list has. A validation tag rejects one that a list has twice.
+/// Rejects a template name that is already used in another list of templates. Duplicates within one
+/// list are reported by a validation tag.
 fn validate_names(errors: &mut Errors, parents: &[(Path, &Value)]) {
     let mut taken = BTreeSet::new();
     for (path, parent) in parents {

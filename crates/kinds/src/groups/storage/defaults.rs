@@ -16,8 +16,9 @@ pub(super) fn default_class(class: &mut Value) {
 pub(super) fn default_driver(driver: &mut Value, features: &Features) {
     let Some(spec) = driver.present_mut("spec") else { return };
     spec.set_default("attachRequired", true);
-    let off = ["podInfoOnMount", "storageCapacity", "requiresRepublish"];
-    off.into_iter().for_each(|field| spec.set_default(field, false));
+    for field in ["podInfoOnMount", "storageCapacity", "requiresRepublish"] {
+        spec.set_default(field, false);
+    }
     if features.on(Gate::SELinuxMountReadWriteOncePod) {
         spec.set_default("seLinuxMount", false);
     }

@@ -24,7 +24,7 @@ const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];
 const LIFECYCLES: [&str; 2] = ["Persistent", "Ephemeral"];
 const UPDATE_SECONDS_MIN: i64 = 10;
 
-/// The field's name in errors, which earlier releases misspell.
+/// The name of `attachRequired` in error paths. Earlier Kubernetes releases misspell it.
 fn attach_required(errors: &Errors) -> &'static str {
     if errors.features.has(Change::AttachRequiredPath) {
         "attachRequired"
@@ -35,7 +35,8 @@ fn attach_required(errors: &Errors) -> &'static str {
 
 /// Upstream: `ValidateCSIDriver`.
 pub(super) fn validate_driver(errors: &mut Errors, driver: &Value) {
-    let (spec, path) = (driver.member("spec"), Path::new("spec"));
+    let spec = driver.member("spec");
+    let path = Path::new("spec");
     for (field, reported) in [
         ("attachRequired", attach_required(errors)),
         ("podInfoOnMount", "podInfoOnMount"),
@@ -91,7 +92,10 @@ fn validate_tokens(errors: &mut Errors, spec: &Value, path: &Path) {
 /// Upstream: `ValidateCSIDriverUpdate`.
 pub(super) fn validate_driver_update(errors: &mut Errors, driver: &Value, old: &Value) {
     validate_driver(errors, driver);
-    let (spec, before, path) = (driver.member("spec"), old.member("spec"), Path::new("spec"));
+
+    let spec = driver.member("spec");
+    let before = old.member("spec");
+    let path = Path::new("spec");
     for (field, reported) in [
         ("attachRequired", attach_required(errors)),
         ("volumeLifecycleModes", "volumeLifecycleModes"),
@@ -105,8 +109,8 @@ pub(super) fn validate_driver_update(errors: &mut Errors, driver: &Value, old: &
 
 /// Upstream: `ValidateCSINode`.
 pub(super) fn validate_node(errors: &mut Errors, node: &Value) {
-    let (drivers, path) =
-        (node.member("spec").items("drivers"), Path::new("spec").child("drivers"));
+    let drivers = node.member("spec").items("drivers");
+    let path = Path::new("spec").child("drivers");
     let mut seen = BTreeSet::new();
     for (index, driver) in drivers.iter().enumerate() {
         let path = path.index(index);
@@ -126,7 +130,8 @@ pub(super) fn validate_node(errors: &mut Errors, node: &Value) {
     }
 }
 
-/// Drivers may be added or removed, but an existing one may change only `allocatable`.
+/// Drivers may be added or removed. An existing driver may change only its `allocatable`, and only
+/// with the `MutableCSINodeAllocatableCount` gate.
 pub(super) fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
     validate_node(errors, node);
     let is_mutable = errors.features.on(Gate::MutableCSINodeAllocatableCount);
@@ -196,9 +201,10 @@ fn validate_attachment(errors: &mut Errors, spec: &Value, path: &Path) {
     checks::subdomain(errors, &path.child("nodeName"), spec.text("nodeName"));
 }
 
-/// Upstream: `ValidateVolumeAttachmentV1`, which an update skips.
+/// Upstream: `ValidateVolumeAttachmentV1`, which runs only on create.
 pub(super) fn validate_attachment_create(errors: &mut Errors, attachment: &Value) {
-    let (spec, path) = (attachment.member("spec"), Path::new("spec"));
+    let spec = attachment.member("spec");
+    let path = Path::new("spec");
     validate_attachment(errors, spec, &path);
     let name = "persistentVolumeName";
     if spec.member("source").has(name) {
@@ -207,7 +213,8 @@ pub(super) fn validate_attachment_create(errors: &mut Errors, attachment: &Value
         errors.push_invalid(&path, text, format::dns_subdomain(text, Unit::Characters));
     }
 
-    // Reported last: kube-apiserver checks this with validation tags, which run last.
+    // `attacher` is validated last, because kube-apiserver checks it with validation tags, and tags
+    // run after the other rules.
     volume_source::driver_name(errors, spec, &path, "attacher");
 }
 
@@ -231,7 +238,8 @@ fn validate_source(errors: &mut Errors, source: &Value, path: &Path) {
 
 /// Upstream: `validateVolumeAttachmentStatus`.
 fn attachment_status(errors: &mut Errors, object: &Value) {
-    let (status, path) = (object.member("status"), &Path::new("status"));
+    let status = object.member("status");
+    let path = Path::new("status");
     let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
     if status.entries("attachmentMetadata").map(size).sum::<usize>() > METADATA_BYTES_MAX {
         errors.push(Error::too_long(&path.child("attachmentMetadata"), METADATA_BYTES_MAX));
@@ -246,7 +254,8 @@ fn attachment_status(errors: &mut Errors, object: &Value) {
 
 /// Upstream: `ValidateVolumeAttachmentUpdate`.
 pub(super) fn validate_attachment_update(errors: &mut Errors, attachment: &Value, old: &Value) {
-    let (spec, path) = (attachment.member("spec"), Path::new("spec"));
+    let spec = attachment.member("spec");
+    let path = Path::new("spec");
     checks::required(errors, spec, &path, "attacher");
     validate_attachment(errors, spec, &path);
     attachment_status(errors, attachment);
@@ -257,10 +266,11 @@ pub(super) fn validate_attachment_update(errors: &mut Errors, attachment: &Value
 /// Validates a VolumeAttachment's `inlineVolumeSpec`, a restricted PersistentVolume spec.
 fn validate_inline_volume(errors: &mut Errors, spec: &Value, path: &Path) {
     let detail = "may not be specified in the context of inline volumes";
-    for (field, is_set) in
-        [("claimRef", spec.has("claimRef")), ("capacity", !spec.is_blank("capacity"))]
-    {
-        errors.extend(is_set.then(|| Error::forbidden(&path.child(field), detail)));
+    if spec.has("claimRef") {
+        errors.push(Error::forbidden(&path.child("claimRef"), detail));
+    }
+    if !spec.is_blank("capacity") {
+        errors.push(Error::forbidden(&path.child("capacity"), detail));
     }
     if !spec.has("csi") {
         let detail = "has to be specified in the context of inline volumes";
@@ -326,7 +336,8 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
         for (index, requirement) in term.items("matchLabelExpressions").iter().enumerate() {
             let path = path.index(index);
             let key = requirement.text("key");
-            let (mut values, values_path) = (BTreeSet::new(), path.child("values"));
+            let mut values = BTreeSet::new();
+            let values_path = path.child("values");
             checks::required(errors, requirement, &path, "values");
             let given = requirement.items("values").iter().filter_map(Value::as_str).enumerate();
             for (index, value) in given {
@@ -341,7 +352,8 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
             }
         }
 
-        // kube-apiserver pre-fills its list with empty terms, so an empty one is a duplicate.
+        // kube-apiserver fills its list of seen terms with empty ones in advance, so it reports an
+        // empty term as a duplicate.
         if keys.is_empty() || !terms.insert(keys) {
             errors.push(Error::duplicate(&path, ""));
         }

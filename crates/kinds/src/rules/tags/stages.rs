@@ -1,5 +1,6 @@
-//! Violates every recorded tag of every release, and checks that the tag finds that at its stage. For
-//! an alpha or beta tag it also checks the handwritten twin, in every kind that has the field.
+//! Violates every recorded validation tag of every Kubernetes release, and checks that the tag
+//! reports an error at its stage (alpha, beta or stable). For an alpha or beta tag, it also checks
+//! the equivalent handwritten rule (the tag's twin) in every kind that has the field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -19,14 +20,16 @@ use validation::rules::{Request, Validator};
 use super::violations::{self, Violation, argument, has_tag, holding, item_of, wrapped};
 use crate::BuiltInKind;
 
-/// No [`BuiltInKind`] validates these. `e2e/tests/server/releases/tags.rs` has their twins.
+/// API groups that are not validated by a [`BuiltInKind`]. Their handwritten twins are tested in
+/// `e2e/tests/server/releases/tags.rs`.
 const OTHER_GROUPS: [&str; 2] = ["authorization.k8s.io", "flowcontrol.apiserver.k8s.io"];
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
-/// Reads a file of tags without the loader, which is under test too.
+/// Returns a tag file's lines for `release`, by type or field name. It does not use the server's
+/// loader, because the loader is under test too.
 fn lines_in(file: &str, release: Release) -> BTreeMap<String, String> {
     let mut lines = BTreeMap::new();
     for section in read(&format!("../openapi/data/tags/{file}")).split("\n[").skip(1) {
@@ -44,7 +47,7 @@ fn short_name(type_def: &TypeDef) -> String {
     type_def.openapi_name.replace("io.k8s.api.", "").replace("io.k8s.apimachinery.pkg.apis.", "")
 }
 
-/// A violation of a tag in the struct that has the field, and the error that the tag gave.
+/// A struct value that violates a tag of one of its fields, and the error that the tag reported.
 struct Finding {
     label: String,
     features: Features,
@@ -52,15 +55,15 @@ struct Finding {
     error: Error,
 }
 
-/// The way from a kind to one of its structs.
+/// The fields that lead from a kind to one of its nested structs, each with its parent type.
 type FieldPath<'a> = Vec<(&'a TypeDef, &'a Field)>;
 
 struct Check {
     release: Release,
-    /// The lines that no type has claimed yet.
+    /// The recorded tags, by type or field name. Entries are removed as they are checked.
     recorded: BTreeMap<String, String>,
     contradicted: BTreeMap<String, String>,
-    /// `tests/data/twins.json`
+    /// The contents of `tests/data/twins.json`.
     twins: Value,
     findings: BTreeMap<String, Vec<Finding>>,
     wrong: Vec<String>,
@@ -78,7 +81,7 @@ impl Check {
         }
     }
 
-    /// All gates are on, except one that the tag wants off.
+    /// Turns on all feature gates, except the one that the tag's `ifDisabled` names.
     fn features_for(&self, tag: &Tag) -> Features {
         let off = tag.chain().find(|tag| tag.name == "ifDisabled").map(argument);
         let off = off.and_then(|name| Gate::named(&name));
@@ -152,7 +155,8 @@ impl Check {
         }
     }
 
-    /// The twin must reject the object, and give way to the tag only if that is an enforced beta tag.
+    /// Checks that the handwritten twin rejects the violation. The tag's own error must take the
+    /// twin's place only if the tag is beta and beta tags are enforced.
     fn twin_problem(
         &self,
         kind: &BuiltInKind,
@@ -187,7 +191,7 @@ impl Check {
         })
     }
 
-    /// Adds the fields without which the handwritten rules do not get to the violation.
+    /// Adds the fields that the handwritten rules need before they reach the violating field.
     fn completed(&self, name: &str, mut value: Value) -> Value {
         for (field, needed) in self.twins["needed"].entries(name) {
             if !value.has(field) {
@@ -202,7 +206,7 @@ fn tags_in(line: &str) -> Vec<Tag> {
     line.replace(" +", "\n+").lines().map(|text| text.parse().unwrap()).collect()
 }
 
-/// Each struct of a kind, with the shortest way to it.
+/// Every struct type in a kind, with the shortest field path to it.
 fn structs_in(kind: &TypeDef) -> Vec<(&TypeDef, FieldPath<'_>)> {
     let mut found = vec![(kind, FieldPath::new())];
     let mut seen = BTreeSet::new();

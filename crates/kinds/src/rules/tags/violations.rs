@@ -5,10 +5,11 @@ use api::schema::{Field, Presence, Shape, TypeDef};
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorType};
 
-/// A new value, and the old one if only an update violates the tag.
+/// A value that violates a tag, and the old value if the tag is violated only by an update.
 pub(super) type Violation = (Value, Option<Value>);
 
-/// A struct in which `field` violates `tag`; `None` for a tag that rejects nothing by itself.
+/// Builds an `owner` struct whose `field` violates `tag`. Returns `None` for a tag that rejects
+/// nothing by itself.
 pub(super) fn in_struct(owner: &TypeDef, field: &Field, tag: &Tag) -> Option<Violation> {
     let with_tag = |name| owner.fields.iter().find(|each| has_tag(each, name));
     let mut siblings = json!({});
@@ -113,7 +114,8 @@ fn of_wrapper(shape: &Shape, tag: &Tag, inner: &Tag) -> Option<Violation> {
     })
 }
 
-/// Whether an error, with a path from the field's struct, is the one that the tag gives.
+/// Whether `error` is the one that `tag` reports for `field`. The error's path must be relative to
+/// the struct that has the field.
 pub(super) fn is_error_of(error: &Error, field: &Field, tag: &Tag) -> bool {
     let is_of_its_kind = match tag.chain().last().unwrap().name.as_str() {
         "unionMember" => return error.origin == "union",
@@ -129,7 +131,8 @@ pub(super) fn is_error_of(error: &Error, field: &Field, tag: &Tag) -> bool {
     is_of_its_kind && error.field.split(['.', '[']).next() == Some(&field.name)
 }
 
-/// A value that is set. Those of different numbers differ.
+/// A non-empty value of the given shape. Different `number`s give different values, except for
+/// booleans.
 fn sample(shape: &Shape, number: usize) -> Value {
     match shape {
         Shape::Bool => json!(true),
@@ -144,7 +147,7 @@ fn sample(shape: &Shape, number: usize) -> Value {
     }
 }
 
-/// The shape in a list or map; any other shape itself.
+/// The shape of a list's items or a map's values. Any other shape is returned unchanged.
 pub(super) fn item_of(shape: &Shape) -> &Shape {
     match shape {
         Shape::List(list) => &list.item,
@@ -153,7 +156,7 @@ pub(super) fn item_of(shape: &Shape) -> &Shape {
     }
 }
 
-/// A list or map of one item; for any other shape the item itself.
+/// Wraps `item` in a list or map if `shape` is one, and otherwise returns it unchanged.
 pub(super) fn holding(shape: &Shape, item: Value) -> Value {
     match shape {
         Shape::List(_) => json!([item]),

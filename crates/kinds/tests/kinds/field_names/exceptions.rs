@@ -14,10 +14,11 @@ pub(super) const NOT_SCANNED: [&str; 1] = [
 /// Names that are valid only in the modules that handle one format.
 pub(super) struct Format {
     pub(super) title: &'static str,
-    /// Each includes the modules below it.
+    /// The modules in which the names are valid, including their submodules.
     pub(super) modules: &'static [&'static str],
-    /// Separated by spaces. A name that some type table has needs no entry, unless the scan mistakes
-    /// its parent for a field of the tables, such as `groups` in a discovery document.
+    /// The field names, separated by spaces. A name that is in some type table needs no entry,
+    /// unless the scan mistakes its parent for a field of a type table, such as `groups` in
+    /// discovery.
     pub(super) names: &'static str,
 }
 

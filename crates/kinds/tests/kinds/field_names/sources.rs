@@ -68,7 +68,7 @@ pub(super) fn product_code(skipped: &[&str]) -> Vec<Source> {
     for member in members() {
         find_rust_files(&member.join("src"), &mut files);
     }
-    // A module comes before those that it declares, so test modules are known before their files.
+    // A module sorts before its submodules, so a test module is known before its files are read.
     files.sort_by_cached_key(|file| module_of(file));
 
     let mut skipped: Vec<_> = skipped.iter().map(PathBuf::from).collect();
@@ -85,7 +85,8 @@ pub(super) fn product_code(skipped: &[&str]) -> Vec<Source> {
     sources
 }
 
-/// The directories of the workspace's crates. Cargo is asked, so that no crate can be forgotten.
+/// The directories of the workspace's crates. They come from `cargo metadata`, so that no crate is
+/// missed.
 fn members() -> Vec<PathBuf> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--no-deps", "--offline", "--format-version=1"])

@@ -1,4 +1,4 @@
-//! Says whether the type tables have a path of field names.
+//! Checks whether a path of field names exists in the type tables.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -63,7 +63,8 @@ impl Tables {
     fn has(&self, path: &[String]) -> bool {
         let Some((first, rest)) = path.split_first() else { return true };
         let Some(shapes) = self.fields.get(first) else {
-            // The receiver is unknown, so it may also be a set of plugin names or enum values.
+            // The value that the name is looked up in is unknown, so it may also be a set of plugin
+            // names or enum values.
             let is_constant = first.starts_with(char::is_uppercase);
             return rest.is_empty() && (is_map_key(first) || is_constant);
         };
@@ -84,10 +85,11 @@ impl Tables {
         !shapes.is_empty()
     }
 
-    /// The path to report if `name` is a field of none of the values that it is used on.
+    /// Returns the path to report if `name` is not a field of any of its `parents`.
     ///
-    /// One is enough, because code that serves several types, such as all volume sources, reads
-    /// fields that only some of them have. A value of unknown origin counts only if there is no other.
+    /// One matching parent is enough, because code that serves several types, such as all volume
+    /// sources, reads fields that only some of them have. A parent of unknown origin counts only if
+    /// no parent is known.
     pub(super) fn missing(&self, parents: &BTreeSet<Vec<String>>, name: &str) -> Option<String> {
         let mut paths = Vec::new();
         for parent in parents {
@@ -96,7 +98,8 @@ impl Tables {
                 paths.push([parent.clone(), vec![name.to_owned()]].concat());
             }
         }
-        // A map or free-form JSON among the parents would accept any name, so it is also checked alone.
+        // A map or free-form JSON among the parents would accept any name, so the name is also
+        // checked without a parent.
         let is_known = self.has(&[name.to_owned()]);
         let fits_a_parent = paths.is_empty() || paths.iter().any(|path| self.has(path));
         if is_known && fits_a_parent {
@@ -106,7 +109,7 @@ impl Tables {
     }
 }
 
-/// The shape of the items of a list; any other shape as it is.
+/// The shape of a list's innermost items. Any other shape is returned unchanged.
 fn item(shape: &Shape) -> &Shape {
     if let Shape::List(list) = shape { item(&list.item) } else { shape }
 }

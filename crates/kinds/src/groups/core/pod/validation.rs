@@ -35,7 +35,8 @@ const MAY_CHANGE: &str = "pod updates may not change fields other than \
 
 /// Upstream: `ValidatePodCreate`.
 pub(super) fn validate_pod(errors: &mut Errors, pod: &Value) {
-    let (spec, path) = (pod.member("spec"), Path::new("spec"));
+    let spec = pod.member("spec");
+    let path = Path::new("spec");
     validate(errors, pod);
     if !spec.is_blank("schedulingGates") && !spec.is_blank("nodeName") {
         let detail = "cannot be set until all schedulingGates have been cleared";
@@ -53,7 +54,9 @@ pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value)
     validate(errors, pod);
     pod_annotations::validate_update(errors, pod, old, &Path::new("metadata").child("annotations"));
 
-    let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec"));
+    let spec = pod.member("spec");
+    let old = old.member("spec");
+    let path = Path::new("spec");
     for list in ["containers", "initContainers"] {
         let path = path.child(list);
         if spec.items(list).len() != old.items(list).len() {
@@ -82,7 +85,9 @@ pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value)
 /// Ephemeral containers can only be added. Upstream: `ValidatePodEphemeralContainersUpdate`.
 pub(super) fn ephemeral_containers_update(errors: &mut Errors, pod: &Value, old: &Value) {
     const LIST: &str = "ephemeralContainers";
-    let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec").child(LIST));
+    let spec = pod.member("spec");
+    let old = old.member("spec");
+    let path = Path::new("spec").child(LIST);
     pod_spec::validate(errors, spec, &Path::new("spec"));
     not_in_static_pod(errors, pod, LIST, "ephemeral containers");
 
@@ -111,7 +116,8 @@ pub(super) fn ephemeral_containers_update(errors: &mut Errors, pod: &Value, old:
 
 /// The checks shared by create and update. Upstream: `validatePodMetadataAndSpec`.
 fn validate(errors: &mut Errors, pod: &Value) {
-    let (spec, path) = (pod.member("spec"), Path::new("spec"));
+    let spec = pod.member("spec");
+    let path = Path::new("spec");
     pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
     pod_spec::validate(errors, spec, &path);
     not_in_static_pod(errors, pod, "resourceClaims", "resource claims");

@@ -43,8 +43,8 @@ const ANNOTATIONS: [(&str, &str); 3] = [
     ),
 ];
 
-/// Removed volume plugins: field, name in the path, warning. Split in two lists because
-/// kube-apiserver emits the warnings for an ephemeral volume's claim between them.
+/// Removed volume plugins, as (field, name in the warning's path, warning). They are split into two
+/// lists because kube-apiserver emits the warnings for an ephemeral volume's claim between them.
 const REMOVED_BEFORE_CLAIMS: [(&str, &str, &str); 7] = [
     (
         "photonPersistentDisk",
@@ -71,7 +71,7 @@ pub(crate) fn of_template(template: &Value, path: &Path, warnings: &mut Warnings
     Scope { pod: template, path: path.clone(), is_template: true }.warn(warnings);
 }
 
-/// Warns of deprecated AppArmor annotations. Runs before they are copied to fields.
+/// Warns of deprecated AppArmor annotations. Runs before they are copied to `appArmorProfile`.
 pub(super) fn of_old_app_armor(pod: &Value, warnings: &mut Warnings) {
     let annotations = pod.member("metadata").member("annotations");
     let spec = pod.member("spec");

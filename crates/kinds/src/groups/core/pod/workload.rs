@@ -22,7 +22,8 @@ pub(crate) fn with_spec(object: &mut Value, fill: impl FnOnce(&mut Value)) {
 /// The counters of a workload's status, which must not be negative.
 pub(crate) struct Counts {
     pub(crate) numbers: &'static [&'static str],
-    /// A counter, the counter that it must not exceed, and the latter's name in the message.
+    /// Upper bounds, as (counter, the counter that bounds it, that bound's name in the error
+    /// message).
     pub(crate) parts: &'static [(&'static str, &'static str, &'static str)],
 }
 
@@ -45,7 +46,8 @@ const REPLICAS: Counts = Counts {
 };
 
 pub(crate) fn count(errors: &mut Errors, object: &Value, counts: &Counts) {
-    let (status, path) = (object.member("status"), Path::new("status"));
+    let status = object.member("status");
+    let path = Path::new("status");
     checks::not_negative(errors, status, &path, counts.numbers);
     for (part, whole, called) in counts.parts {
         let [part_count, whole] = [part, whole].map(|name| status.int(name).unwrap_or(0));
@@ -64,7 +66,8 @@ pub(crate) fn replicas(errors: &mut Errors, object: &Value, _: &Value) {
 pub(crate) const NO_MATCH: &str = "`selector` does not match template `labels`";
 
 pub(crate) fn always_running(errors: &mut Errors, template: &Value, path: &Path, kind: &str) {
-    let (spec, path) = (template.member("spec"), path.child("spec"));
+    let spec = template.member("spec");
+    let path = path.child("spec");
     let policy = spec.text("restartPolicy");
     if policy != "Always" {
         let path = path.child("restartPolicy");
@@ -99,7 +102,7 @@ pub(crate) fn of_spec_template(object: &Value, old: Option<&Value>, warnings: &m
     }
 }
 
-/// An object without labels gets those of its pod template.
+/// Copies the labels of the pod template to an object that has no labels.
 pub(crate) fn inherit_template_labels(object: &mut Value) {
     let template = object.member("spec").member("template").member("metadata");
     if object.member("metadata").is_blank("labels") && !template.is_blank("labels") {

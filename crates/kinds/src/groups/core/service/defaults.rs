@@ -153,7 +153,8 @@ fn keep_cluster_ips(spec: &mut Value, old: &Value) {
         spec.set("clusterIPs", vec![address]);
     }
 
-    // The families follow from the cluster IPs, so a headless Service gets the default ones again.
+    // Omitted `ipFamilies` are kept because they follow from the cluster IPs. A headless Service
+    // has no cluster IPs, so it gets the default families again.
     if spec.is_blank("ipFamilies") && old.has("ipFamilies") && old.text("clusterIP") != "None" {
         spec.set("ipFamilies", old.member("ipFamilies").clone());
     }
@@ -199,7 +200,7 @@ pub(crate) fn needs_health_check(spec: &Value) -> bool {
     is_load_balancer(spec) && spec.text("externalTrafficPolicy") == "Local"
 }
 
-/// An ExternalName Service may have `internalTrafficPolicy` stored, but never shows it.
+/// Hides `internalTrafficPolicy` when an ExternalName Service is read, even if the field is stored.
 pub(super) fn on_read(service: &mut Value) {
     if let Some(spec) = service.present_mut("spec").filter(|spec| !needs_cluster_ip(spec)) {
         spec.take_member("internalTrafficPolicy");

@@ -32,7 +32,9 @@ pub(super) fn validate_service(errors: &mut Errors, service: &Value) {
 
 /// Upstream: `ValidateServiceUpdate`.
 pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old: &Value) {
-    let (spec, before, path) = (service.member("spec"), old.member("spec"), Path::new("spec"));
+    let spec = service.member("spec");
+    let before = old.member("spec");
+    let path = Path::new("spec");
 
     let external = |spec: &Value| spec.text("type") == "ExternalName";
     if !external(spec) && !external(before) {
@@ -66,7 +68,8 @@ pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old:
     validate_service(errors, service);
 }
 
-/// The rules for a Service as it was sent, to which allocation has added nothing.
+/// Validates a Service that is created through its `status` subresource. No cluster IPs or node
+/// ports have been allocated for it.
 pub(super) fn unallocated(errors: &mut Errors, service: &Value) {
     validate_service(errors, service);
     let spec = service.member("spec");
@@ -143,7 +146,8 @@ fn validate_health_check_node_port(errors: &mut Errors, spec: &Value, path: &Pat
     }
 }
 
-/// `loadBalancerSourceRanges` overrides the annotation. kube-apiserver capitalizes it in paths.
+/// Validates `loadBalancerSourceRanges` or, if that is empty, the equivalent annotation.
+/// kube-apiserver capitalizes the field's name in error paths.
 fn validate_source_ranges(errors: &mut Errors, spec: &Value, annotations: &Value, path: &Path) {
     let (path, ranges): (Path, Vec<(Path, &str)>) = if !spec.is_blank("loadBalancerSourceRanges") {
         let path = path.child("LoadBalancerSourceRanges");

@@ -62,16 +62,21 @@ impl<'s> Scan<'s> {
                 return self.import(source, &path.tree, target);
             }
             UseTree::Group(group) => {
-                group.items.iter().for_each(|tree| self.import(source, tree, target.clone()));
+                for tree in &group.items {
+                    self.import(source, tree, target.clone());
+                }
                 return;
             }
             UseTree::Name(name) => (&name.ident, None),
             UseTree::Rename(rename) => (&rename.ident, Some(rename.rename.to_string())),
             UseTree::Glob(_) => return,
         };
-        target.extend((name != "self").then(|| name.to_string()));
+        if name != "self" {
+            target.push(name.to_string());
+        }
         let alias = alias.or_else(|| target.last().cloned()).unwrap();
-        // In `use self::watch::watch` a module shares the name, so following it would never end.
+        // In `use self::watch::watch`, the import has the same name as a module on its own path.
+        // Following such an import would recurse forever.
         let is_circular = target[0] == alias || target[..target.len() - 1].contains(&alias);
         if !is_circular {
             self.imports.insert(self.sources[source].module().join(alias), target);
@@ -105,8 +110,8 @@ impl<'s> Scan<'s> {
         exact.or_else(|| self.resolve(modules.last().cloned(), name, false))
     }
 
-    /// The method of that name in the current file. The scan knows no types, so unless the receiver
-    /// is `self`, no other method of the crate may have the name.
+    /// Finds the method `name` in the current file. The scan does not know types, so unless the
+    /// receiver is `self`, this fails if another method in the crate has the same name.
     pub(super) fn resolve_method(&self, receiver: &Expr, name: &str) -> Option<usize> {
         let found = self.resolve(None, name, true)?;
         let crate_at = |index: usize| crate_of(&self.sources[self.definitions[index].source].path);
@@ -119,7 +124,8 @@ impl<'s> Scan<'s> {
         (is_on_self || !has_namesake).then_some(found)
     }
 
-    /// The definition of that name that is nearest to the current file, unless there is a tie.
+    /// Finds the definition of `name` whose file is nearest to the current file. Returns `None` for
+    /// a tie.
     fn resolve(&self, module: Option<String>, name: &str, is_method: bool) -> Option<usize> {
         let here = &self.sources[self.current().source].path;
         let module = module.filter(|module| !is_among("Self self super crate", module));

@@ -12,7 +12,8 @@ impl Scan<'_> {
     pub(super) fn invocation(&mut self, invocation: &syn::Macro) -> Known {
         if invocation.path.segments.last().is_some_and(|name| name.ident == "json") {
             let literal = self.json(&Vec::from_iter(invocation.tokens.clone()));
-            // It may never be put into a known place, so its keys are also noted on their own.
+            // The literal may never be assigned to a known field, so its keys are also recorded
+            // without a parent.
             self.write(&UNKNOWN, literal.clone());
             return literal;
         }

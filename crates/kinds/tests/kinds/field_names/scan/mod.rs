@@ -1,9 +1,9 @@
 //! Finds the paths of field names that Rust sources read or write.
 //!
-//! The scan runs the code in outline. It knows string literals and the path by which a JSON value
-//! was reached, and follows both through variables, constants, loops, closures and calls. A helper
-//! that takes a field name therefore needs no registration. Of a value that it cannot follow, the
-//! path starts afresh, which makes the check weaker but not wrong.
+//! The scan is a simple abstract interpreter. It tracks string literals and the field path by which
+//! a JSON value was reached, and follows both through variables, constants, loops, closures and
+//! calls. A helper that takes a field name therefore needs no registration. A value that the scan
+//! cannot follow gets an empty path, which makes the check weaker but not wrong.
 
 mod definitions;
 mod macros;
@@ -40,7 +40,7 @@ pub(super) fn is_among(methods: &str, method: &str) -> bool {
 /// The position of a string literal: an index into the sources, and its line and column.
 pub(super) type Position = (usize, LineColumn);
 
-/// For each name and the literal that it comes from, the paths of the values it is read from.
+/// For each field name and the position of its literal, the paths of the values it is read from.
 pub(super) type Reads = BTreeMap<(Position, String), BTreeSet<Vec<String>>>;
 
 /// What is known of the value of an expression.
@@ -97,7 +97,7 @@ struct Scan<'s> {
     sources: &'s [Source],
     definitions: Vec<Definition<'s>>,
     by_name: BTreeMap<String, Vec<usize>>,
-    /// The target of each `use`, by the path that it has in the importing module.
+    /// The target of each `use`, keyed by the importing module's path plus the imported name.
     imports: BTreeMap<PathBuf, Vec<String>>,
     /// The definitions being run, innermost last.
     stack: Vec<usize>,
@@ -240,7 +240,9 @@ impl<'s> Scan<'s> {
             Stmt::Expr(tail, None) => return self.eval(tail),
             Stmt::Local(syn::Local { pat, init: Some(init), .. }) => {
                 let value = self.eval(&init.expr);
-                init.diverge.iter().for_each(|(_, otherwise)| self.visit_expr(otherwise));
+                if let Some((_, otherwise)) = &init.diverge {
+                    self.visit_expr(otherwise);
+                }
                 self.bind(pat, value);
             }
             Stmt::Item(Item::Const(item)) => {
@@ -274,7 +276,7 @@ impl<'s> Scan<'s> {
                 let segments = path.path.segments.iter().map(|each| each.ident.to_string());
                 self.lookup(&segments.collect::<Vec<_>>())
             }
-            // In the table of a macro, `"name" ["alias"]` parses as an index but is none.
+            // In macro arguments, `"name" ["alias"]` parses as an index expression but is not one.
             Expr::Index(index) if matches!(*index.expr, Expr::Lit(_)) => UNKNOWN,
             Expr::Index(index) => {
                 let object = self.eval(&index.expr);
@@ -289,7 +291,8 @@ impl<'s> Scan<'s> {
             Expr::Closure(closure) => {
                 let owner = *self.stack.last().unwrap();
                 self.closures.push((Rc::new(closure.clone()), self.variables.clone(), owner));
-                // Its caller may be out of sight, so it runs once with unknown arguments.
+                // The scan may never see a call of the closure, so it runs the closure once with
+                // unknown arguments.
                 let closure = Known::Closure(self.closures.len() - 1);
                 self.call(&closure, Vec::new());
                 closure
@@ -391,7 +394,7 @@ impl<'s> Scan<'s> {
                 if let Some(value) = arguments.get(1) {
                     self.write(&field, value.clone());
                 }
-                // These yield the keys and values of the field, not the field.
+                // `entries` and `sorted` yield the field's keys and values, not the field itself.
                 if is("entries sorted") { UNKNOWN } else { field }
             }
             _ => match self.resolve_method(&call.receiver, &method) {
@@ -407,8 +410,8 @@ impl<'s> Scan<'s> {
         for object in objects.each() {
             for name in &names {
                 fields.insert(match name {
-                    // A brace is a part of a `format!` string that is not known, and an empty
-                    // name is a map key, such as the core group.
+                    // Skip names with a brace, which is an unresolved `format!` placeholder, and
+                    // empty names, which are map keys such as the core group.
                     Known::Text(name, position) if !name.is_empty() && !name.contains('{') => {
                         let mut path =
                             if let Known::Json(path) = &object { path.clone() } else { Vec::new() };
@@ -426,7 +429,7 @@ impl<'s> Scan<'s> {
         Known::AnyOf(fields.into_iter().collect())
     }
 
-    /// Notes the keys of the `json!` literals in `value` as fields of `place`.
+    /// Records the keys of the `json!` literals in `value` as fields of `place`.
     fn write(&mut self, place: &Known, value: Known) {
         for literal in value.each() {
             let Known::Object(members) = literal else { continue };

@@ -31,7 +31,7 @@ fn restarted(mut status: Value, count: i64, last: &str) -> Value {
     status
 }
 
-/// A pod with two containers and the init containers `i1`, `i2` and, a sidecar, `s`.
+/// A pod with two containers, the init containers `i1` and `i2`, and the sidecar `s`.
 fn pod(phase: &str, init: &[Value], main: &[Value]) -> Value {
     json!({
         "metadata": {"name": "p"},

@@ -168,10 +168,12 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
         return;
     }
 
-    // Each key has already been merged into a pod's selector, so only a second use is an error.
+    // Each key of `matchLabelKeys` has already been merged into a pod's `labelSelector`, so only a
+    // second use of the key in the selector is an error.
     let mut seen: BTreeSet<_> = selected.entries("matchLabels").map(|(key, _)| &**key).collect();
     for key in selected.items("matchExpressions").iter().map(|each| each.text("key")) {
-        if let (false, Some(index)) = (seen.insert(key), matched.get(key)) {
+        let is_repeated = !seen.insert(key);
+        if let Some(index) = matched.get(key).filter(|_| is_repeated) {
             let detail = "exists in both matchLabelKeys and labelSelector";
             errors.push(Error::invalid(&path.index(*index), key, detail));
         }

@@ -24,10 +24,11 @@ const FORBIDDEN_IN_EPHEMERAL: [&str; 9] = [
     "lifecycle",
 ];
 
-/// The names in a pod that its containers may refer to, collected once for all of them.
+/// The names of a pod's volumes and resource claims, which its containers may refer to. They are
+/// collected once per pod.
 pub(super) struct Named<'a> {
     pub(super) volumes: &'a BTreeSet<&'a str>,
-    /// The volumes that can be used as devices.
+    /// The volumes that `volumeDevices` may use: PersistentVolumeClaims and ephemeral volumes.
     pub(super) block_volumes: BTreeSet<&'a str>,
     pub(super) image_volumes: BTreeSet<&'a str>,
     claims: BTreeSet<&'a str>,
@@ -191,7 +192,8 @@ fn validate_common(
         &["Always", "IfNotPresent", "Never"],
     );
 
-    let (resources, resources_path) = (container.member("resources"), path.child("resources"));
+    let resources = container.member("resources");
+    let resources_path = path.child("resources");
     resources::validate(errors, resources, &resources_path);
     resources::validate_claims(errors, resources, &named.claims, &resources_path.child("claims"));
     let resizing = path.child("resizePolicy");
@@ -264,7 +266,8 @@ pub(super) fn all<'a>(spec: &'a Value, path: &'a Path) -> impl Iterator<Item = (
     })
 }
 
-/// A tag checks that Linux has the signal. Upstream: `validateStopSignal`.
+/// `stopSignal` requires `spec.os`, and Windows supports only two signals. The Linux signals are
+/// checked by a validation tag, not here. Upstream: `validateStopSignal`.
 fn validate_stop_signal(errors: &mut Errors, container: &Value, spec: &Value, path: &Path) {
     let lifecycle = container.member("lifecycle");
     if !lifecycle.has("stopSignal") {

@@ -91,7 +91,7 @@ pub(super) fn validate_env_from(errors: &mut Errors, container: &Value, path: &P
             let source = source.member(field);
             let path = item.child(field);
             if checks::required(errors, source, &path, "name") {
-                // kube-apiserver checks it as a `generateName`, which may end with a dash.
+                // kube-apiserver checks the name like a `generateName`, which may end with a dash.
                 let name = source.text("name");
                 let wrong = format::dns_subdomain(&masked(name), Unit::Characters);
                 errors.push_invalid(&path.child("name"), name, wrong);
@@ -164,7 +164,8 @@ fn validate_file_key(errors: &mut Errors, selected: &Value, path: &Path) {
     }
 }
 
-/// Accepts a `supported` path, an annotation or a label. Upstream: `validateObjectFieldSelector`.
+/// Validates a `fieldRef`, whose `fieldPath` must be in `supported`, or select one annotation or
+/// label. Upstream: `validateObjectFieldSelector`.
 pub(super) fn validate_field(errors: &mut Errors, field: &Value, supported: &[&str], path: &Path) {
     if !checks::required(errors, field, path, "apiVersion")
         | !checks::required(errors, field, path, "fieldPath")

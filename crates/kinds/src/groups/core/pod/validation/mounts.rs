@@ -97,7 +97,8 @@ pub(super) fn validate_devices(
 
     for (index, device) in container.items("volumeDevices").iter().enumerate() {
         let path = path.index(index);
-        let (name, name_path) = (device.text("name"), path.child("name"));
+        let name = device.text("name");
+        let name_path = path.child("name");
         let target = device.text("devicePath");
         let target_path = path.child("devicePath");
 
@@ -139,7 +140,8 @@ pub(super) fn validate_devices(
     }
 }
 
-/// Validates `mountPropagation` and `recursiveReadOnly`. kube-apiserver omits the mount's index.
+/// Validates `mountPropagation` and `recursiveReadOnly`. `path` lacks the mount's index, as in
+/// kube-apiserver's errors.
 fn validate_propagation(errors: &mut Errors, mount: &Value, container: &Value, path: &Path) {
     let modes = ["Bidirectional", "HostToContainer", "None"];
     checks::one_of_if_any(errors, mount, path, "mountPropagation", &modes);

@@ -15,7 +15,7 @@ use crate::common::checks;
 const TOLERATIONS: &str = "scheduler.alpha.kubernetes.io/tolerations";
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 
-/// For pods and templates. Upstream: `ValidatePodSpecificAnnotations`.
+/// Validates the annotations of a pod or pod template. Upstream: `ValidatePodSpecificAnnotations`.
 pub(crate) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
     let spec = pod.member("spec");
     let mut containers: Option<BTreeSet<&str>> = None;

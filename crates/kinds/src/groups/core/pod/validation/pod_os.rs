@@ -114,7 +114,11 @@ fn validate_host_process(errors: &mut Errors, spec: &Value, path: &Path) {
             );
             errors.push(Error::invalid(&path, own, detail));
         }
-        *(if own.or(of_pod) == Some(true) { &mut on_host } else { &mut others }) += 1;
+        if own.or(of_pod) == Some(true) {
+            on_host += 1;
+        } else {
+            others += 1;
+        }
     }
 
     if on_host > 0 && others > 0 {

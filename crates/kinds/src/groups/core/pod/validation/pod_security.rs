@@ -203,7 +203,8 @@ fn is_sysctl_segment(segment: &str) -> bool {
         && segment.chars().all(|c| is_plain(c) || matches!(c, '-' | '_'))
 }
 
-/// The spec field that shares this sysctl's kernel namespace with the host, if any.
+/// The spec field (`hostNetwork` or `hostIPC`) that would make the pod share this sysctl's kernel
+/// namespace with the host, if any.
 fn host_namespace_field(name: &str) -> Option<&'static str> {
     const OF_IPC: [&str; 10] = [
         "sem",

@@ -28,7 +28,8 @@ const DEADLINE_RANGE: &str = "must be between 1 and 2147483647, inclusive";
 /// Upstream: `ValidatePodTemplateSpec`.
 pub(crate) fn validate_template(errors: &mut Errors, template: &Value, path: &Path) {
     validate_template_metadata(errors, template, path);
-    let (spec, path) = (template.member("spec"), path.child("spec"));
+    let spec = template.member("spec");
+    let path = path.child("spec");
     validate(errors, spec, &path);
     profile_annotations::validate(errors, template, &path);
     if !spec.is_blank("ephemeralContainers") {

@@ -8,7 +8,8 @@ use validation::field::{Error, Path};
 use crate::common::Errors;
 use crate::common::checks;
 
-/// `grace_seconds` is the pod's termination grace period, which limits `sleep` hooks.
+/// Validates a container's hooks and probes. `grace_seconds` is the pod's termination grace period,
+/// which limits `sleep` hooks.
 pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, grace_seconds: i64) {
     if container.has("lifecycle") {
         let path = path.child("lifecycle");
@@ -73,7 +74,8 @@ fn validate_sleep(errors: &mut Errors, handler: &Value, path: &Path, grace_secon
 
 fn validate_probe(errors: &mut Errors, probe: &Value, path: &Path) {
     validate_handler(errors, probe, path, &["exec", "httpGet", "tcpSocket", "grpc"]);
-    // Checked here, not by a validation tag, because this error must precede "must be 1".
+    // Checked here, not by a validation tag, because this error must precede the caller's
+    // "must be 1" error for the same field.
     checks::not_negative(errors, probe, path, &["successThreshold"]);
     if let Some(grace) = probe.int("terminationGracePeriodSeconds").filter(|grace| *grace <= 0) {
         let path = path.child("terminationGracePeriodSeconds");

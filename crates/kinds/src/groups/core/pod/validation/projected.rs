@@ -14,7 +14,7 @@ use crate::groups::certificates::{pod_request, signing, trust_bundle};
 /// The supported values of `podCertificate.keyType`.
 const KEY_TYPES: [&str; 6] =
     ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
-/// The bounds of `maxExpirationSeconds`. The maximum is lower for `kubernetes.io` signers.
+// The bounds of `maxExpirationSeconds`. The maximum is lower for `kubernetes.io` signers.
 const EXPIRATION_SECONDS_MIN: i64 = 3600;
 const EXPIRATION_SECONDS_MAX: i64 = 91 * 24 * 3600;
 const K8S_EXPIRATION_SECONDS_MAX: i64 = 24 * 3600;
@@ -109,7 +109,8 @@ fn reserve_path<'a>(
     }
 }
 
-/// Error paths omit the item's index. Upstream: `validateDownwardAPIVolumeSource`.
+/// Validates a downward API volume. Error paths omit the item's index.
+/// Upstream: `validateDownwardAPIVolumeSource`.
 pub(super) fn downward(errors: &mut Errors, source: &Value, path: &Path) {
     volume::validate_mode(errors, source, path, "defaultMode");
     volume::validate_user(errors, source, path, "defaultUser");
@@ -165,7 +166,8 @@ fn validate_bundle(errors: &mut Errors, bundle: &Value, path: &Path) {
             ));
         }
         (true, false) => {
-            let (name, name_path) = (bundle.text("name"), path.child("name"));
+            let name = bundle.text("name");
+            let name_path = path.child("name");
             if name.is_empty() {
                 errors.push(Error::required(&name_path, "must be a valid object name"));
             }

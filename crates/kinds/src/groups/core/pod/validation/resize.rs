@@ -16,7 +16,8 @@ const RESTART: &str = "RestartContainer";
 
 /// Upstream: `ValidatePodResize`.
 pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value) {
-    let (spec, path) = (pod.member("spec"), Path::new("spec"));
+    let spec = pod.member("spec");
+    let path = Path::new("spec");
     let old_spec = old.member("spec");
 
     let has_own = |spec: &Value| {
@@ -160,9 +161,10 @@ fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &s
         }
 
         if !is_resizable_init(errors, now) {
-            errors.extend((now != had).then(|| {
-                Error::forbidden(path, "resources for non-sidecar init containers are immutable")
-            }));
+            if now != had {
+                let why = "resources for non-sidecar init containers are immutable";
+                errors.push(Error::forbidden(path, why));
+            }
             continue;
         }
         if changes_others && !errors.features.has(Change::ResizePolicyRules) {
@@ -236,7 +238,8 @@ fn reset_container(errors: &Errors, container: &Value, before: &Value) -> Value 
     container
 }
 
-/// Returns `spec` with the fields already validated reset to their old values.
+/// Returns `spec` with its containers, resources and volumes, which have their own checks, reset to
+/// their old values.
 fn masked(spec: &Value, old: &Value) -> Value {
     let mut spec = spec.clone();
     for field in ["containers", "initContainers", "resources", "volumes"] {

@@ -175,7 +175,7 @@ pub(super) fn validate_claims(
     let mut seen = BTreeSet::new();
     let mut names = BTreeSet::new();
     for (index, claim) in resources.items("claims").iter().enumerate() {
-        // Each error repeats all known names.
+        // Stop at the error limit, because each error lists all known names and can be large.
         if errors.is_truncated() {
             break;
         }
@@ -187,7 +187,8 @@ pub(super) fn validate_claims(
             continue;
         }
 
-        // An entry without `request` covers the whole claim, so it duplicates any other for it.
+        // An entry without `request` covers the whole claim, so it duplicates every other entry for
+        // the same claim.
         let request = claim.text("request");
         if seen.contains(&(name, "")) || (request.is_empty() && !names.insert(name)) {
             errors.push(Error::duplicate(&path, name));

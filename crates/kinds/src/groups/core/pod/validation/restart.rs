@@ -16,7 +16,8 @@ const OPERATORS: [&str; 2] = ["In", "NotIn"];
 const RULES_MAX: usize = 20;
 const CODES_MAX: usize = 255;
 
-/// `pod_policy` is the pod's `restartPolicy`. Upstream: `validateResizePolicy`.
+/// Validates a container's `resizePolicy`. `pod_policy` is the pod's `restartPolicy`.
+/// Upstream: `validateResizePolicy`.
 pub(super) fn validate_resizing(
     errors: &mut Errors,
     container: &Value,
@@ -39,7 +40,8 @@ pub(super) fn validate_resizing(
     }
 }
 
-/// Reports errors at `path` itself: kube-apiserver omits the policy's index and field.
+/// Requires `text` to be one of `supported`. Errors are reported at `path` itself, because
+/// kube-apiserver omits the resize policy's index and field name.
 fn one_of(errors: &mut Errors, path: &Path, text: &str, supported: &[&str]) {
     if text.is_empty() {
         errors.push(Error::required(path, ""));

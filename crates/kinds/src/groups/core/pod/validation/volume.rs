@@ -42,14 +42,15 @@ pub(super) fn validate<'a>(errors: &mut Errors, spec: &'a Value, path: &Path) ->
     names
 }
 
-/// The claim name `<pod>-<volume>` of an ephemeral volume must be valid and not used by another.
+/// An ephemeral volume gets a PersistentVolumeClaim named `<pod>-<volume>`. That name must be
+/// valid, and no other volume of the pod may refer to it.
 pub(super) fn validate_generated_claims(errors: &mut Errors, pod: &Value, path: &Path) {
     let name = pod.member("metadata").text("name");
     let volumes = pod.member("spec").items("volumes");
     let mut generated = BTreeSet::new();
 
     for (index, volume) in volumes.iter().enumerate() {
-        // Each error repeats the pod's name.
+        // Stop at the error limit, because each error contains the pod's name and can be large.
         if errors.is_truncated() {
             break;
         }

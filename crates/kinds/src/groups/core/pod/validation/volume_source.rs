@@ -113,7 +113,8 @@ const HOST_PATHS: [&str; 8] = [
 ];
 const PULL_POLICIES: [&str; 3] = ["Always", "IfNotPresent", "Never"];
 
-/// How error paths spell a volume type: in errors about its fields, and about the source itself.
+/// The two spellings of a volume type in error paths: the first for errors in its fields, the
+/// second for the "more than 1 volume type" error. Both follow kube-apiserver, including its typo.
 fn path_names(source: &str) -> (&str, &str) {
     match source {
         "gcePersistentDisk" => ("persistentDisk", source),
@@ -157,12 +158,9 @@ fn validate_local_affinity(
     path: &Path,
     first: bool,
 ) {
-    match name {
-        "local" if !volume.has("nodeAffinity") && first => {
-            let detail = "Local volume requires node affinity";
-            errors.push(Error::required(&path.child("nodeAffinity"), detail));
-        }
-        _ => {}
+    if name == "local" && !volume.has("nodeAffinity") && first {
+        let detail = "Local volume requires node affinity";
+        errors.push(Error::required(&path.child("nodeAffinity"), detail));
     }
 }
 
@@ -214,7 +212,8 @@ fn validate_one(errors: &mut Errors, name: &str, source: &Value, path: &Path, ho
         "csi" => validate_csi(errors, source, path, holder),
         "ephemeral" => validate_ephemeral(errors, source, path),
         "image" => {
-            // Only a pod's own volumes have this path.
+            // Without this change, `reference` is required only in a pod, not in a pod template.
+            // Only a pod's volumes have a path that starts with `spec.volumes`.
             if errors.features.has(Change::TemplateImageReference)
                 || path.to_string().starts_with("spec.volumes")
             {
@@ -356,7 +355,8 @@ fn validate_flocker(errors: &mut Errors, source: &Value, path: &Path) {
 
 fn validate_quobyte(errors: &mut Errors, source: &Value, path: &Path) {
     let detail = "must be a host:port pair or multiple pairs separated by commas";
-    let (registry, registry_path) = (source.text("registry"), path.child("registry"));
+    let registry = source.text("registry");
+    let registry_path = path.child("registry");
     if registry.is_empty() {
         errors.push(Error::required(&registry_path, detail));
     } else if source.text("tenant").len() >= 65 {
@@ -519,7 +519,7 @@ pub(crate) fn validate_template_metadata(errors: &mut Errors, metadata: &Value, 
     let others = metadata.as_object().into_iter().flatten();
     for (name, _) in others.filter(|(name, value)| {
         !matches!(name.as_str(), "annotations" | "labels")
-            // A zero time is decoded as `null`.
+            // A zero `deletionTimestamp` is decoded as `null`, but still counts as set.
             && (!value.is_null() || name.as_str() == "deletionTimestamp")
             && *value != ""
             && (*value != 0 || name.as_str() != "generation")

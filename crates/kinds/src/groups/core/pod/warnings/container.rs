@@ -69,7 +69,8 @@ enum Subset<'v> {
     HostAddress(i64, &'v str),
 }
 
-/// The ports seen so far, indexed so that a port is compared only with those it conflicts with.
+/// The container ports seen so far. They are indexed so that a new port is compared only with the
+/// ports that conflict with it.
 #[derive(Default)]
 struct Ports<'v> {
     all: Vec<(&'v Value, Path)>,
@@ -199,7 +200,9 @@ mod tests {
         let with_ips = |number| ["", "10.0.0.1", "10.0.0.2"].map(|ip| port(number, ip));
         let ports = [0, 1, 2].map(with_ips).concat();
         let mut known = Ports::default();
-        ports.iter().for_each(|port| known.add(port, Path::nil()));
+        for port in &ports {
+            known.add(port, Path::nil());
+        }
         for port in &ports {
             let compared: Vec<_> = known.conflicting(port).map(|(other, _)| *other).collect();
             let conflicts: Vec<_> =
