@@ -12,7 +12,7 @@ use crate::kind::{Column, Conversion, Kind, Table};
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("flowcontrol.apiserver.k8s.io", "FlowSchema", "flowschemas")
         .table(&FLOW_SCHEMA)
-        .conversion(unchanged)
+        .conversion(identity_conversion)
         .status_rules_as_update(),
     Kind::new(
         "flowcontrol.apiserver.k8s.io",
@@ -72,7 +72,7 @@ fn rename_shares(level: &mut Value, names: &[(&str, &str)]) {
     }
 }
 
-fn mark_zero(level: &mut Value) {
+fn annotate_zero_shares(level: &mut Value) {
     let shares = level.pointer("/spec/limited").map(|limited| limited[NOMINAL].as_i64());
     if shares == Some(Some(0)) {
         set_annotation(level, true);
@@ -101,15 +101,19 @@ fn set_annotation(level: &mut Value, present: bool) {
 }
 
 /// The conversion between `v1` and a beta version whose objects have the same fields.
-fn unchanged(version: &str) -> Option<Conversion> {
+fn identity_conversion(version: &str) -> Option<Conversion> {
     let same = Conversion { group: GROUP, version: v1::VERSION, to_hub: |_| {}, from_hub: |_| {} };
     shares(version).map(|_| same)
 }
 
 fn level_conversion(version: &str) -> Option<Conversion> {
-    let same = unchanged(version)?;
+    let same = identity_conversion(version)?;
     Some(if shares(version)?.preserves_zero {
-        Conversion { to_hub: |level| set_annotation(level, false), from_hub: mark_zero, ..same }
+        Conversion {
+            to_hub: |level| set_annotation(level, false),
+            from_hub: annotate_zero_shares,
+            ..same
+        }
     } else {
         Conversion {
             to_hub: |level| rename_shares(level, &[(ASSURED, NOMINAL)]),

@@ -78,7 +78,7 @@ pub(super) fn combine(
         stable.extend(errors.iter().filter(|error| error.level == Level::Standard).cloned());
         // The twin of an alpha or beta tag may be an `own:` tag, which is stable. Keep only the
         // stable error in that case.
-        let twins = Twins::of(&stable);
+        let twins = TwinErrors::of(&stable);
         errors
             .into_iter()
             .filter(|error| error.level == Level::Standard || !twins.has(error))
@@ -91,7 +91,7 @@ pub(super) fn combine(
 
     // Kubernetes deletes the handwritten twin once a tag is stable. This server keeps the twin for
     // earlier releases, so the twin's error is dropped here.
-    let twins = Twins::of(&stable);
+    let twins = TwinErrors::of(&stable);
     let of_beta = errors.iter().filter(|error| error.level == Level::Beta).count();
     let first_of_tags = errors.iter().len().saturating_sub(stable.len() + of_beta);
     let kept = errors
@@ -102,9 +102,9 @@ pub(super) fn combine(
 }
 
 /// A set of errors, indexed to tell whether another error reports the same problem as one of them.
-struct Twins<'a>(BTreeSet<(ErrorType, &'a str, &'a str)>);
+struct TwinErrors<'a>(BTreeSet<(ErrorType, &'a str, &'a str)>);
 
-impl<'a> Twins<'a> {
+impl<'a> TwinErrors<'a> {
     fn of(errors: &'a [Error]) -> Self {
         Self(errors.iter().flat_map(twin_keys).collect())
     }

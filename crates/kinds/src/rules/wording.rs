@@ -22,7 +22,7 @@ const DETAILS: &[(Change, &str, &str)] = &[
 
 /// Errors whose detail starts with the field's name in Kubernetes 1.33, as (end of the field path,
 /// detail without the name).
-const NAMED_AGAIN: &[(&str, &str)] = &[
+const DETAILS_WITH_FIELD_NAME: &[(&str, &str)] = &[
     ("ownerReferences.kind", "must not be empty"),
     ("ownerReferences.name", "must not be empty"),
     ("ownerReferences.uid", "must not be empty"),
@@ -99,7 +99,7 @@ fn detail_of_1_33(error: &mut Error) {
     add_plural(error);
     let is_named =
         |(path, detail): &(&str, &str)| error.field.ends_with(path) && error.detail == *detail;
-    if NAMED_AGAIN.iter().any(is_named) {
+    if DETAILS_WITH_FIELD_NAME.iter().any(is_named) {
         let name = error.field.rsplit('.').next().unwrap_or_default();
         error.detail = format!("{name} {}", error.detail.replace('`', ""));
     } else if error.field.ends_with("].schema.openAPIV3Schema") && error.detail.is_empty() {

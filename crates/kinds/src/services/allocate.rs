@@ -114,7 +114,7 @@ fn assign(
         }
     }
 
-    let mut ports = Ports {
+    let mut ports = NodePortAllocator {
         previous: previous_spec
             .items("ports")
             .iter()
@@ -178,12 +178,13 @@ fn check_address(
     } else {
         return Ok(());
     };
+
     let path = Path::new("spec").child("clusterIPs");
     let shown = Shown::json(spec.member("clusterIPs"));
     Err(Refused::invalid(&path, shown, format!("failed to allocate IP {address}: {message}")))
 }
 
-struct Ports<'a> {
+struct NodePortAllocator<'a> {
     /// The node ports in the old Service's `ports`.
     previous: BTreeSet<i64>,
     previous_health_check: Option<i64>,
@@ -199,7 +200,7 @@ struct Ports<'a> {
     free: &'a Free<'a>,
 }
 
-impl Ports<'_> {
+impl NodePortAllocator<'_> {
     fn allocate_node_ports(&mut self, spec: &mut Value) -> Result<(), Refused> {
         let allocates = match spec.text("type") {
             "NodePort" => true,

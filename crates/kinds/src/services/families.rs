@@ -46,7 +46,7 @@ pub fn settle(
         return Ok(());
     }
 
-    into_result(unsupported(spec, families))?;
+    into_result(unsupported_family_errors(spec, families))?;
     add_families(spec, primary, families.len() > 1);
     Ok(())
 }
@@ -129,7 +129,7 @@ fn infer_families(errors: &mut ErrorList, spec: &mut Value, families: &[&str]) {
 }
 
 /// The errors for a policy or family that the cluster does not support.
-fn unsupported(spec: &Value, families: &[&str]) -> ErrorList {
+fn unsupported_family_errors(spec: &Value, families: &[&str]) -> ErrorList {
     let mut errors = ErrorList::default();
     if spec.text("ipFamilyPolicy") == REQUIRE && families.len() < 2 {
         errors.push(policy_error(spec, "this cluster is not configured for dual-stack services"));

@@ -12,7 +12,7 @@ use crate::recorded::{defaulted, resource_of};
 const UID: &str = "11111111-2222-3333-4444-555555555555";
 const CREATED: &str = "2020-01-02T03:04:05Z";
 
-struct Case {
+struct RecordedCreate {
     name: String,
     group: String,
     kind: String,
@@ -23,18 +23,18 @@ struct Case {
     labelled: Value,
 }
 
-fn cases() -> Vec<Case> {
+fn cases() -> Vec<RecordedCreate> {
     let lines = include_str!("../data/creates.jsonl").lines();
     let with_uid = lines.map(|line| line.replace("<uid1>", UID));
     with_uid.map(|line| case(&serde_json::from_str(&line).unwrap())).collect()
 }
 
-fn case(line: &Value) -> Case {
+fn case(line: &Value) -> RecordedCreate {
     let body = line["body"].clone();
     let (group, kind, resource) = resource_of(&body);
     let group = group.to_owned();
     let kind = kind.to_owned();
-    Case {
+    RecordedCreate {
         name: line["name"].as_str().unwrap().to_owned(),
         group,
         kind,
@@ -46,7 +46,7 @@ fn case(line: &Value) -> Case {
     }
 }
 
-impl Case {
+impl RecordedCreate {
     /// The object as the server would store it.
     fn created(&self) -> Value {
         let mut object = defaulted(&self.body);
@@ -115,7 +115,8 @@ fn replace_times(recorded: &mut Value, ours: &Value) {
 
 #[test]
 fn objects_are_defaulted_as_recorded() {
-    let accepted: Vec<Case> = cases().into_iter().filter(|case| case.status == 201).collect();
+    let accepted: Vec<RecordedCreate> =
+        cases().into_iter().filter(|case| case.status == 201).collect();
     assert!(accepted.len() > 45, "{}", accepted.len());
     let mut wrong = Vec::new();
     for case in accepted {
@@ -131,7 +132,8 @@ fn objects_are_defaulted_as_recorded() {
 
 #[test]
 fn objects_are_rejected_as_recorded() {
-    let rejected: Vec<Case> = cases().into_iter().filter(|case| case.status == 422).collect();
+    let rejected: Vec<RecordedCreate> =
+        cases().into_iter().filter(|case| case.status == 422).collect();
     assert!(rejected.len() > 6, "{}", rejected.len());
     for case in rejected {
         let errors = kinds::rules::validate_create(&case.group, &case.kind, &case.created());
@@ -148,8 +150,9 @@ fn objects_are_rejected_as_recorded() {
 }
 
 #[test]
-fn labelled_objects_come_out_as_recorded() {
-    let labelled: Vec<Case> = cases().into_iter().filter(|case| !case.labelled.is_null()).collect();
+fn label_updates_match_the_recording() {
+    let labelled: Vec<RecordedCreate> =
+        cases().into_iter().filter(|case| !case.labelled.is_null()).collect();
     assert!(labelled.len() > 45, "{}", labelled.len());
     for case in labelled {
         let old = case.created();

@@ -49,12 +49,12 @@ const MINIMUM_CAUGHT: &[(&str, usize)] = &[
 static TABLES: LazyLock<Tables> = LazyLock::new(Tables::load);
 
 /// The field names used in all crates. The scan is slow, so the tests share its result.
-static NAMES: LazyLock<Vec<Name>> =
+static NAMES: LazyLock<Vec<FieldName>> =
     LazyLock::new(|| names_in(&sources::product_code(&NOT_SCANNED)));
 
 /// A string literal that is used as a field name.
 #[derive(Clone)]
-struct Name {
+struct FieldName {
     text: String,
     file: PathBuf,
     line: usize,
@@ -63,7 +63,7 @@ struct Name {
     parents: BTreeSet<Vec<String>>,
 }
 
-impl Name {
+impl FieldName {
     fn is_allowed_by(&self, format: &Format) -> bool {
         format.allows(&module_of(&self.file), &self.text)
     }
@@ -83,10 +83,15 @@ impl Name {
     }
 }
 
-fn names_in(sources: &[Source]) -> Vec<Name> {
+fn names_in(sources: &[Source]) -> Vec<FieldName> {
     let mut names = Vec::new();
     for (((source, position), text), parents) in scan::reads(sources) {
-        names.push(Name { text, file: sources[source].path.clone(), line: position.line, parents });
+        names.push(FieldName {
+            text,
+            file: sources[source].path.clone(),
+            line: position.line,
+            parents,
+        });
     }
     names
 }
@@ -94,7 +99,7 @@ fn names_in(sources: &[Source]) -> Vec<Name> {
 #[test]
 #[ignore = "slow: analyses the source of every crate"]
 fn every_field_name_is_in_the_type_tables() {
-    let unknown: Vec<_> = NAMES.iter().filter_map(Name::report).collect();
+    let unknown: Vec<_> = NAMES.iter().filter_map(FieldName::report).collect();
     assert!(
         unknown.is_empty(),
         "no type has these fields; fix them, or see field_names/exceptions.rs:\n{}",
@@ -107,7 +112,7 @@ fn every_field_name_is_in_the_type_tables() {
 #[test]
 #[ignore = "slow: analyses the source of every crate"]
 fn typos_are_caught_in_every_crate() {
-    let mut by_crate = BTreeMap::<PathBuf, Vec<&Name>>::new();
+    let mut by_crate = BTreeMap::<PathBuf, Vec<&FieldName>>::new();
     for name in NAMES.iter() {
         by_crate.entry(crate_of(&name.file)).or_default().push(name);
     }
@@ -116,12 +121,12 @@ fn typos_are_caught_in_every_crate() {
     }
 
     for (directory, names) in by_crate {
-        let (caught, missed): (Vec<&Name>, _) =
+        let (caught, missed): (Vec<&FieldName>, _) =
             names.iter().partition(|name| name.misspelt().report().is_some());
         let directory = directory.to_str().unwrap();
         println!("{directory}: {} names, a typo is caught in {}", names.len(), caught.len());
 
-        for Name { text, file, line, .. } in missed {
+        for FieldName { text, file, line, .. } in missed {
             let looks_like_a_field =
                 text.starts_with(char::is_lowercase) && text.chars().all(char::is_alphanumeric);
             assert!(!looks_like_a_field, "{}:{line}: a typo in {text} is missed", file.display());
@@ -134,7 +139,7 @@ fn typos_are_caught_in_every_crate() {
         }
     }
 
-    let has_known_parent = |name: &&Name| name.parents.iter().any(|path| !path.is_empty());
+    let has_known_parent = |name: &&FieldName| name.parents.iter().any(|path| !path.is_empty());
     let nested = NAMES.iter().filter(has_known_parent).count();
     println!("{} names, {nested} with a known parent", NAMES.len());
     assert!(nested > NAMES.len() / 2, "the scan has lost track of the paths to fields");

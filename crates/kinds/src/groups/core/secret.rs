@@ -137,7 +137,7 @@ fn tls_warnings(secret: &Value, warnings: &mut Warnings) {
         pem::blocks(&String::from_utf8_lossy(&bytes)).into_iter().flatten().collect::<Vec<_>>()
     });
     let fault = certificate_fault(&certificate).or_else(|| key_fault(&key));
-    let fault = fault.or_else(|| malformed(&certificate));
+    let fault = fault.or_else(|| certificate_parse_error(&certificate));
     if let Some(fault) = fault {
         warnings.say(fault);
     }
@@ -178,7 +178,7 @@ fn key_fault(blocks: &[Block]) -> Option<String> {
 }
 
 /// The parse error of the first certificate, if any.
-fn malformed(blocks: &[Block]) -> Option<String> {
+fn certificate_parse_error(blocks: &[Block]) -> Option<String> {
     let certificate = blocks.iter().find(|block| block.label == CERTIFICATE)?;
     Certificate::parse(&certificate.der).err().map(|why| why.to_string())
 }

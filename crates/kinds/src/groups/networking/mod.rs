@@ -21,7 +21,7 @@ pub(super) const KINDS: &[Kind] = &[
         .warnings(warnings::ingress)
         .rules(validation::validate_ingress_create)
         .update_rules(|errors, new, _| validation::validate_ingress(errors, new))
-        .status(no_balancer)
+        .status(empty_load_balancer_status)
         .generation(SPEC)
         .traits(Traits { metadata_with_status: metadata::STATUS_METADATA, ..Traits::PLAIN })
         .status_rules(status::of_ingress),
@@ -57,6 +57,6 @@ pub(super) const KINDS: &[Kind] = &[
         .status_rules_as_update(),
 ];
 
-fn no_balancer(_: &Value) -> Value {
+fn empty_load_balancer_status(_: &Value) -> Value {
     json!({"loadBalancer": {}})
 }

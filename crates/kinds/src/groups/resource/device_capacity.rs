@@ -75,7 +75,7 @@ fn validate_distinct(errors: &mut Errors, values: &[Quantity], path: &Path) {
     let is_exact = errors.features.on(Gate::DRAFractionalCapacityRange);
     let mut seen = BTreeSet::new();
     for (index, value) in values.iter().enumerate() {
-        let key = decimal(if is_exact { *value } else { value.rounded_to_whole() });
+        let key = format_decimal(if is_exact { *value } else { value.rounded_to_whole() });
         if let Some(key) = seen.replace(key) {
             errors.push(Error::duplicate(&path.index(index), &key));
         }
@@ -84,7 +84,7 @@ fn validate_distinct(errors: &mut Errors, values: &[Quantity], path: &Path) {
 
 /// Formats a quantity as a plain decimal, such as `1024` or `0.100`. A quantity with too many
 /// digits keeps its usual form.
-fn decimal(value: Quantity) -> String {
+fn format_decimal(value: Quantity) -> String {
     if let Some(whole) = value.whole() {
         return whole.to_string();
     }

@@ -29,7 +29,7 @@ pub(super) fn validate_device(errors: &mut Errors, device: &Value, path: &Path) 
     for (name, mapping) in device.entries("nodeAllocatableResourceMappings") {
         let path = path.child("nodeAllocatableResourceMappings").key(name);
         validate_native_name(errors, name, &path);
-        positive(errors, mapping, &path, "allocationMultiplier");
+        require_positive(errors, mapping, &path, "allocationMultiplier");
         validate_capacity_key(errors, mapping, device, &path);
         if !mapping.has("allocationMultiplier") && !mapping.has("capacityKey") {
             let detail = "at least one of allocationMultiplier or capacityKey must be set";
@@ -116,7 +116,7 @@ pub(crate) fn validate_extra_resources(
     }
 
     match entries.iter().position(|entry| entry.is_blank("containerName")) {
-        Some(whole) => validate_parts(errors, entries, whole, &path),
+        Some(whole) => validate_container_shares(errors, entries, whole, &path),
         None => {
             errors.push(Error::required(&path, "must have an entry with an empty containerName"));
         }
@@ -142,7 +142,7 @@ fn validate_amounts(errors: &mut Errors, entry: &Value, path: &Path) {
 }
 
 /// Checks that the containers' requests and limits fit into the pod's entry, `entries[whole]`.
-fn validate_parts(errors: &mut Errors, entries: &[Value], whole: usize, path: &Path) {
+fn validate_container_shares(errors: &mut Errors, entries: &[Value], whole: usize, path: &Path) {
     let of_pod = |field: &str, name: &str| Quantity::of(&entries[whole][field][name]);
     let mut requested = BTreeMap::new();
     for (index, entry) in entries.iter().enumerate().filter(|(_, it)| !it.is_blank("containerName"))
@@ -214,11 +214,11 @@ fn validate_mapping(errors: &mut Errors, mapping: &Value, device: &Value, path: 
             errors.push(error.with_origin("dependentRequired"));
         }
     }
-    positive(errors, mapping, path, "capacityMultiplier");
-    positive(errors, mapping, path, "deviceMultiplier");
+    require_positive(errors, mapping, path, "capacityMultiplier");
+    require_positive(errors, mapping, path, "deviceMultiplier");
 }
 
-fn positive(errors: &mut Errors, parent: &Value, path: &Path, field: &str) {
+fn require_positive(errors: &mut Errors, parent: &Value, path: &Path, field: &str) {
     if parent.has(field) && Quantity::of(parent.member(field)).sign().is_le() {
         errors.push(Error::invalid(&path.child(field), parent.text(field), "must be positive"));
     }

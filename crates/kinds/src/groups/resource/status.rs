@@ -124,13 +124,13 @@ fn validate_share(errors: &mut Errors, device: &Value, path: &Path) {
     }
 }
 
-fn identity(device: &Value) -> [&str; 4] {
+fn device_id(device: &Value) -> [&str; 4] {
     ["driver", "pool", "device", "shareID"].map(|field| device.text(field))
 }
 
 fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
     let results = status.member("allocation").member("devices").items("results");
-    let allocated: BTreeSet<_> = results.iter().map(identity).collect();
+    let allocated: BTreeSet<_> = results.iter().map(device_id).collect();
     let mut seen = BTreeSet::new();
     // The parts of kube-apiserver's device ID have no exported Go fields, so each prints as `{}`.
     let shown = || Shown::json(&json!({"Driver": {}, "Pool": {}, "Device": {}, "ShareID": {}}));
@@ -142,7 +142,7 @@ fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
         checks::label(errors, &path.child("device"), device.text("device"));
         validate_share(errors, device, &path);
 
-        if !allocated.contains(&identity(device)) {
+        if !allocated.contains(&device_id(device)) {
             errors.push(Error::invalid(&path, shown(), "must be an allocated device in the claim"));
         }
 
@@ -153,7 +153,7 @@ fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
         }
         validate_network(errors, device.member("networkData"), &path.child("networkData"));
 
-        if !seen.insert(identity(device)) {
+        if !seen.insert(device_id(device)) {
             let has_tags = errors.features.has(Change::DeviceValidationTags);
             let path = if has_tags { path } else { path.child("deviceID") };
             errors.push(Error::duplicate(&path, shown()));
@@ -182,11 +182,11 @@ fn validate_network(errors: &mut Errors, network: &Value, path: &Path) {
 pub(super) fn drop_deallocated(claim: &mut Value, old: &Value) -> bool {
     let allocated = |claim: &Value| -> BTreeSet<_> {
         let results = claim["status"]["allocation"]["devices"].items("results").iter();
-        results.map(|device| identity(device).map(str::to_owned)).collect()
+        results.map(|device| device_id(device).map(str::to_owned)).collect()
     };
     let released = &allocated(old) - &allocated(claim);
     if let Some(Value::Array(devices)) = claim.pointer_mut("/status/devices") {
-        devices.retain(|device| !released.contains(&identity(device).map(str::to_owned)));
+        devices.retain(|device| !released.contains(&device_id(device).map(str::to_owned)));
     }
     !released.is_empty()
 }

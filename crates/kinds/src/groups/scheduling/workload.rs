@@ -31,7 +31,7 @@ fn validate_workload(errors: &mut Errors, workload: &Value) {
     validate_names(errors, &parents);
 
     for (index, composite) in spec.items(COMPOSITES).iter().enumerate() {
-        if levels(composite) > LEVELS_MAX {
+        if hierarchy_depth(composite) > LEVELS_MAX {
             let path = Path::new("spec").child(COMPOSITES).index(index);
             let detail = format!("maximum template hierarchy depth is {LEVELS_MAX}");
             errors.push(Error::invalid(&path, Shown::json(composite.member(COMPOSITES)), detail));
@@ -71,8 +71,8 @@ fn children(parent: &Value) -> impl Iterator<Item = &Value> {
 
 /// The depth of the hierarchy from `composite` down. The level of the leaf templates always counts,
 /// because a valid hierarchy ends in leaves.
-fn levels(composite: &Value) -> usize {
-    1 + composite.items(COMPOSITES).iter().map(levels).max().unwrap_or(1)
+fn hierarchy_depth(composite: &Value) -> usize {
+    1 + composite.items(COMPOSITES).iter().map(hierarchy_depth).max().unwrap_or(1)
 }
 
 /// Rejects a template name that is already used in another list of templates. Duplicates within one

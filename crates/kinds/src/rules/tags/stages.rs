@@ -48,7 +48,7 @@ fn short_name(type_def: &TypeDef) -> String {
 }
 
 /// A struct value that violates a tag of one of its fields, and the error that the tag reported.
-struct Finding {
+struct TagFinding {
     label: String,
     features: Features,
     violation: Violation,
@@ -58,18 +58,18 @@ struct Finding {
 /// The fields that lead from a kind to one of its nested structs, each with its parent type.
 type FieldPath<'a> = Vec<(&'a TypeDef, &'a Field)>;
 
-struct Check {
+struct TagChecker {
     release: Release,
     /// The recorded tags, by type or field name. Entries are removed as they are checked.
     recorded: BTreeMap<String, String>,
     contradicted: BTreeMap<String, String>,
     /// The contents of `tests/data/twins.json`.
     twins: Value,
-    findings: BTreeMap<String, Vec<Finding>>,
+    findings: BTreeMap<String, Vec<TagFinding>>,
     wrong: Vec<String>,
 }
 
-impl Check {
+impl TagChecker {
     fn stage(&self, name: &str, tag: &Tag) -> Level {
         match tag.name.as_str() {
             _ if !self.release.includes("1.36") || self.contradicted.contains_key(name) => {
@@ -125,7 +125,7 @@ impl Check {
                     continue;
                 };
 
-                let finding = Finding { label, features, violation, error };
+                let finding = TagFinding { label, features, violation, error };
                 self.findings.entry(type_name.clone()).or_default().push(finding);
             }
         }
@@ -162,7 +162,7 @@ impl Check {
         kind: &BuiltInKind,
         owner: &TypeDef,
         way: &FieldPath<'_>,
-        finding: &Finding,
+        finding: &TagFinding,
     ) -> Option<String> {
         let (object, old) = wrapped(finding.violation.clone(), |value| {
             let value = self.completed(&finding.label, value);
@@ -237,7 +237,7 @@ fn path_of(way: &FieldPath<'_>, inside: &str) -> String {
 fn every_recorded_tag_runs_at_its_stage() {
     let mut wrong = Vec::new();
     for release in Release::all() {
-        let mut check = Check {
+        let mut check = TagChecker {
             release,
             recorded: lines_in("recorded.txt", release),
             contradicted: lines_in("contradicted.txt", release),

@@ -102,7 +102,7 @@ fn the_names_of_a_format_are_valid_only_in_its_modules() {
 }
 
 #[test]
-fn a_method_is_not_taken_for_its_namesake() {
+fn methods_with_the_same_name_are_not_confused() {
     let set = r#"impl Set {
             fn create(&self, pod: &mut Value, name: Value) { pod["metadata"].set("name", name); }
             fn claim(&self, pass: &Pass) { pass.create(kind, json!({ "spec": {} })); }

@@ -28,7 +28,7 @@ use crate::common::Errors;
 use crate::common::annotations::MIRROR;
 use crate::common::{checks, internal};
 
-const MAY_CHANGE: &str = "pod updates may not change fields other than \
+const MUTABLE_FIELDS_MESSAGE: &str = "pod updates may not change fields other than \
     `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,\
     `spec.tolerations` (only additions to existing tolerations),\
     `spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
@@ -78,7 +78,7 @@ pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value)
     if !checks::is_same(&unchanged, old) {
         let difference =
             internal::difference(errors.features.release(), "PodSpec", old, &unchanged);
-        errors.push(Error::forbidden(&path, format!("{MAY_CHANGE}\n{difference}")));
+        errors.push(Error::forbidden(&path, format!("{MUTABLE_FIELDS_MESSAGE}\n{difference}")));
     }
 }
 

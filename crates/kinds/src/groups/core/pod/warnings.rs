@@ -63,12 +63,12 @@ const REMOVED_IN_1_31: &str = "deprecated in v1.28, non-functional in v1.31+";
 
 /// Upstream: `GetWarningsForPod`.
 fn of_pod(pod: &Value, warnings: &mut Warnings) {
-    Scope { pod, path: Path::nil(), is_template: false }.warn(warnings);
+    PodOrTemplate { pod, path: Path::nil(), is_template: false }.warn(warnings);
 }
 
 /// Upstream: `GetWarningsForPodTemplate`.
 pub(crate) fn of_template(template: &Value, path: &Path, warnings: &mut Warnings) {
-    Scope { pod: template, path: path.clone(), is_template: true }.warn(warnings);
+    PodOrTemplate { pod: template, path: path.clone(), is_template: true }.warn(warnings);
 }
 
 /// Warns of deprecated AppArmor annotations. Runs before they are copied to `appArmorProfile`.
@@ -90,13 +90,13 @@ pub(super) fn of_old_app_armor(pod: &Value, warnings: &mut Warnings) {
 }
 
 /// A pod or template, with its field path.
-struct Scope<'v> {
+struct PodOrTemplate<'v> {
     pod: &'v Value,
     path: Path,
     is_template: bool,
 }
 
-impl Scope<'_> {
+impl PodOrTemplate<'_> {
     fn spec(&self) -> &Value {
         self.pod.member("spec")
     }

@@ -101,9 +101,9 @@ fn is_externally_accessible(spec: &Value) -> bool {
 }
 
 /// Whether a type-dependent field applies to a Service spec.
-type Needed = fn(&Value) -> bool;
+type AppliesToSpec = fn(&Value) -> bool;
 
-const TYPE_DEPENDENT_FIELDS: [(&str, Needed); 8] = [
+const TYPE_DEPENDENT_FIELDS: [(&str, AppliesToSpec); 8] = [
     ("clusterIP", needs_cluster_ip),
     ("clusterIPs", needs_cluster_ip),
     ("ipFamilies", needs_cluster_ip),
@@ -116,7 +116,7 @@ const TYPE_DEPENDENT_FIELDS: [(&str, Needed); 8] = [
 
 /// Drops unchanged fields that no longer apply. Upstream: `dropTypeDependentFields`.
 fn drop_type_dependent_fields(spec: &mut Value, old: &Value) {
-    let outdated = |needed: Needed, spec: &Value| needed(old) && !needed(spec);
+    let outdated = |needed: AppliesToSpec, spec: &Value| needed(old) && !needed(spec);
     let fields: Vec<&str> = TYPE_DEPENDENT_FIELDS
         .into_iter()
         .filter(|(field, needed)| {

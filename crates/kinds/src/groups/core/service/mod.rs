@@ -22,6 +22,6 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Service", "services")
     .on_create(defaults::prepare_create)
     .on_update(defaults::prepare_update)
     .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
-    .create_by_status_rules(validation::unallocated)
+    .create_by_status_rules(validation::validate_unallocated_service)
     .lenient_generate_name()
     .status_rules(status::of_service)];

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn external_addresses_are_those_of_the_spec_else_none() {
+    fn external_ip_column_depends_on_the_service_type() {
         let none = json!(null);
         for (spec, expected) in [
             (

@@ -70,7 +70,7 @@ pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old:
 
 /// Validates a Service that is created through its `status` subresource. No cluster IPs or node
 /// ports have been allocated for it.
-pub(super) fn unallocated(errors: &mut Errors, service: &Value) {
+pub(super) fn validate_unallocated_service(errors: &mut Errors, service: &Value) {
     validate_service(errors, service);
     let spec = service.member("spec");
     if super::defaults::needs_health_check(spec) && !spec.has("healthCheckNodePort") {

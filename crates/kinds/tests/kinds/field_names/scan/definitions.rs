@@ -71,6 +71,7 @@ impl<'s> Scan<'s> {
             UseTree::Rename(rename) => (&rename.ident, Some(rename.rename.to_string())),
             UseTree::Glob(_) => return,
         };
+
         if name != "self" {
             target.push(name.to_string());
         }

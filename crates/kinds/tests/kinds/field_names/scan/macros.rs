@@ -6,10 +6,10 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use syn::Expr;
 use syn::parse::{ParseStream, Parser};
 
-use super::{Known, Scan, UNKNOWN};
+use super::{KnownValue, Scan, UNKNOWN};
 
 impl Scan<'_> {
-    pub(super) fn invocation(&mut self, invocation: &syn::Macro) -> Known {
+    pub(super) fn invocation(&mut self, invocation: &syn::Macro) -> KnownValue {
         if invocation.path.segments.last().is_some_and(|name| name.ident == "json") {
             let literal = self.json(&Vec::from_iter(invocation.tokens.clone()));
             // The literal may never be assigned to a known field, so its keys are also recorded
@@ -19,22 +19,22 @@ impl Scan<'_> {
         }
         let values = self.tokens(invocation.tokens.clone());
         match values.first() {
-            Some(Known::Text(template, position)) if invocation.path.is_ident("format") => {
+            Some(KnownValue::Text(template, position)) if invocation.path.is_ident("format") => {
                 let mut text = template.clone();
                 for name in template.split(['{', '}']).skip(1).step_by(2) {
-                    if let Known::Text(value, _) = self.lookup(&[name.to_owned()]) {
+                    if let KnownValue::Text(value, _) = self.lookup(&[name.to_owned()]) {
                         text = text.replace(&format!("{{{name}}}"), &value);
                     }
                 }
-                Known::Text(text, *position)
+                KnownValue::Text(text, *position)
             }
-            _ if invocation.path.is_ident("vec") => Known::AnyOf(values),
+            _ if invocation.path.is_ident("vec") => KnownValue::AnyOf(values),
             _ => UNKNOWN,
         }
     }
 
     /// Evaluates a value in the syntax of `json!`.
-    fn json(&mut self, tokens: &[TokenTree]) -> Known {
+    fn json(&mut self, tokens: &[TokenTree]) -> KnownValue {
         match tokens {
             [TokenTree::Group(object)] if object.delimiter() == Delimiter::Brace => {
                 let mut members = Vec::new();
@@ -48,11 +48,11 @@ impl Scan<'_> {
                         self.tokens(member.into_iter().collect());
                     }
                 }
-                Known::Object(members)
+                KnownValue::Object(members)
             }
             [TokenTree::Group(array)] if array.delimiter() == Delimiter::Bracket => {
                 let items = split_at_commas(array.stream());
-                Known::AnyOf(items.iter().map(|item| self.json(item)).collect())
+                KnownValue::AnyOf(items.iter().map(|item| self.json(item)).collect())
             }
             expression => {
                 self.tokens(expression.iter().cloned().collect()).pop().unwrap_or(UNKNOWN)
@@ -61,7 +61,7 @@ impl Scan<'_> {
     }
 
     /// Evaluates whatever parses as an expression among the arguments of a macro.
-    fn tokens(&mut self, tokens: TokenStream) -> Vec<Known> {
+    fn tokens(&mut self, tokens: TokenStream) -> Vec<KnownValue> {
         let parser = |input: ParseStream<'_>| {
             let mut values = Vec::new();
             while !input.is_empty() {

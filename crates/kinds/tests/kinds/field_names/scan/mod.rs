@@ -45,7 +45,7 @@ pub(super) type Reads = BTreeMap<(Position, String), BTreeSet<Vec<String>>>;
 
 /// What is known of the value of an expression.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Known {
+enum KnownValue {
     /// A JSON value, or an item of it, reached by these field names.
     Json(Vec<String>),
     Text(String, Position),
@@ -60,9 +60,9 @@ enum Known {
     Function(usize),
 }
 
-const UNKNOWN: Known = Known::Json(Vec::new());
+const UNKNOWN: KnownValue = KnownValue::Json(Vec::new());
 
-impl Known {
+impl KnownValue {
     fn each(self) -> Vec<Self> {
         match self {
             Self::AnyOf(all) if all.is_empty() => vec![UNKNOWN],
@@ -72,7 +72,7 @@ impl Known {
     }
 }
 
-type Variables = Vec<(String, Known)>;
+type Variables = Vec<(String, KnownValue)>;
 
 /// A function, method, constant or static.
 struct Definition<'s> {
@@ -105,7 +105,7 @@ struct Scan<'s> {
     closures: Vec<(Rc<ExprClosure>, Variables, usize)>,
     /// The results of `resolve_path`, by source.
     resolved: BTreeMap<(usize, Vec<String>), Option<usize>>,
-    results: BTreeMap<(usize, Vec<Known>), Known>,
+    results: BTreeMap<(usize, Vec<KnownValue>), KnownValue>,
     reads: Reads,
 }
 
@@ -126,7 +126,7 @@ impl<'s> Scan<'s> {
         &self.definitions[*self.stack.last().unwrap()]
     }
 
-    fn run(&mut self, index: usize, arguments: Vec<Known>) -> Known {
+    fn run(&mut self, index: usize, arguments: Vec<KnownValue>) -> KnownValue {
         let key = (index, arguments);
         if let Some(result) = self.results.get(&key) {
             return result.clone();
@@ -154,8 +154,8 @@ impl<'s> Scan<'s> {
         &mut self,
         index: usize,
         variables: Variables,
-        run: impl FnOnce(&mut Self) -> Known,
-    ) -> Known {
+        run: impl FnOnce(&mut Self) -> KnownValue,
+    ) -> KnownValue {
         let outer = std::mem::replace(&mut self.variables, variables);
         self.stack.push(index);
         let result = run(self);
@@ -164,17 +164,17 @@ impl<'s> Scan<'s> {
         result
     }
 
-    fn scoped(&mut self, run: impl FnOnce(&mut Self) -> Known) -> Known {
+    fn scoped(&mut self, run: impl FnOnce(&mut Self) -> KnownValue) -> KnownValue {
         let length = self.variables.len();
         let result = run(self);
         self.variables.truncate(length);
         result
     }
 
-    fn call(&mut self, callee: &Known, arguments: Vec<Known>) -> Known {
+    fn call(&mut self, callee: &KnownValue, arguments: Vec<KnownValue>) -> KnownValue {
         match *callee {
-            Known::Function(index) => self.run(index, arguments),
-            Known::Closure(index) => {
+            KnownValue::Function(index) => self.run(index, arguments),
+            KnownValue::Closure(index) => {
                 let (closure, variables, owner) = self.closures[index].clone();
                 self.within(owner, variables, |scan| {
                     scan.bind_all(&closure.inputs, &arguments);
@@ -185,13 +185,13 @@ impl<'s> Scan<'s> {
         }
     }
 
-    fn bind_all<'p>(&mut self, patterns: impl IntoIterator<Item = &'p Pat>, values: &[Known]) {
+    fn bind_all<'p>(&mut self, patterns: impl IntoIterator<Item = &'p Pat>, values: &[KnownValue]) {
         for (index, pattern) in patterns.into_iter().enumerate() {
             self.bind(pattern, values.get(index).cloned().unwrap_or(UNKNOWN));
         }
     }
 
-    fn bind(&mut self, pattern: &Pat, value: Known) {
+    fn bind(&mut self, pattern: &Pat, value: KnownValue) {
         match (pattern, value) {
             (Pat::Ident(name), value) => self.variables.push((name.ident.to_string(), value)),
             (Pat::Type(inner), value) => self.bind(&inner.pat, value),
@@ -199,21 +199,21 @@ impl<'s> Scan<'s> {
             (Pat::TupleStruct(some), value) if some.path.is_ident("Some") => {
                 self.bind_all(&some.elems, &[value]);
             }
-            (Pat::Tuple(tuple), Known::Tuple(values)) if tuple.elems.len() == values.len() => {
+            (Pat::Tuple(tuple), KnownValue::Tuple(values)) if tuple.elems.len() == values.len() => {
                 self.bind_all(&tuple.elems, &values);
             }
-            (Pat::Slice(slice), Known::AnyOf(values)) if slice.elems.len() == values.len() => {
+            (Pat::Slice(slice), KnownValue::AnyOf(values)) if slice.elems.len() == values.len() => {
                 self.bind_all(&slice.elems, &values);
             }
             _ => self.visit_pat(pattern),
         }
     }
 
-    fn variable(&mut self, name: &str) -> Option<&mut Known> {
+    fn variable(&mut self, name: &str) -> Option<&mut KnownValue> {
         self.variables.iter_mut().rev().find(|(each, _)| each == name).map(|(_, value)| value)
     }
 
-    fn lookup(&mut self, segments: &[String]) -> Known {
+    fn lookup(&mut self, segments: &[String]) -> KnownValue {
         if let [name] = segments
             && let Some(value) = self.variable(name)
         {
@@ -227,15 +227,15 @@ impl<'s> Scan<'s> {
         let Some(index) = self.resolved[&key] else { return UNKNOWN };
         match self.definitions[index].body {
             Body::Constant(_) => self.run(index, Vec::new()),
-            Body::Function(..) => Known::Function(index),
+            Body::Function(..) => KnownValue::Function(index),
         }
     }
 
-    fn block(&mut self, block: &Block) -> Known {
+    fn block(&mut self, block: &Block) -> KnownValue {
         self.scoped(|scan| block.stmts.iter().fold(UNKNOWN, |_, each| scan.statement(each)))
     }
 
-    fn statement(&mut self, statement: &Stmt) -> Known {
+    fn statement(&mut self, statement: &Stmt) -> KnownValue {
         match statement {
             Stmt::Expr(tail, None) => return self.eval(tail),
             Stmt::Local(syn::Local { pat, init: Some(init), .. }) => {
@@ -254,21 +254,21 @@ impl<'s> Scan<'s> {
         UNKNOWN
     }
 
-    fn eval_all<'e>(&mut self, all: impl IntoIterator<Item = &'e Expr>) -> Vec<Known> {
+    fn eval_all<'e>(&mut self, all: impl IntoIterator<Item = &'e Expr>) -> Vec<KnownValue> {
         all.into_iter().map(|each| self.eval(each)).collect()
     }
 
-    fn eval(&mut self, expression: &Expr) -> Known {
+    fn eval(&mut self, expression: &Expr) -> KnownValue {
         match expression {
             Expr::Lit(syn::ExprLit { lit: Lit::Str(text), .. }) => {
-                Known::Text(text.value(), (self.current().source, text.span().start()))
+                KnownValue::Text(text.value(), (self.current().source, text.span().start()))
             }
             Expr::Reference(syn::ExprReference { expr, .. })
             | Expr::Paren(syn::ExprParen { expr, .. })
             | Expr::Unary(syn::ExprUnary { expr, .. })
             | Expr::Try(syn::ExprTry { expr, .. }) => self.eval(expr),
-            Expr::Array(array) => Known::AnyOf(self.eval_all(&array.elems)),
-            Expr::Tuple(tuple) => Known::Tuple(self.eval_all(&tuple.elems)),
+            Expr::Array(array) => KnownValue::AnyOf(self.eval_all(&array.elems)),
+            Expr::Tuple(tuple) => KnownValue::Tuple(self.eval_all(&tuple.elems)),
             Expr::Block(inner) => self.block(&inner.block),
             Expr::Macro(inner) => self.invocation(&inner.mac),
             Expr::MethodCall(call) => self.method(call),
@@ -293,7 +293,7 @@ impl<'s> Scan<'s> {
                 self.closures.push((Rc::new(closure.clone()), self.variables.clone(), owner));
                 // The scan may never see a call of the closure, so it runs the closure once with
                 // unknown arguments.
-                let closure = Known::Closure(self.closures.len() - 1);
+                let closure = KnownValue::Closure(self.closures.len() - 1);
                 self.call(&closure, Vec::new());
                 closure
             }
@@ -329,7 +329,7 @@ impl<'s> Scan<'s> {
                     scan.block(&branch.then_branch)
                 });
                 let otherwise = self.eval_all(branch.else_branch.iter().map(|(_, each)| &**each));
-                Known::AnyOf([then].into_iter().chain(otherwise).collect())
+                KnownValue::AnyOf([then].into_iter().chain(otherwise).collect())
             }
             Expr::Match(branches) => {
                 let value = self.eval(&branches.expr);
@@ -340,7 +340,7 @@ impl<'s> Scan<'s> {
                         scan.eval(&arm.body)
                     })
                 });
-                Known::AnyOf(arms.collect())
+                KnownValue::AnyOf(arms.collect())
             }
             other => {
                 visit::visit_expr(self, other);
@@ -349,7 +349,7 @@ impl<'s> Scan<'s> {
         }
     }
 
-    fn method(&mut self, call: &ExprMethodCall) -> Known {
+    fn method(&mut self, call: &ExprMethodCall) -> KnownValue {
         let method = call.method.to_string();
         let receiver = self.eval(&call.receiver);
         let arguments = self.eval_all(&call.args);
@@ -359,7 +359,7 @@ impl<'s> Scan<'s> {
             let items = receiver.clone().each().into_iter();
             let results = items.map(|item| self.call(callee, vec![item])).collect();
             if is(MAPPING) {
-                return Known::AnyOf(results);
+                return KnownValue::AnyOf(results);
             }
         }
 
@@ -367,22 +367,24 @@ impl<'s> Scan<'s> {
             _ if is(TRANSPARENT) => receiver,
             None if is("enumerate") => {
                 let items = receiver.each().into_iter();
-                Known::AnyOf(items.map(|item| Known::Tuple(vec![UNKNOWN, item])).collect())
+                KnownValue::AnyOf(
+                    items.map(|item| KnownValue::Tuple(vec![UNKNOWN, item])).collect(),
+                )
             }
-            Some(more) if is("chain or unwrap_or") => Known::AnyOf(vec![receiver, more]),
+            Some(more) if is("chain or unwrap_or") => KnownValue::AnyOf(vec![receiver, more]),
             Some(pointers) if is("pointer pointer_mut") => {
                 let results = pointers.each().into_iter().map(|pointer| {
-                    let Known::Text(pointer, position) = pointer else { return UNKNOWN };
+                    let KnownValue::Text(pointer, position) = pointer else { return UNKNOWN };
                     let names =
                         pointer.split('/').filter(|name| !name.bytes().all(|b| b.is_ascii_digit()));
                     names.fold(receiver.clone(), |at, name| {
-                        self.read(at, Known::Text(name.to_owned(), position))
+                        self.read(at, KnownValue::Text(name.to_owned(), position))
                     })
                 });
-                Known::AnyOf(results.collect())
+                KnownValue::AnyOf(results.collect())
             }
             // `Kind::retired` takes paths as lists of names, which are walked by recursion.
-            Some(Known::AnyOf(paths)) if is("retired") => {
+            Some(KnownValue::AnyOf(paths)) if is("retired") => {
                 for path in paths {
                     path.each().into_iter().fold(UNKNOWN, |at, name| self.read(at, name));
                 }
@@ -404,7 +406,7 @@ impl<'s> Scan<'s> {
         }
     }
 
-    fn read(&mut self, objects: Known, names: Known) -> Known {
+    fn read(&mut self, objects: KnownValue, names: KnownValue) -> KnownValue {
         let mut fields = BTreeSet::new();
         let names = names.each();
         for object in objects.each() {
@@ -412,27 +414,30 @@ impl<'s> Scan<'s> {
                 fields.insert(match name {
                     // Skip names with a brace, which is an unresolved `format!` placeholder, and
                     // empty names, which are map keys such as the core group.
-                    Known::Text(name, position) if !name.is_empty() && !name.contains('{') => {
-                        let mut path =
-                            if let Known::Json(path) = &object { path.clone() } else { Vec::new() };
+                    KnownValue::Text(name, position) if !name.is_empty() && !name.contains('{') => {
+                        let mut path = if let KnownValue::Json(path) = &object {
+                            path.clone()
+                        } else {
+                            Vec::new()
+                        };
                         self.reads
                             .entry((*position, name.clone()))
                             .or_default()
                             .insert(path.clone());
                         path.push(name.clone());
-                        Known::Json(path)
+                        KnownValue::Json(path)
                     }
                     _ => UNKNOWN,
                 });
             }
         }
-        Known::AnyOf(fields.into_iter().collect())
+        KnownValue::AnyOf(fields.into_iter().collect())
     }
 
     /// Records the keys of the `json!` literals in `value` as fields of `place`.
-    fn write(&mut self, place: &Known, value: Known) {
+    fn write(&mut self, place: &KnownValue, value: KnownValue) {
         for literal in value.each() {
-            let Known::Object(members) = literal else { continue };
+            let KnownValue::Object(members) = literal else { continue };
             for (key, member) in members {
                 let field = self.read(place.clone(), key);
                 self.write(&field, member);

@@ -122,7 +122,7 @@ fn restarts_show_how_long_ago_the_last_one_was() {
 }
 
 #[test]
-fn init_containers_hold_up_the_pod_one_after_the_other() {
+fn status_shows_the_first_unfinished_init_container() {
     let done = || ended("i1", 0, "Completed");
     let waits = [waiting("a", "PodInitializing"), waiting("b", "PodInitializing")];
     for (init, expected) in [
@@ -158,7 +158,7 @@ fn sidecars_count_as_containers_once_they_have_started() {
 }
 
 #[test]
-fn restarts_of_init_containers_count_until_they_are_over_and_those_of_sidecars_always() {
+fn init_container_restarts_count_only_during_init_but_sidecar_restarts_always() {
     let first = restarted(ended("i1", 0, "Completed"), 5, "2026-11-30T11:59:00Z");
     let sidecar = restarted(running("s"), 2, "2026-11-30T11:00:00Z");
     let fails = restarted(ended("i2", 1, "Error"), 1, "2026-11-30T11:30:00Z");
@@ -183,7 +183,7 @@ fn initialized_pod_counts_ready_containers_despite_a_failed_sidecar() {
 }
 
 #[test]
-fn a_pod_of_which_one_container_completed_still_runs_while_it_is_ready() {
+fn ready_pod_with_one_completed_container_shows_running() {
     let mut pod = simple("Running", &[ended("a", 0, "Completed"), running("b")]);
     assert_eq!(shown(&pod), ["1/2", "NotReady", "0"]);
     pod["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);

@@ -26,7 +26,7 @@ const FORBIDDEN_IN_EPHEMERAL: [&str; 9] = [
 
 /// The names of a pod's volumes and resource claims, which its containers may refer to. They are
 /// collected once per pod.
-pub(super) struct Named<'a> {
+pub(super) struct PodNames<'a> {
     pub(super) volumes: &'a BTreeSet<&'a str>,
     /// The volumes that `volumeDevices` may use: PersistentVolumeClaims and ephemeral volumes.
     pub(super) block_volumes: BTreeSet<&'a str>,
@@ -39,7 +39,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, volumes: &BTreeSet<&st
     let names_where = |is_wanted: fn(&&Value) -> bool| {
         spec.items("volumes").iter().filter(is_wanted).map(|volume| volume.text("name")).collect()
     };
-    let named = &Named {
+    let named = &PodNames {
         volumes,
         block_volumes: names_where(|it| it.has("persistentVolumeClaim") || it.has("ephemeral")),
         image_volumes: names_where(|it| it.has("image")),
@@ -85,7 +85,7 @@ fn grace_seconds(spec: &Value) -> i64 {
 }
 
 /// Upstream: `validateEphemeralContainers`.
-fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &Named<'_>, path: &Path) {
+fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &PodNames<'_>, path: &Path) {
     let others = ["containers", "initContainers"].into_iter().flat_map(|list| spec.items(list));
     let others: BTreeSet<&str> = others.map(|container| container.text("name")).collect();
     let mut names = others.clone();
@@ -166,7 +166,7 @@ fn validate_common(
     errors: &mut Errors,
     container: &Value,
     spec: &Value,
-    named: &Named<'_>,
+    named: &PodNames<'_>,
     path: &Path,
 ) {
     checks::required_label(errors, container, path, "name");

@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, Path, Shown};
 
-use super::container::Named;
+use super::container::PodNames;
 use super::volume;
 use crate::common::Errors;
 use crate::common::checks;
@@ -14,7 +14,7 @@ use crate::common::checks;
 pub(super) fn validate_mounts(
     errors: &mut Errors,
     container: &Value,
-    named: &Named<'_>,
+    named: &PodNames<'_>,
     list: &Path,
 ) {
     let [device_names, device_paths] =
@@ -46,14 +46,14 @@ pub(super) fn validate_mounts(
 
         let expression = mount.text("subPathExpr");
         if !mount.is_blank("subPath") {
-            volume::relative(errors, &list.child("subPath"), mount.text("subPath"));
+            volume::validate_relative_path(errors, &list.child("subPath"), mount.text("subPath"));
             if !expression.is_empty() {
                 let detail = "subPathExpr and subPath are mutually exclusive";
                 errors.push(Error::invalid(&path.child("subPathExpr"), expression, detail));
             }
         }
         if !expression.is_empty() {
-            volume::relative(errors, &list.child("subPathExpr"), expression);
+            volume::validate_relative_path(errors, &list.child("subPathExpr"), expression);
         }
 
         validate_propagation(errors, mount, container, list);
@@ -61,7 +61,7 @@ pub(super) fn validate_mounts(
     }
 }
 
-fn validate_bind_options(errors: &mut Errors, mount: &Value, named: &Named<'_>, path: &Path) {
+fn validate_bind_options(errors: &mut Errors, mount: &Value, named: &PodNames<'_>, path: &Path) {
     const OPTIONS: [&str; 3] = ["nodev", "noexec", "nosuid"];
     let field = "bindMountOptions";
     if mount.is_blank(field) {
@@ -87,7 +87,7 @@ fn validate_bind_options(errors: &mut Errors, mount: &Value, named: &Named<'_>, 
 pub(super) fn validate_devices(
     errors: &mut Errors,
     container: &Value,
-    named: &Named<'_>,
+    named: &PodNames<'_>,
     path: &Path,
 ) {
     let [mount_names, mount_paths] =

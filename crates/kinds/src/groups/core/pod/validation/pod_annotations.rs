@@ -27,7 +27,7 @@ pub(crate) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
         } else if key == TOLERATIONS && !value.is_empty() {
             validate_tolerations(errors, value, path);
         } else if key == DELETION_COST
-            && !is_cost(value)
+            && !is_valid_deletion_cost(value)
             && errors.features.on(Gate::PodDeletionCost)
         {
             errors.push(Error::invalid(&path.key(key), value, "must be a 32bit integer"));
@@ -59,13 +59,13 @@ fn validate_tolerations(errors: &mut Errors, text: &str, path: &Path) {
     }
 }
 
-fn is_cost(text: &str) -> bool {
+fn is_valid_deletion_cost(text: &str) -> bool {
     (text == "0" || !text.starts_with(['+', '0'])) && text.parse::<i32>().is_ok()
 }
 
 fn validate_seccomp(errors: &mut Errors, profile: &str, path: &Path) {
     if let Some(file) = profile.strip_prefix("localhost/") {
-        volume::relative(errors, path, file);
+        volume::validate_relative_path(errors, path, file);
     } else if !matches!(profile, "runtime/default" | "docker/default" | "unconfined") {
         errors.push(Error::invalid(path, profile, "must be a valid seccomp profile"));
     }

@@ -51,7 +51,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
             for (parent, path) in
                 [(spec, path.clone())].into_iter().chain(container::all(spec, path))
             {
-                forbid(errors, parent, &path, &["windowsOptions"], detail);
+                forbid_context_fields(errors, parent, &path, &["windowsOptions"], detail);
             }
         }
         "windows" => validate_windows(errors, spec, path),
@@ -68,7 +68,7 @@ fn validate_windows(errors: &mut Errors, spec: &Value, path: &Path) {
     if spec.has("resources") {
         errors.push(Error::forbidden(&path.child("resources"), "may not be set for a windows pod"));
     }
-    forbid(errors, spec, path, &LINUX_IN_POD, DETAIL);
+    forbid_context_fields(errors, spec, path, &LINUX_IN_POD, DETAIL);
     let present =
         ["hostUsers", "shareProcessNamespace"].into_iter().filter(|field| spec.has(field));
     for field in present.chain(["hostPID", "hostIPC"].into_iter().filter(|field| spec.flag(field)))
@@ -76,11 +76,17 @@ fn validate_windows(errors: &mut Errors, spec: &Value, path: &Path) {
         errors.push(Error::forbidden(&path.child(field), DETAIL));
     }
     for (container, path) in container::all(spec, path) {
-        forbid(errors, container, &path, &LINUX_IN_CONTAINER, DETAIL);
+        forbid_context_fields(errors, container, &path, &LINUX_IN_CONTAINER, DETAIL);
     }
 }
 
-fn forbid(errors: &mut Errors, parent: &Value, path: &Path, fields: &[&str], detail: &str) {
+fn forbid_context_fields(
+    errors: &mut Errors,
+    parent: &Value,
+    path: &Path,
+    fields: &[&str],
+    detail: &str,
+) {
     let context = parent.member("securityContext");
     let is_set =
         |field: &str| context.has(field) && (field != "sysctls" || !context.is_blank(field));

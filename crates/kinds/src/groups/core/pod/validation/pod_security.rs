@@ -139,7 +139,7 @@ fn validate_seccomp(errors: &mut Errors, profile: &Value, path: &Path) {
             let detail = "must be set when seccomp type is Localhost";
             errors.push(Error::required(&at, detail));
         }
-        (true, true) => volume::relative(errors, &at, text),
+        (true, true) => volume::validate_relative_path(errors, &at, text),
         (false, true) => {
             // kube-apiserver prints the whole profile, with Go field names.
             let shown = json!({"Type": profile.text("type"), "LocalhostProfile": text});

@@ -21,7 +21,7 @@ pub(super) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
     let of_pod = spec.member("securityContext");
     let at = path.child("securityContext").child("seccompProfile");
     let annotation = annotations.member(SECCOMP_OF_POD);
-    compare(errors, "seccomp", of_pod.member("seccompProfile"), annotation, &at);
+    require_same_profile(errors, "seccomp", of_pod.member("seccompProfile"), annotation, &at);
 
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         for (index, container) in spec.items(list).iter().enumerate() {
@@ -30,19 +30,31 @@ pub(super) fn validate(errors: &mut Errors, pod: &Value, path: &Path) {
             let path = path.child(list).index(index).child("securityContext");
             let annotation = annotations.member(&format!("{SECCOMP_PREFIX}{name}"));
             let at = path.child("seccompProfile");
-            compare(errors, "seccomp", own.member("seccompProfile"), annotation, &at);
+            require_same_profile(errors, "seccomp", own.member("seccompProfile"), annotation, &at);
 
             if spec.member("os").text("name") != "windows" {
                 let context = if own.has("appArmorProfile") { own } else { of_pod };
                 let annotation = annotations.member(&format!("{APP_ARMOR_PREFIX}{name}"));
                 let at = path.child("appArmorProfile");
-                compare(errors, "apparmor", context.member("appArmorProfile"), annotation, &at);
+                require_same_profile(
+                    errors,
+                    "apparmor",
+                    context.member("appArmorProfile"),
+                    annotation,
+                    &at,
+                );
             }
         }
     }
 }
 
-fn compare(errors: &mut Errors, module: &str, profile: &Value, annotation: &Value, path: &Path) {
+fn require_same_profile(
+    errors: &mut Errors,
+    module: &str,
+    profile: &Value,
+    annotation: &Value,
+    path: &Path,
+) {
     let Some(annotation) = annotation.as_str() else { return };
     let (field, what) = match (profile.text("type"), annotation.strip_prefix("localhost/")) {
         ("Localhost", Some(file)) if profile.member("localhostProfile") == file => return,

@@ -121,7 +121,7 @@ pub(super) fn downward(errors: &mut Errors, source: &Value, path: &Path) {
 
 fn downward_file(errors: &mut Errors, file: &Value, path: &Path) {
     checks::required(errors, file, path, "path");
-    volume::not_reserved(errors, &path.child("path"), file.text("path"));
+    volume::validate_unreserved_path(errors, &path.child("path"), file.text("path"));
     let field = file.member("fieldRef");
     let resource = file.member("resourceFieldRef");
     if !field.is_null() {
@@ -150,7 +150,7 @@ fn service_account_token(errors: &mut Errors, token: &Value, path: &Path, volume
         Some(seconds) => checks::token_seconds(errors, &seconds_path, seconds),
     }
     if checks::required(errors, token, volume_path, "path") {
-        volume::not_reserved(errors, &volume_path.child("path"), token.text("path"));
+        volume::validate_unreserved_path(errors, &volume_path.child("path"), token.text("path"));
     }
     volume::validate_user(errors, token, path, "user");
 }
@@ -203,7 +203,7 @@ fn validate_bundle(errors: &mut Errors, bundle: &Value, path: &Path) {
 
     checks::required(errors, bundle, path, "path");
     volume::validate_user(errors, bundle, path, "user");
-    volume::not_reserved(errors, &path.child("path"), bundle.text("path"));
+    volume::validate_unreserved_path(errors, &path.child("path"), bundle.text("path"));
 }
 
 fn pod_certificate(errors: &mut Errors, certificate: &Value, path: &Path) {
@@ -218,10 +218,10 @@ fn pod_certificate(errors: &mut Errors, certificate: &Value, path: &Path) {
         errors.push(Error::not_supported(&path.child("keyType"), shown, &KEY_TYPES));
     }
     if let Some(seconds) = certificate.int("maxExpirationSeconds") {
-        expiration(errors, seconds, certificate.text("signerName"), path);
+        validate_max_expiration(errors, seconds, certificate.text("signerName"), path);
     }
     for field in CERTIFICATE_FILES.into_iter().filter(|field| !certificate.is_blank(field)) {
-        volume::not_reserved(errors, &path.child(field), certificate.text(field));
+        volume::validate_unreserved_path(errors, &path.child(field), certificate.text(field));
     }
     if CERTIFICATE_FILES.iter().all(|field| certificate.is_blank(field)) {
         let detail =
@@ -230,7 +230,7 @@ fn pod_certificate(errors: &mut Errors, certificate: &Value, path: &Path) {
     }
 }
 
-fn expiration(errors: &mut Errors, seconds: i64, signer: &str, path: &Path) {
+fn validate_max_expiration(errors: &mut Errors, seconds: i64, signer: &str, path: &Path) {
     let path = path.child("maxExpirationSeconds");
     if seconds < EXPIRATION_SECONDS_MIN {
         let detail =

@@ -64,8 +64,11 @@ pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value) {
     for list in ["containers", "initContainers"] {
         forbid_other_changes(errors, spec, old_spec, list, &path);
     }
-    volumes(errors, spec, old_spec, &path.child("volumes"));
-    if errors.iter().count() == before && errors.is_empty() && masked(spec, old_spec) != *old_spec {
+    forbid_volume_changes(errors, spec, old_spec, &path.child("volumes"));
+    if errors.iter().count() == before
+        && errors.is_empty()
+        && reset_checked_fields(spec, old_spec) != *old_spec
+    {
         errors.push(Error::forbidden(&path, "only cpu and memory resources are mutable"));
     }
 }
@@ -191,7 +194,7 @@ fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &s
     }
 }
 
-fn volumes(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
+fn forbid_volume_changes(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
     if spec.member("volumes") != old.member("volumes") {
         let why = if errors.features.on(Gate::InPlacePodVerticalScalingMemoryBackedVolumes) {
             "this server cannot change volumes on resize"
@@ -240,7 +243,7 @@ fn reset_container(errors: &Errors, container: &Value, before: &Value) -> Value 
 
 /// Returns `spec` with its containers, resources and volumes, which have their own checks, reset to
 /// their old values.
-fn masked(spec: &Value, old: &Value) -> Value {
+fn reset_checked_fields(spec: &Value, old: &Value) -> Value {
     let mut spec = spec.clone();
     for field in ["containers", "initContainers", "resources", "volumes"] {
         match old.get(field) {

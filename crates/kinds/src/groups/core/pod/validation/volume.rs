@@ -94,7 +94,7 @@ pub(super) fn validate_items(errors: &mut Errors, source: &Value, path: &Path) {
         let path = path.child("items").index(index);
         checks::required(errors, item, &path, "key");
         checks::required(errors, item, &path, "path");
-        not_reserved(errors, &path.child("path"), item.text("path"));
+        validate_unreserved_path(errors, &path.child("path"), item.text("path"));
         validate_mode(errors, item, &path, "mode");
         validate_user(errors, item, &path, "user");
     }
@@ -117,7 +117,7 @@ pub(super) fn validate_user(errors: &mut Errors, parent: &Value, path: &Path, fi
 }
 
 /// Upstream: `validateLocalDescendingPath`.
-pub(super) fn relative(errors: &mut Errors, path: &Path, text: &str) {
+pub(super) fn validate_relative_path(errors: &mut Errors, path: &Path, text: &str) {
     if text.starts_with('/') {
         errors.push(Error::invalid(path, text, "must be a relative path"));
     }
@@ -125,8 +125,8 @@ pub(super) fn relative(errors: &mut Errors, path: &Path, text: &str) {
 }
 
 /// The kubelet reserves names that start with `..`. Upstream: `ValidateLocalNonReservedPath`.
-pub(super) fn not_reserved(errors: &mut Errors, path: &Path, text: &str) {
-    relative(errors, path, text);
+pub(super) fn validate_unreserved_path(errors: &mut Errors, path: &Path, text: &str) {
+    validate_relative_path(errors, path, text);
     if text.starts_with("..") && !text.starts_with("../") {
         errors.push(Error::invalid(path, text, "must not start with '..'"));
     }

@@ -176,7 +176,11 @@ fn validate_one(errors: &mut Errors, name: &str, source: &Value, path: &Path, ho
         "hostPath" => validate_host_path(errors, source, path),
         "gitRepo" => {
             checks::required(errors, source, path, "repository");
-            volume::relative(errors, &path.child("directory"), source.text("directory"));
+            volume::validate_relative_path(
+                errors,
+                &path.child("directory"),
+                source.text("directory"),
+            );
         }
         "gcePersistentDisk" | "awsElasticBlockStore" => validate_partition(errors, source, path),
         "secret" => volume::validate_files(errors, source, path, "secretName"),

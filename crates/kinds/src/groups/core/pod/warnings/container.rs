@@ -63,7 +63,7 @@ pub(super) fn of_environment(container: &Value, path: &Path, warnings: &mut Warn
 
 /// Selects a subset of the ports that share a `containerPort` and protocol.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Subset<'v> {
+enum PortSubset<'v> {
     All,
     HostPort(i64),
     HostAddress(i64, &'v str),
@@ -72,20 +72,22 @@ enum Subset<'v> {
 /// The container ports seen so far. They are indexed so that a new port is compared only with the
 /// ports that conflict with it.
 #[derive(Default)]
-struct Ports<'v> {
+struct PortIndex<'v> {
     all: Vec<(&'v Value, Path)>,
-    indexes: BTreeMap<(i64, &'v str, Subset<'v>), Vec<usize>>,
+    indexes: BTreeMap<(i64, &'v str, PortSubset<'v>), Vec<usize>>,
 }
 
-impl<'v> Ports<'v> {
-    fn key(port: &'v Value, subset: Subset<'v>) -> (i64, &'v str, Subset<'v>) {
+impl<'v> PortIndex<'v> {
+    fn key(port: &'v Value, subset: PortSubset<'v>) -> (i64, &'v str, PortSubset<'v>) {
         (port.int("containerPort").unwrap_or_default(), port.text("protocol"), subset)
     }
 
     fn add(&mut self, port: &'v Value, path: Path) {
         let number = host_port(port);
         let ip = port.text("hostIP");
-        for subset in [Subset::All, Subset::HostPort(number), Subset::HostAddress(number, ip)] {
+        for subset in
+            [PortSubset::All, PortSubset::HostPort(number), PortSubset::HostAddress(number, ip)]
+        {
             self.indexes.entry(Self::key(port, subset)).or_default().push(self.all.len());
         }
         self.all.push((port, path));
@@ -94,12 +96,12 @@ impl<'v> Ports<'v> {
     /// The earlier ports for which [`conflict`] returns `Some`, in declaration order.
     fn conflicting(&self, port: &'v Value) -> impl Iterator<Item = &(&'v Value, Path)> {
         let sets = match (host_port(port), port.text("hostIP")) {
-            (0, _) => vec![Subset::All],
-            (number, "") => vec![Subset::HostPort(0), Subset::HostPort(number)],
+            (0, _) => vec![PortSubset::All],
+            (number, "") => vec![PortSubset::HostPort(0), PortSubset::HostPort(number)],
             (number, ip) => vec![
-                Subset::HostPort(0),
-                Subset::HostAddress(number, ip),
-                Subset::HostAddress(number, ""),
+                PortSubset::HostPort(0),
+                PortSubset::HostAddress(number, ip),
+                PortSubset::HostAddress(number, ""),
             ],
         };
         let found =
@@ -111,7 +113,7 @@ impl<'v> Ports<'v> {
 
 /// Warns of conflicting ports, duplicate port names and `hostIP` without `hostPort`.
 pub(super) fn of_ports(containers: &[(&Value, Path)], warnings: &mut Warnings) {
-    let mut known = Ports::default();
+    let mut known = PortIndex::default();
     for (container, path) in containers {
         for (index, port) in container.items("ports").iter().enumerate() {
             if warnings.is_full() {
@@ -195,11 +197,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_is_compared_with_exactly_those_that_it_conflicts_with() {
+    fn index_returns_exactly_the_conflicting_ports() {
         let port = |number, ip| json!({ "containerPort": 80, "hostPort": number, "hostIP": ip });
         let with_ips = |number| ["", "10.0.0.1", "10.0.0.2"].map(|ip| port(number, ip));
         let ports = [0, 1, 2].map(with_ips).concat();
-        let mut known = Ports::default();
+        let mut known = PortIndex::default();
         for port in &ports {
             known.add(port, Path::nil());
         }

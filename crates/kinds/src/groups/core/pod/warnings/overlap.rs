@@ -12,12 +12,12 @@ const COMPARED_MAX: usize = 1_000;
 
 /// A file's path, and a description of its source.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct File {
+struct VolumeFile {
     path: String,
     source: String,
 }
 
-impl File {
+impl VolumeFile {
     fn new(path: &str, source: &str) -> Self {
         Self { path: path.trim_end_matches('/').to_owned(), source: clipped(source).to_owned() }
     }
@@ -64,13 +64,13 @@ fn of_projected(volume: &Value, warnings: &mut Warnings) {
             warnings.say(format!("volume {name} (Projected) has no sources provided"));
         }
         for file in added {
-            check(volume, "Projected", &file, &all, warnings);
+            warn_of_overlaps(volume, "Projected", &file, &all, warnings);
             all.push(file);
         }
     }
 }
 
-fn files_of_source(source: &Value) -> Vec<File> {
+fn files_of_source(source: &Value) -> Vec<VolumeFile> {
     let quoted = |field: &str, name: &str| go_quote(source.member(field).text(name));
     let has_items = |field: &str| !source.member(field).items("items").is_empty();
 
@@ -87,13 +87,13 @@ fn files_of_source(source: &Value) -> Vec<File> {
     }
     if source.has("serviceAccountToken") {
         let path = source.member("serviceAccountToken").text("path");
-        return vec![File::new(path, "ServiceAccountToken")];
+        return vec![VolumeFile::new(path, "ServiceAccountToken")];
     }
     if source.has("clusterTrustBundle") {
         let bundle = source.member("clusterTrustBundle");
         let name = if bundle.has("name") { "name" } else { "signerName" };
         let described = format!("ClusterTrustBundle {}", go_quote(bundle.text(name)));
-        return vec![File::new(bundle.text("path"), &described)];
+        return vec![VolumeFile::new(bundle.text("path"), &described)];
     }
 
     let certificate = source.member("podCertificate");
@@ -103,20 +103,26 @@ fn files_of_source(source: &Value) -> Vec<File> {
         ("credentialBundlePath", "PodCertificate credential bundle"),
     ];
     let present = parts.into_iter().filter(|(field, _)| !certificate.text(field).is_empty());
-    present.map(|(field, described)| File::new(certificate.text(field), described)).collect()
+    present.map(|(field, described)| VolumeFile::new(certificate.text(field), described)).collect()
 }
 
-fn files(source: &Value, described: &str) -> Vec<File> {
-    source.items("items").iter().map(|item| File::new(item.text("path"), described)).collect()
+fn files(source: &Value, described: &str) -> Vec<VolumeFile> {
+    source.items("items").iter().map(|item| VolumeFile::new(item.text("path"), described)).collect()
 }
 
-fn check_files(volume: &Value, described: &str, files: &[File], warnings: &mut Warnings) {
+fn check_files(volume: &Value, described: &str, files: &[VolumeFile], warnings: &mut Warnings) {
     for (index, file) in files.iter().enumerate() {
-        check(volume, described, file, files.get(..index).unwrap_or_default(), warnings);
+        warn_of_overlaps(volume, described, file, files.get(..index).unwrap_or_default(), warnings);
     }
 }
 
-fn check(volume: &Value, described: &str, file: &File, before: &[File], warnings: &mut Warnings) {
+fn warn_of_overlaps(
+    volume: &Value,
+    described: &str,
+    file: &VolumeFile,
+    before: &[VolumeFile],
+    warnings: &mut Warnings,
+) {
     for other in before.iter().take(COMPARED_MAX).filter(|other| other.overlaps(file)) {
         if warnings.is_full() {
             return;
