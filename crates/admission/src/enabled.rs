@@ -78,6 +78,7 @@ impl AdmissionPlugins {
                 }
             }
         }
+
         let both: BTreeSet<_> = enabled.iter().filter(|name| disabled.contains(name)).collect();
         if !both.is_empty() {
             let names: Vec<&str> = both.into_iter().copied().collect();

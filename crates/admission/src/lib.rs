@@ -129,6 +129,7 @@ pub fn restricted_chain(
     let timer = |name| dynamic.observer().map(|observer| observer.timer(name));
     let timed = |name: &'static str, plugin| TimedPlugin { plugin, timer: timer(Some(name)) };
     let mut plugins: Vec<_> = enabled.map(|(name, build)| timed(name, build(&inputs))).collect();
+
     if restrictions.denies_privileged {
         // In kube-apiserver this is validation, so it has no name among the plugins.
         plugins

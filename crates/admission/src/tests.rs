@@ -265,6 +265,7 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
             cluster.update(object, Subresource::STATUS).await.unwrap();
         }
     }
+
     let names = PLUGINS.iter().map(|(name, _)| *name);
     let disabled: Vec<_> = names.filter(|name| !enabled.contains(name)).collect();
     let plugins = AdmissionPlugins::parse(enabled, &disabled).unwrap();
@@ -273,6 +274,7 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
     dynamic.reload(&cluster.registry.served());
     cluster.registry.admission = chain(&config, &dynamic, &QuotaLocks::default());
     cluster.user = Some(Arc::new(User::new("system:node:n").with_groups(["system:nodes"])));
+
     let result = match plugin {
         "CertificateApproval" => cluster.update(&written, Subresource::APPROVAL).await,
         "CertificateSigning" => cluster.update(&written, Subresource::STATUS).await,

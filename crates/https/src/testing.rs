@@ -119,9 +119,11 @@ async fn serve(
         }
         let length = seen.header("Content-Length").map_or(0, |length| length.parse().unwrap());
         (&mut stream).take(length).read_to_string(&mut seen.body).await.ok()?;
+
         let response = respond(&seen);
         stream.write_all(response.as_bytes()).await.ok()?;
         stream.flush().await.ok().filter(|()| response.starts_with("HTTP/1.1"))?;
+
         if response == STREAMED_RESPONSE {
             let mut texts = streamed.subscribe();
             drop(streamed);

@@ -66,6 +66,7 @@ impl InForce {
     ) -> Self {
         let gauges =
             Arc::new(Gauges { holding: AtomicI64::new(0), message: Mutex::default(), changed });
+
         let occupancy = spec.occupy.as_ref().and_then(|occupy| {
             let level = occupy.priority_level.clone();
             let gauges = Arc::downgrade(&gauges);
@@ -75,6 +76,7 @@ impl InForce {
             let has_ended = (&mut keeping).now_or_never().is_some();
             (!has_ended).then(|| AbortOnDropHandle::new(tokio::spawn(keeping)))
         });
+
         Self {
             name: name.to_owned(),
             uid,
@@ -112,9 +114,11 @@ impl InForce {
                 _ => Effect::Fail(Box::new(response::status(respond, name)), retry_after),
             });
         }
+
         if spec.disconnect.is_some() {
             return Step::Now(Effect::Disconnect);
         }
+
         if self.gauges.holding.load(Ordering::Relaxed) >= HELD_MAX {
             let message = format!("the Fault {name} holds {HELD_MAX} requests already");
             return Step::Now(Effect::Fail(
@@ -122,6 +126,7 @@ impl InForce {
                 None,
             ));
         }
+
         let held = self.hold();
         match spec.delay.as_deref().and_then(resource::delay) {
             Some(delay) => Step::Delay(delay, held),

@@ -40,6 +40,7 @@ pub(crate) fn warnings(spec: &FaultSpec) -> Vec<String> {
         (is_exempt, "spec.occupy: the Fault never fires: an exempt level has no limit"),
     ];
     let whole = whole.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text.to_owned());
+
     let rules = spec.rules.iter().enumerate().flat_map(|(number, rule)| {
         let values = insight::lint::impossible_values(rule).into_iter();
         let values = values.map(|it| format!("{}: {}; {}", it.field, it.message, it.fix));
@@ -51,6 +52,7 @@ pub(crate) fn warnings(spec: &FaultSpec) -> Vec<String> {
         });
         values.chain(resources).chain(paths).map(move |text| format!("spec.rules[{number}].{text}"))
     });
+
     whole.chain(rules).take(WARNINGS_MAX).collect()
 }
 
@@ -101,6 +103,7 @@ mod tests {
             json!({"rules": [{"resourceRules": [rule]}]})
         };
         let path = |verb, url| json!({"rules": [{"nonResourceRules": [{"verbs": [verb], "nonResourceURLs": [url]}]}]});
+
         for (spec, expected) in [
             (get("", "Pod"), "spec.rules[0].resourceRules[0].resources[0]: \"Pod\" never matches"),
             (get("apps/v1", "deployments"), "write \"apps\""),
@@ -116,6 +119,7 @@ mod tests {
             let found = of(spec);
             assert!(found.len() == 1 && found[0].contains(expected), "{expected}: {found:?}");
         }
+
         for spec in [get("", "pods/log"), get("example.com", "nodes"), path("get", "/apis/*")] {
             assert_eq!(of(spec), [""; 0]);
         }

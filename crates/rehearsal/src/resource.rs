@@ -55,6 +55,7 @@ pub fn resource() -> Resource {
 pub(crate) fn counted_in(stored: Stored) -> Resource {
     let type_def = Arc::new(names::served_type().expect("a Fault is a struct"));
     let validator = Validator::new(&type_def, CustomRules::default()).expect("its tags are valid");
+
     let group_version = GroupVersion::new(GROUP, VERSION);
     let status = Subresource {
         name: "status".to_owned(),
@@ -63,6 +64,7 @@ pub(crate) fn counted_in(stored: Stored) -> Resource {
         verbs: vec![Verb::Get],
         serves: Serves::Object(Arc::clone(&type_def)),
     };
+
     let described = Described {
         plural: "faults".to_owned(),
         singular: "fault".to_owned(),
@@ -79,6 +81,7 @@ pub(crate) fn counted_in(stored: Stored) -> Resource {
         subresources: vec![status],
         published: None,
     };
+
     Resource::built_in(&group_version, described, &TABLE, Box::new(Rules { validator, stored }))
 }
 
@@ -148,8 +151,10 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path) {
     } else if spec.is_blank("rules") {
         errors.push(Error::required(&path.child("rules"), "without rules no request matches"));
     }
+
     errors.extend(validation::flowcontrol::validate_rules(spec.items("rules")));
     validate_names(errors, spec, &path.child("resourceNames"));
+
     if spec.flag("afterCommit") && !spec.has("respond") && !spec.has("disconnect") {
         let detail = "may only be set with respond or disconnect";
         errors.push(Error::forbidden(&path.child("afterCommit"), detail));
@@ -158,6 +163,7 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path) {
         let detail = "must be a duration from 0 to 10m, such as 250ms";
         errors.push(Error::invalid(&path.child("delay"), text, detail));
     }
+
     let respond = spec.member("respond");
     for member in ["reason", "message"] {
         if respond.int("code") == Some(429) && !respond.is_blank(member) {

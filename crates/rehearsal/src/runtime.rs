@@ -118,6 +118,7 @@ impl Rehearsal {
         if is_untouchable(&caller.info.path) {
             return None;
         }
+
         let (has_matched, fired) = {
             let state = &mut *self.state.lock();
             self.read_store(state);
@@ -130,6 +131,7 @@ impl Rehearsal {
         if has_matched {
             self.publish().await;
         }
+
         let (fault, step, after_commit) = fired?;
         match step {
             Step::Now(effect) => return Some(Verdict { fault, effect, after_commit }),
@@ -139,6 +141,7 @@ impl Rehearsal {
                 drop(released.wait_for(|released| *released >= number).await);
             }
         }
+
         self.publish().await;
         Some(Verdict { fault, effect: Effect::Proceed, after_commit })
     }
@@ -206,6 +209,7 @@ impl Rehearsal {
         if std::mem::replace(&mut state.read_at, revision) == revision {
             return;
         }
+
         let mut gone = std::mem::take(&mut state.faults);
         let mut new = Vec::new();
         for entry in self.store.peek_in("") {
@@ -216,6 +220,7 @@ impl Rehearsal {
             else {
                 continue;
             };
+
             let is_known = gone.get(&name).is_some_and(|fault| fault.uid == uid);
             let mut fault = is_known.then(|| gone.remove(&name)).flatten().unwrap_or_else(|| {
                 new.push(name.clone());
@@ -230,6 +235,7 @@ impl Rehearsal {
             fault.set_spec(spec, names);
             state.faults.insert(name, fault);
         }
+
         if gone.is_empty() && new.is_empty() {
             return;
         }

@@ -109,6 +109,7 @@ impl Backend {
         *request.version_mut() = Version::HTTP_11;
         let host = HeaderValue::try_from(self.authority()).map_err(http::Error::from)?;
         request.headers_mut().entry(HOST).or_insert(host);
+
         // Some servers require a length of these methods, and hyper writes none for an empty body.
         if matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH)
             && request.body().is_end_stream()
@@ -119,10 +120,12 @@ impl Backend {
         if !request.body().is_end_stream() && request.body().size_hint().exact().is_none() {
             request.headers_mut().insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         }
+
         let backend = self.clone();
         let connecting =
             call_within(self.connect_max, Box::pin(async move { backend.connect().await }));
         let stream = connecting.await.map_err(|_| Error::Timeout(self.authority()))??;
+
         let mut builder = http1::Builder::new();
         builder.title_case_headers(true).max_buf_size(BUFFER_BYTES).max_headers(HEADERS_MAX);
         let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;

@@ -76,10 +76,12 @@ pub(crate) async fn run(
     let (mut from_backend, mut to_backend) = tokio::io::split(backend);
     let (channels, accepted, (pinged, pings)) =
         (streams.channels(), Notify::new(), mpsc::channel(1));
+
     let (status, has_left_input) = tokio::select! {
         left = input(&mut receiver, &mut to_backend, &channels, &accepted, pings) => (None, left),
         status = output(&mut from_backend, &mut sender, &channels, &accepted, pinged) => (status, false),
     };
+
     // A runtime drops the input that the command has not read yet when its connection ends. A
     // terminal has no end of input to wait for.
     let unread_input = async move {
@@ -91,6 +93,7 @@ pub(crate) async fn run(
         }
         drop((from_backend, to_backend));
     };
+
     let status = outcome::reported(&status.unwrap_or_default());
     tokio::join!(finish(sender, receiver, &status), unread_input);
     status.text("status") == "Success" || status.text("reason") == "NonZeroExitCode"
@@ -167,6 +170,7 @@ async fn input(
     if tokio::time::timeout(ACCEPT_MAX, accepted.notified()).await.is_err() {
         return false;
     }
+
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDIN | RESIZE));
     let mut translator = Translator { open, channel: None, has_input: false };
@@ -180,6 +184,7 @@ async fn input(
         };
         drop(write(&mut backend, &frames).await);
     }
+
     if translator.open.contains(&STDIN) {
         drop(write(&mut backend, &spdy::end(stream_of(STDIN))).await);
     }
@@ -197,8 +202,10 @@ async fn output(
     let mut unaccepted = channels.to_vec();
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDOUT | STDERR | ERROR));
+
     // Clients take this empty message as the sign that the connection stands.
     client.queue(&[&[*open.first()?]]);
+
     let mut decoder = Decoder::default();
     let mut backend = Source::new(backend);
     let mut status = Vec::<u8>::new();

@@ -71,6 +71,7 @@ impl Links<'_> {
         while let Some(tag) = TAG.captures_at(page, at) {
             at = tag.get(0)?.end();
             let Some((element, attributes)) = tag.get(1).zip(tag.get(2)) else { continue };
+
             for attribute in ATTRIBUTE.captures_iter(attributes.as_bytes()) {
                 let Some(value) = (2..=4).find_map(|group| attribute.get(group)) else { continue };
                 let is_link = LINKS.iter().any(|(names, elements)| {
@@ -85,10 +86,12 @@ impl Links<'_> {
                     return None;
                 }
             }
+
             if is_among(element.as_bytes(), RAW_TEXT) {
                 at = RAW_TEXT_END.find_at(page, at).map_or(page.len(), |end| end.end());
             }
         }
+
         rewritten.extend_from_slice(&page[copied..]);
         Some(rewritten)
     }

@@ -60,6 +60,7 @@ impl Messages {
             // No extension is negotiated, and a client must mask.
             let mask = head.mask.filter(|_| !(head.rsv1 || head.rsv2 || head.rsv3));
             let mask = mask.ok_or(Malformed)?;
+
             match head.opcode {
                 OpCode::Data(kind) if (kind == Data::Continue) == self.is_unfinished => {
                     input.advance(head_bytes);
@@ -81,6 +82,7 @@ impl Messages {
                 OpCode::Data(_) | OpCode::Control(_) => return Err(Malformed),
             }
         }
+
         if input.is_empty() {
             return Ok(None);
         }

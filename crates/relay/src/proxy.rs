@@ -63,10 +63,12 @@ impl Mount<'_> {
     {
         let is_head = request.method() == Method::HEAD;
         let (mut head, mut body) = chunks(backend.send(request).await?).into_parts();
+
         let authority = backend.authority();
         let links = Links { prefix: self.prefix, front: self.host, backend: &authority };
         let is_page = header_text(&head.headers, &CONTENT_TYPE).split(';').next().map(str::trim)
             == Some("text/html");
+
         if head.headers.contains_key(LOCATION) {
             let location = links.url(header_text(&head.headers, &LOCATION));
             if let Some(location) = location.and_then(|url| url.parse().ok()) {
@@ -79,6 +81,7 @@ impl Mount<'_> {
             {
                 page.extend_from_slice(&chunk);
             }
+
             let is_whole = (1..=PAGE_BYTES_MAX).contains(&page.len());
             let encoding = header_text(&head.headers, &CONTENT_ENCODING);
             if let Some(new) = is_whole.then(|| rewritten(&links, &page, encoding)).flatten() {
@@ -88,6 +91,7 @@ impl Mount<'_> {
             }
             body = stream::iter([Ok(Bytes::from(page))]).chain(body).boxed();
         }
+
         Ok(Response::from_parts(head, body))
     }
 }

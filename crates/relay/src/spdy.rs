@@ -61,9 +61,11 @@ impl Decoder {
                     None => continue,
                 }
             }
+
             if let Some(stream) = self.ends.take() {
                 return Ok(Some(Event::End(stream)));
             }
+
             let Some((first, second)) = word(input, 0).zip(word(input, 1)) else { return Ok(None) };
             let is_last = second.to_be_bytes()[0] & FIN != 0;
             let length = (second & 0x00ff_ffff) as usize;
@@ -88,6 +90,7 @@ impl Decoder {
             } else {
                 self.stream = None;
             }
+
             input.advance(HEAD_BYTES);
             self.left = length;
             if event.is_some() {
@@ -141,10 +144,12 @@ pub(crate) fn open<'a>(streams: impl Iterator<Item = (u32, &'a str)>) -> Vec<u8>
             headers.put_uint(text.len() as u64, 4);
             headers.put_slice(text.as_bytes());
         }
+
         let mut payload = Vec::new();
         payload.put_u32(stream);
         // No associated stream, priority or slot.
         payload.put_bytes(0, 6);
+
         // The headers of all frames are one zlib stream. Its blocks are stored, and an empty one flushes.
         if frames.is_empty() {
             payload.put_slice(&[0x78, 0x01]);
@@ -155,6 +160,7 @@ pub(crate) fn open<'a>(streams: impl Iterator<Item = (u32, &'a str)>) -> Vec<u8>
             payload.put_uint_le(!(block.len() as u64) & 0xffff, 2);
             payload.put_slice(block);
         }
+
         frames.extend(control(SYN_STREAM, &payload));
     }
     frames

@@ -57,6 +57,7 @@ async fn copy(
 ) -> Result<(), Broken> {
     let _ends = half_closed.clone().drop_guard();
     let mut source = Source::new(reader);
+
     let end = loop {
         source.buffer.clear();
         let idle = async {
@@ -68,6 +69,7 @@ async fn copy(
             read = source.read() => read,
             () = idle => Err(ErrorKind::TimedOut.into()),
         };
+
         match read {
             Ok(0) => break Ok(()),
             Ok(_) => write(writer, &source.buffer).await.map_err(|_| Broken::Writer)?,
@@ -76,6 +78,7 @@ async fn copy(
             Err(_) => break Err(Broken::Reader),
         }
     };
+
     drop(timeout(HALF_CLOSED_IDLE_MAX, writer.shutdown()).await);
     end
 }

@@ -104,6 +104,7 @@ impl<P> Bound<P> {
         objects: Objects<'_>,
     ) -> Result<Option<Found<'_>>, Status> {
         let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
+
         let mut bindings = Vec::new();
         for binding in &self.bindings {
             if self.origin.is_skipped_with(&binding.origin) {
@@ -118,6 +119,7 @@ impl<P> Bound<P> {
         if bindings.is_empty() {
             return Ok(None);
         }
+
         // Missing parameters can deny a request before any condition is evaluated.
         if matches!(matched, Matched::Missing(_))
             && self.param_kind.is_none()
@@ -125,6 +127,7 @@ impl<P> Bound<P> {
         {
             return Ok(None);
         }
+
         // The bindings of a mutating policy have no actions.
         let may_deny = bindings.iter().any(|it| it.actions.is_empty() || it.has("Deny"));
         let resource = matched.served(request, "policy", &self.name, self.fails && may_deny)?;

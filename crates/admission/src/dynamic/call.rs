@@ -78,13 +78,16 @@ impl Drop for Call<'_> {
         let webhook = self.webhook;
         let request = self.request;
         let is_mutating = self.position.is_mutating;
+
         let ending = self.ending.unwrap_or_else(|| {
             let has_timed_out = self.context.as_ref().is_some_and(|it| it.has_timed_out());
             if has_timed_out { CallEnding::Failed(UNAVAILABLE) } else { CallEnding::Cancelled }
         });
+
         if matches!(ending, CallEnding::Failed(_)) && webhook.fails_closed {
             super::exemption::note_missing_answer(webhook);
         }
+
         if is_mutating {
             let value = self.described([("mutated", json!(self.has_mutated))]);
             request.annotate(self.key("mutation"), value);
@@ -94,6 +97,7 @@ impl Drop for Call<'_> {
                 if is_mutating { "failed-open.mutation" } else { "failed-open.validating" };
             request.annotate(self.key(prefix), webhook.name.clone());
         }
+
         if let Some(observer) = request.observer {
             observer.webhook_called(&WebhookCall {
                 name: &webhook.name,

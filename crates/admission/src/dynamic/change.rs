@@ -50,14 +50,17 @@ pub(super) async fn to_request_version(
              by an outdated mutating admission controller; please fix your requests: {why}"
         ));
     }
+
     if !request.has_resource_kind() {
         return Ok((after != *before).then_some(after));
     }
+
     let mut compared = after.clone();
     resource.drop_empty(&mut compared);
     if compared == *before {
         return Ok(None);
     }
+
     if resource.kind == request.resource.kind {
         return Ok(Some(after));
     }

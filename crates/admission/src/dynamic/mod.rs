@@ -82,6 +82,7 @@ impl Sources {
         let [mutating, validating, policies, bindings, mutations, mutation_bindings] =
             PLURALS.map(|plural| (served, plural));
         let dropped = &mut false;
+
         let sources = Self {
             mutating: self.mutating.reloaded(mutating, dropped, |it| {
                 AdmissionWebhook::list(it, &credentials.mutating)

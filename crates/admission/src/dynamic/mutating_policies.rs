@@ -93,12 +93,14 @@ pub(crate) async fn apply_policies(
     if request.is_exempt_from_policies() || request.operation == Operation::Delete {
         return Ok(Mutated::Unchanged);
     }
+
     let mut failures = Vec::new();
     let objects = Objects { object: object.as_ref(), old };
     let invocations = invocations(policies, request, objects, &mut failures).await?;
     if !invocations.is_empty() {
         request.namespace_of(objects)?;
     }
+
     let mut mutated = Mutated::Unchanged;
     for invocation in invocations {
         let applied = invocation.apply(request, object, old, round, &mut failures).await?;
@@ -106,6 +108,7 @@ pub(crate) async fn apply_policies(
             mutated = Mutated::Changed;
         }
     }
+
     if mutated == Mutated::Changed {
         // kube-apiserver reinvokes even if the mutations had no effect.
         round.reinvoke_previous();
@@ -127,6 +130,7 @@ async fn invocations<'p>(
     let mut invocations = Vec::new();
     for bound in &policies.0 {
         let Some((resource, bindings)) = bound.find(request, objects).await? else { continue };
+
         let kind = bound.param_kind.as_ref();
         let params_of = match kind.map(|kind| kind.resource(request)).transpose() {
             Ok(resource) => resource,
@@ -136,6 +140,7 @@ async fn invocations<'p>(
             }
         };
         let is_built_in = params_of.is_some_and(|resource| resource.is_typed());
+
         for binding in bindings {
             let found = match bound.params(binding, request).await {
                 Ok(Params::Unbound) => vec![None],
@@ -215,6 +220,7 @@ impl Invocation<'_> {
                 failures.push(Failure { message, reason: Some(Reason::Invalid) });
             }
         };
+
         let objects = Objects { object: object.as_ref(), old };
         let mut inputs = CelInputs::of(request, &self.resource, objects).await?;
         match request.sender.evaluate(|| mutations.concerns(&self.subject(&inputs)?)).await {
@@ -225,9 +231,11 @@ impl Invocation<'_> {
                 return Ok(Mutated::Unchanged);
             }
         }
+
         if !round.is_due(&self.key) {
             return Ok(Mutated::Unchanged);
         }
+
         let before = object.clone();
         let mut applied = Mutated::Unchanged;
         let mut is_stale = false;
@@ -237,6 +245,7 @@ impl Invocation<'_> {
                 let objects = Objects { object: Some(current), old };
                 inputs = CelInputs::of(request, &self.resource, objects).await?;
             }
+
             let since = Instant::now();
             let change =
                 request.sender.evaluate(|| mutations.change(index, &self.subject(&inputs)?)).await;
@@ -244,6 +253,7 @@ impl Invocation<'_> {
                 Ok(change) => apply::changed(request, &self.resource, current, change).await,
                 Err(why) => Err(ApplyError::Policy(why)),
             };
+
             if request.release.includes(COUNTED_SINCE) {
                 let error = changed.as_ref().err().map(|error| match error {
                     ApplyError::Policy(why) => why.as_str(),
@@ -254,6 +264,7 @@ impl Invocation<'_> {
                 let took = since.elapsed();
                 request.count(&PolicyCheck { policy, binding, action: None, error, took });
             }
+
             match changed {
                 Ok(changed) => {
                     applied = Mutated::Changed;
@@ -266,6 +277,7 @@ impl Invocation<'_> {
                 Err(ApplyError::Object(status)) => return Err(*status),
             }
         }
+
         if *object != before {
             round.reinvoke_previous();
         }

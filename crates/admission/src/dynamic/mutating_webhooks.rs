@@ -36,6 +36,7 @@ pub(crate) async fn mutate(
     if request.is_exempt_from_webhooks() {
         return Ok(mutated);
     }
+
     for (index, webhook) in webhooks.iter().enumerate() {
         if !round.is_due(&index) {
             continue;
@@ -46,12 +47,15 @@ pub(crate) async fn mutate(
             continue;
         }
         super::exemption::check_may_call(webhook)?;
+
         // kube-apiserver wraps this error twice.
         let objects = VersionedObjects::new(request, &resource, objects).await;
         let objects = objects.map_err(|error| Status::internal_error(&error.message))?;
+
         let position = Position { is_mutating: true, is_second_round: round.is_second(), index };
         let mut call = Call::start(webhook, request, position);
         let response = webhook.invoke(request, &resource, objects, &mut call).await?;
+
         let mut changed = None;
         if let Some(patch) = response.and_then(|response| response.patch) {
             let result = patched(webhook, request, &resource, object.as_ref(), &patch, &call).await;
@@ -61,6 +65,7 @@ pub(crate) async fn mutate(
                 webhook.log_failure(&why, true);
             })?;
         }
+
         call.has_mutated = changed.is_some();
         if changed.is_some() {
             *object = changed;
@@ -71,6 +76,7 @@ pub(crate) async fn mutate(
             round.note(index);
         }
     }
+
     round.leave(object.as_ref());
     Ok(mutated)
 }

@@ -86,9 +86,11 @@ impl Plugin for MutatingPolicy {
             let Some(request) = Request::of(attributes, self.0.observer()) else {
                 return Ok(Mutated::Unchanged);
             };
+
             let mut progress = self.0.progress(pass, object);
             let policies = &progress.compiled.mutations;
             let round = &mut progress.round;
+
             let mut changed = Some(object.take()).filter(|object| !object.is_null());
             let mutated = mutating_policies::apply_policies(
                 policies,
@@ -98,6 +100,7 @@ impl Plugin for MutatingPolicy {
                 round,
             )
             .await?;
+
             *object = changed.unwrap_or_default();
             pass.state = Some(progress);
             Ok(mutated)
@@ -127,9 +130,11 @@ impl Plugin for MutatingWebhook {
             let Some(request) = Request::of(attributes, self.0.observer()) else {
                 return Ok(Mutated::Unchanged);
             };
+
             let mut progress = self.0.progress(pass, object);
             let webhooks = &progress.compiled.mutating;
             let round = &mut progress.round;
+
             if !self.0.calls_webhooks() && !request.is_exempt_from_webhooks() {
                 for webhook in webhooks {
                     let matched = webhook.matches(&request, objects(attributes, object)).await;
@@ -139,6 +144,7 @@ impl Plugin for MutatingWebhook {
                 }
                 return Ok(Mutated::Unchanged);
             }
+
             let mut changed = Some(object.take()).filter(|object| !object.is_null());
             let mutated =
                 mutating_webhooks::mutate(webhooks, &request, &mut changed, attributes.old, round)

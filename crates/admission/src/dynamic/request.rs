@@ -66,6 +66,7 @@ impl<'a> Request<'a> {
     ) -> Option<Self> {
         let Attributes { registry, operation, dry_run, .. } = *attributes;
         let of_collection = stands_for_collection(attributes);
+
         Some(Self {
             registry,
             resource: attributes.resource,

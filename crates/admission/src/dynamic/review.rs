@@ -75,8 +75,10 @@ pub fn read(
     if !response.is_object() {
         return Err("webhook response was absent".to_owned());
     }
+
     let patch = fields::patch(&response)?;
     let patch_type = response["patchType"].as_str();
+
     if version == Version::V1 {
         let given = response["uid"].as_str().unwrap_or_default();
         if given != uid {
@@ -109,6 +111,7 @@ pub fn read(
             _ => {}
         }
     }
+
     let warnings = response["warnings"].as_array().into_iter().flatten();
     let annotations = response["auditAnnotations"].as_object().into_iter().flatten();
     let annotations =
@@ -194,8 +197,10 @@ mod tests {
         assert_eq!(why(&Value::Null, true), "webhook response was absent");
         let no_object = read(json!("1"), Version::V1, "u", true).unwrap_err();
         assert_eq!(no_object, "webhook response was absent");
+
         let other = json!({ "uid": "v", "allowed": true });
         assert_eq!(why(&other, true), "expected response.uid=\"u\", got \"v\"");
+
         let mut review = review(&json!({ "uid": "u" }));
         review["kind"] = json!("Pod");
         assert_eq!(
@@ -203,6 +208,7 @@ mod tests {
             "expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got \
              admission.k8s.io/v1, Kind=Pod"
         );
+
         let patch = STANDARD.encode("[]");
         for (response, mutating, expected) in [
             (
@@ -260,6 +266,7 @@ mod tests {
             let status = refusal("w", &result);
             assert_eq!((status.code, status.message.as_str()), (code, message));
         }
+
         assert_eq!(refusal("w", &json!({ "code": 700 })).code, 700);
         let forbidden = refusal("w", &json!({ "code": 403, "reason": "Forbidden" }));
         assert_eq!(forbidden.reason, Some(Reason::Forbidden));
@@ -288,6 +295,7 @@ mod tests {
             let error = fields::check(&review(&response)).unwrap_err();
             assert_eq!(error, format!("json: cannot unmarshal {expected}"));
         }
+
         let checked = |patch: &[u8], patch_type| {
             let response = json!({ "response": { "allowed": true, "patch": patch } });
             check_patch(&read(response, Version::V1Beta1, "u", true).unwrap(), patch_type, true)
@@ -299,6 +307,7 @@ mod tests {
                 "{error}"
             );
         }
+
         assert_eq!(
             checked(b"[{}]", Some("Merge")).unwrap_err(),
             "unsupported patch type \"Merge\""

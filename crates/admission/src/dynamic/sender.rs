@@ -35,6 +35,7 @@ impl Authority for Sender<'_> {
                 label_selector: &resource.label_selector,
             }),
         };
+
         let verdict = match who {
             Principal::Sender => {
                 self.authorizer.verdict(&Attributes { user: self.user, verb, target })
@@ -45,6 +46,7 @@ impl Authority for Sender<'_> {
                 self.authorizer.verdict(&Attributes { user: &user, verb, target })
             }
         };
+
         Verdict {
             allowed: verdict.authorization.is_allowed(),
             reason: verdict.authorization.reason.into_owned(),

@@ -91,10 +91,12 @@ impl Bound<Policy> {
         let Some((resource, bindings)) = self.find(request, objects).await? else { return Ok(()) };
         let policy = self.policy.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
+
         let mut params = Vec::new();
         for binding in &bindings {
             params.push(self.params(binding, request).await);
         }
+
         let evaluate = || {
             let subject = inputs.subject()?;
             Ok(params
@@ -104,6 +106,7 @@ impl Bound<Policy> {
         };
         let evaluated: Result<Vec<_>, String> = request.sender.evaluate(evaluate).await;
         let evaluated = evaluated.map_err(|why| Status::internal_error(&why))?;
+
         let mut annotations = AuditAnnotations::default();
         for (binding, outcomes) in bindings.into_iter().zip(evaluated) {
             match outcomes {
@@ -123,6 +126,7 @@ impl Bound<Policy> {
                 }
             }
         }
+
         annotations.publish(&self.name, request);
         Ok(())
     }
@@ -172,6 +176,7 @@ impl Bound<Policy> {
                 took,
             });
         };
+
         ignored.iter().for_each(|error| count("allow", error));
         for Decision { index, message, reason } in outcome.decisions {
             if binding.has("Warn") {
@@ -197,6 +202,7 @@ impl Bound<Policy> {
                 verdict.denial.get_or_insert(denial(message, reason));
             }
         }
+
         for annotation in outcome.annotations {
             match annotation.value {
                 Ok(value) => annotations.add(annotation.key, value),

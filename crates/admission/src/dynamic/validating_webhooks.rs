@@ -26,12 +26,14 @@ pub(crate) async fn validate(
     if request.is_exempt_from_webhooks() {
         return Ok(());
     }
+
     let mut matched = Vec::new();
     for webhook in webhooks {
         if let Some(resource) = webhook.matches(request, objects).await? {
             matched.push((webhook, resource));
         }
     }
+
     // Each version is converted once, and no webhook is called if a conversion fails.
     let mut due: Vec<(usize, _, &Resource, VersionedObjects)> = Vec::with_capacity(matched.len());
     for (index, (webhook, resource)) in matched.iter().enumerate() {
@@ -44,6 +46,7 @@ pub(crate) async fn validate(
         };
         due.push((index, *webhook, resource, versioned));
     }
+
     let mut responses = Vec::with_capacity(due.len());
     for (index, webhook, resource, versioned) in due {
         responses.push(async move {

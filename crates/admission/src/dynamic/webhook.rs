@@ -59,6 +59,7 @@ impl AdmissionWebhook {
     fn new(configuration: &Value, webhook: &Value, credentials: &CredentialsByHost) -> Self {
         let seconds = webhook["timeoutSeconds"].as_u64().unwrap_or(TIMEOUT_SECONDS);
         let effects = webhook["sideEffects"].as_str();
+
         Self {
             name: webhook["name"].as_str().unwrap_or_default().to_owned(),
             configuration: super::name(configuration).to_owned(),
@@ -99,6 +100,7 @@ impl AdmissionWebhook {
             return Ok(None);
         }
         let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
+
         if matches!(matched, Matched::Missing(_))
             && (Box::pin(self.user_conditions.exclude(request, objects)).await?
                 || self.is_simulated(request))
@@ -107,6 +109,7 @@ impl AdmissionWebhook {
         }
         let resource = matched.served(request, "webhook", &self.name, self.fails_closed)?;
         let Some(resource) = resource else { return Ok(None) };
+
         let Some(conditions) = &self.conditions else { return Ok(Some(resource)) };
         let conditions = conditions.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
@@ -163,6 +166,7 @@ impl AdmissionWebhook {
             let why = format!("admission webhook {:?} does not support dry run", self.name);
             return Err(Status::bad_request(why));
         }
+
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {
             Ok(response) => response,
@@ -178,14 +182,17 @@ impl AdmissionWebhook {
                 return Ok(None);
             }
         };
+
         response.warnings.iter().for_each(|warning| request.warn(warning));
         for (key, value) in &response.annotations {
             request.annotate(format!("{}/{key}", self.name), value.clone());
         }
+
         if response.allowed {
             call.ending = Some(CallEnding::Allowed);
             return Ok(Some(response));
         }
+
         let refusal = review::refusal(&self.name, &response.result);
         call.ending = Some(CallEnding::Denied(refusal.code));
         // The server would take these for a race with another writer, and wait for that writer's event.
@@ -224,11 +231,13 @@ impl AdmissionWebhook {
         let webhook = self.webhook.as_ref();
         let webhook = webhook
             .map_err(|why| CallFailure::new(500, format!("could not get REST client: {why}")))?;
+
         let mut fields = request.described(resource);
         fields.insert("object".to_owned(), objects.object.unwrap_or_default());
         fields.insert("oldObject".to_owned(), objects.old.unwrap_or_default());
         let uid = uuid::Uuid::new_v4().to_string();
         let document = text::to_vec(&review::document(version, &uid, fields));
+
         let failed = |why: String| format!("failed to call webhook: {why}");
         let wait = DependencyWait::on(match mutating {
             true => WriteDependency::MutatingWebhook,
@@ -244,6 +253,7 @@ impl AdmissionWebhook {
                 is_unreachable: error.is_unreachable(),
             }
         })?;
+
         let review = https::webhook::decode(&response).map_err(failed)?;
         review::fields::check(&review).map_err(failed)?;
         let patch_type =

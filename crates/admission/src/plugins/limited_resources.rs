@@ -48,10 +48,12 @@ impl LimitedResources {
         if request.old.is_some_and(|old| added(&usage, &counted.usage(old)).is_empty()) {
             return Ok(());
         }
+
         let meets = |term: &&Value| {
             let quota = json!({"spec": {"scopeSelector": {"matchExpressions": [term]}}});
             concerns(&quota, counted, object)
         };
+
         let own = self
             .0
             .iter()
@@ -66,6 +68,7 @@ impl LimitedResources {
         if names.is_empty() && scopes.is_empty() {
             return Ok(());
         }
+
         for quota in request.registry.served().objects("", "resourcequotas", request.namespace) {
             if concerns(&quota, counted, object) {
                 names.retain(|name| !quota.member("status").member("hard").has(name));
@@ -74,6 +77,7 @@ impl LimitedResources {
                 scopes.retain(|limited| limited.text("scopeName") != term.text("scopeName"));
             }
         }
+
         if !names.is_empty() {
             let why = format!("insufficient quota to consume: {}", Vec::from_iter(names).join(","));
             return Err(request.forbidden(object, &why));

@@ -25,12 +25,14 @@ impl Plugin for NodeRestriction {
     ) -> Result<(), Status> {
         let Attributes { registry, resource, subresource, namespace, name, .. } = *request;
         let Some(user) = request.user else { return Ok(()) };
+
         let operation = match request.operation {
             Operation::Create => restriction::Operation::Create,
             Operation::Update => restriction::Operation::Update,
             Operation::Delete => restriction::Operation::Delete,
             Operation::Connect => return Ok(()),
         };
+
         // A `deletecollection` asks without a name, and then for each object. Only ResourceSlices
         // are judged by their content alone.
         let is_collection = request.operation == Operation::Delete && name.is_empty();
@@ -38,6 +40,7 @@ impl Plugin for NodeRestriction {
             return Ok(());
         }
         let shown_name = if is_collection { "Unknown" } else { name };
+
         // Deletions, evictions and token requests do not carry the stored object.
         let stored = if request.writes_object() { None } else { cached(request) };
         let write = Write {
@@ -49,6 +52,7 @@ impl Plugin for NodeRestriction {
             object,
             old: request.old.or(stored.as_ref()).unwrap_or(&Value::Null),
         };
+
         restrict(user, &write, &Cluster { registry, authorizer, user }).map_err(|refusal| {
             match refusal {
                 Refusal::Forbidden(why) => {

@@ -82,6 +82,7 @@ impl Check<'_> {
             };
             self.may("delete", target).map_err(Denial::Delete)?;
         }
+
         let any_owner = ResourceTarget {
             group: "*",
             version: "*",

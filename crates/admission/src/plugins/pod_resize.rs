@@ -34,6 +34,7 @@ pub(crate) fn fits_node(request: &Attributes<'_>, pod: &Value, _: &Value) -> Res
     if !request.registry.features().has(Change::PodResizeValidator) {
         return Ok(());
     }
+
     let reject = |reason: &str, why: String| {
         let mut status = request.forbidden(pod, &why);
         let cause =
@@ -41,6 +42,7 @@ pub(crate) fn fits_node(request: &Attributes<'_>, pod: &Value, _: &Value) -> Res
         status.details.get_or_insert_default().causes.push(cause);
         Err(status)
     };
+
     let (name, node) = node_of(request, pod)?;
     if let Some(os) =
         node["metadata"]["labels"]["kubernetes.io/os"].as_str().filter(|os| *os != "linux")
@@ -51,6 +53,7 @@ pub(crate) fn fits_node(request: &Attributes<'_>, pod: &Value, _: &Value) -> Res
             format!("pod resize is only supported on linux nodes, node {name} is {os}"),
         );
     }
+
     let requests = Counted { group: "", plural: "pods" }.usage(pod);
     let lacking = [("cpu", 1000.0), ("memory", 1.0)].into_iter().filter_map(|(resource, scale)| {
         let allocatable = Quantity::of(&node["status"]["allocatable"][resource]);
@@ -80,6 +83,7 @@ pub(crate) fn is_declared(
     {
         needed.push("GuaranteedQoSPodCPUResize");
     }
+
     let (spec, old) = (&pod["spec"], &old["spec"]);
     let is_resized = |(new, old): (&Value, &Value)| new["resources"] != old["resources"];
     let init = spec.items("initContainers").iter().zip(old.items("initContainers"));
@@ -89,9 +93,11 @@ pub(crate) fn is_declared(
     if init.filter(|(container, _)| container["restartPolicy"] != "Always").any(is_resized) {
         needed.push("InPlacePodVerticalScalingInitContainers");
     }
+
     if needed.is_empty() || !request.registry.features().on(Gate::NodeDeclaredFeatures) {
         return Ok(());
     }
+
     let (name, node) = node_of(request, pod)?;
     needed.retain(|feature| {
         node["status"].items("declaredFeatures").iter().all(|declared| declared != feature)
@@ -99,6 +105,7 @@ pub(crate) fn is_declared(
     if needed.is_empty() {
         return Ok(());
     }
+
     let needed = needed.join(", ");
     let why =
         format!("pod update requires features {needed} which are not available on node {name}");

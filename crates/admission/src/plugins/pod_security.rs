@@ -61,12 +61,14 @@ impl Enforcer {
         if kind == "Namespace" {
             return self.check_namespace(request, recorder, object);
         }
+
         let Some(found) = request.registry.served().stores.peek("", "namespaces", "", namespace)
         else {
             self.count(request, PodSecurityEvent::Failed { is_fatal: true });
             let why = format!("failed to lookup namespace {}", go_quote(namespace));
             return if kind == "Pod" { Err(Status::internal_error(&why)) } else { Ok(()) };
         };
+
         let labels = json!(found.object.metadata.labels);
         let place = Place { user: &user.name, namespace, labels: &labels };
         let release = request.registry.features().release();
@@ -74,8 +76,10 @@ impl Enforcer {
             "Pod" => self.config.pod_in(release, place, object, request.old),
             workload => self.config.template_in(release, place, workload, object),
         };
+
         let (policy, _) = Policy::of_labels(&labels, self.config.defaults);
         events(&verdict, policy).for_each(|event| self.count(request, event));
+
         let Verdict { refused, warning, annotations } = verdict;
         for (key, value) in annotations {
             recorder.annotate(format!("{ANNOTATION_PREFIX}{key}"), value);

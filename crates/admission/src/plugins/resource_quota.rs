@@ -224,6 +224,7 @@ impl Plugin for ResourceQuota {
             let Some(store) = served.stores.find("", "resourcequotas") else { return Ok(None) };
             let quotas = || served.objects("", "resourcequotas", namespace);
             let mut cached = quotas();
+
             let guard = || {
                 let guard = || Guard::new(QuotaLocks::barrier(namespace), store.cache.progress());
                 (store.is_shared() && !request.dry_run).then(guard)
@@ -233,6 +234,7 @@ impl Plugin for ResourceQuota {
             if cached.is_empty() {
                 return Ok(uncharged());
             }
+
             let usage = counted.usage(object);
             let growth = added(&usage, &old.map(|old| counted.usage(old)).unwrap_or_default());
             // An object that enters a quota's scope is charged in full.
@@ -247,6 +249,7 @@ impl Plugin for ResourceQuota {
                     && has_changed_limit(quota, counted)
                     && is_charged(quota)
             };
+
             // The namespace may be deleted during the waits below, and its cleanup would miss a new object.
             let creates_in_active_namespace = old.is_none() && has_active_namespace(request);
             let confirm_namespace = || {
@@ -255,6 +258,7 @@ impl Plugin for ResourceQuota {
                 }
                 Ok(())
             };
+
             // The server's own writes do not wait, because its start makes some before any controller runs.
             if request.user.is_some() && cached.iter().any(is_outdated) {
                 let recounted = async {
@@ -270,12 +274,14 @@ impl Plugin for ResourceQuota {
             if !cached.iter().any(is_charged) {
                 return Ok(uncharged());
             }
+
             let lock = self.0.lock(namespace).await;
             let synced = store.cache.wait_until(Freshness::Consistent).await;
             synced.map_err(|error| errors::read(&error))?;
             undo::finished(store).await;
             confirm_namespace()?;
             let guard = guard();
+
             let is_status = old.is_some() && request.subresource == "status";
             let charge = if is_status { charge_status } else { charge };
             // Nothing is charged until all quotas are known to have room.
@@ -289,6 +295,7 @@ impl Plugin for ResourceQuota {
             if request.dry_run {
                 return Ok(None);
             }
+
             let mut charged = Box::new(Charged {
                 store: guard.clone().map_or_else(|| Arc::clone(store), |it| store.guarded(it)),
                 guard,
@@ -407,6 +414,7 @@ async fn set_used(
         object["status"]["used"] = used(live)?;
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
+
     match Box::pin(write.update(propose)).await {
         Ok(Written::Stored(quota)) => Ok(Some(quota)),
         Ok(Written::Unstored(_)) | Err(Status { code: 404, .. }) => Ok(None),

@@ -88,9 +88,11 @@ async fn limited_resources_need_a_quota_that_covers_them() {
         },
     ];
     restrict(&mut cluster, &[], &Restrictions { limited_resources, ..Restrictions::default() });
+
     for unlimited in [pod(), claim()] {
         cluster.create(&with(unlimited, "metadata", "name", "unlimited")).await.unwrap();
     }
+
     let gold = "gold.storageclass.storage.k8s.io/requests.storage";
     for (object, message, spec) in [
         (

@@ -114,6 +114,7 @@ async fn route(
     let target = target.and_then(|it| with_authority(&url, &it).ok());
     let dialling = address.map(|_| Box::pin(transport(None, url, Arc::clone(&tls))));
     let mut direct = Box::pin(async move { dialling.map_err(Cause::Other)?.await });
+
     let proxy = target.as_ref().and_then(|it| proxies.for_url(it));
     let Some((proxy, target)) = proxy.zip(target) else { return direct.await };
     let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
@@ -121,6 +122,7 @@ async fn route(
         Ok(Err(cause)) => (cause, false),
         Err(_) => (Cause::Deadline.into(), true),
     };
+
     let tunnel = Box::pin(transport(Some(proxy), target, tls));
     // The first connection wins. A branch that fails drops out.
     tokio::select! {
@@ -136,12 +138,14 @@ async fn transport(
     tls: Arc<ClientConfig>,
 ) -> Result<Transport, Failure> {
     let Some(proxy) = proxy else { return dial(url).await.map(MaybeHttpsStream::Http) };
+
     let failed = |error: &(dyn std::error::Error + 'static)| {
         let Failure { cause, kind } = Failure::of(error);
         Failure { cause: Cause::Proxy(cause.into()), kind }
     };
     let target = format!("https://{}:{}", url.host().unwrap_or_default(), port(&url));
     let target: Uri = target.parse().map_err(|error| failed(&error))?;
+
     if matches!(proxy.uri().scheme_str(), Some("socks5" | "socks5h")) {
         let mut socks = SocksV5::new(proxy.uri().clone(), service_fn(dial));
         if let Some((user, password)) = proxy.raw_auth() {
@@ -149,6 +153,7 @@ async fn transport(
         }
         return socks.oneshot(target).await.map(MaybeHttpsStream::Http).map_err(|it| failed(&it));
     }
+
     let mut tunnel =
         Tunnel::new(proxy.uri().clone(), HttpsConnector::from((service_fn(dial), tls)));
     if let Some(credentials) = proxy.basic_auth() {

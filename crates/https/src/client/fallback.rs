@@ -41,6 +41,7 @@ impl Fallback {
         let mut protocol =
             if began_with_http1 { ProtocolChoice::Http1 } else { ProtocolChoice::Negotiated };
         let mut http2_failure = None;
+
         loop {
             let outcome = http2::until_processed(|| send(protocol)).await;
             let Some(next) = next_protocol(protocol, &outcome) else { return outcome };
@@ -48,6 +49,7 @@ impl Fallback {
             if !is_repeatable() {
                 return outcome;
             }
+
             // If both protocols fail, the call fails with the response that Go would have accepted.
             if protocol == ProtocolChoice::Negotiated {
                 if began_with_http1 {
@@ -73,6 +75,7 @@ fn next_protocol<B>(
         let is_malformed = matches!(outcome, Err(Failure { kind: Kind::MalformedHttp2, .. }));
         return is_malformed.then_some(ProtocolChoice::Http1);
     }
+
     match outcome {
         Ok(response) => {
             let refusals = [StatusCode::HTTP_VERSION_NOT_SUPPORTED, StatusCode::UPGRADE_REQUIRED];

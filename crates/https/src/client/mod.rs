@@ -139,6 +139,7 @@ impl Client {
             };
             let response = async { self.read_whole(response?).await }.await;
             let response = response.map_err(|it| Error::of(request.method(), &url, it))?;
+
             let Some(location) = location(&response) else { return Ok(response) };
             let Some(target) = resolve(next.uri(), &location) else {
                 return Err(Error::new(request.method(), &url, Cause::Location(location)));

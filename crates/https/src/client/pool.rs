@@ -127,6 +127,7 @@ impl Pool {
                 request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
             request.headers_mut().extend(host.map(|host| (HOST, host)));
         }
+
         let mut connections = connections.lock();
         let current = connector.tls.client_auth_cert_resolver.resolve(&[], &[]);
         let avoids_http2 = protocol != ProtocolChoice::Negotiated;
@@ -138,6 +139,7 @@ impl Pool {
         {
             *connections = Connections::new(connector, destination, current, avoids_http2);
         }
+
         connections.client.request(request.map(Full::new))
     }
 }

@@ -71,6 +71,7 @@ impl Client {
         let mut untried = self.order(addresses).into_iter();
         let mut attempts = Vec::new();
         let mut failure = Cause::Other("no endpoints available".to_owned()).into();
+
         loop {
             if let Some(address) = untried.next() {
                 attempts.push(self.attempt(request_for(address), address, protocol));
@@ -78,6 +79,7 @@ impl Client {
             if attempts.is_empty() {
                 return Err(failure);
             }
+
             let has_untried = untried.len() > 0;
             let (call, (pool, pools), outcome) = match progress(&mut attempts, has_untried).await {
                 Progress::Slow => continue,
@@ -94,6 +96,7 @@ impl Client {
                     (call, lent, outcome)
                 }
             };
+
             let error = match outcome {
                 Ok(mut response) => {
                     pools.put_back_after(pool, &mut response);
@@ -102,6 +105,7 @@ impl Client {
                 }
                 Err(error) => error,
             };
+
             call.failed();
             failure = Failure::of(&error);
             if !error.is_connect() {

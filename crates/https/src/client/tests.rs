@@ -124,6 +124,7 @@ async fn a_proxy_gets_a_connect_with_its_credentials() {
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = mock.port;
     let https = format!("http://a:b@{}", proxy.local_addr().unwrap());
+
     let tunnel = tokio::spawn(async move {
         let mut client = BufReader::new(proxy.accept().await.unwrap().0);
         let mut head = String::new();
@@ -135,6 +136,7 @@ async fn a_proxy_gets_a_connect_with_its_credentials() {
         tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
         head.to_lowercase()
     });
+
     let client = Client::build(
         client_config(roots(&mock), None).unwrap(),
         None,
@@ -179,6 +181,7 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
     let address = dead.local_addr().unwrap().to_string();
     request.extensions_mut().insert(Addresses(vec![Address(address.parse().unwrap())]));
     let cluster_ip = || ProxyTarget::ClusterIp("10.0.0.7:443".parse().unwrap());
+
     for (target, known, exceptions, expected) in [
         (cluster_ip(), "10.0.0.7:443", "0.0.0.0", "through"),
         (cluster_ip(), "", "10.0.0.0/24,0.0.0.0", "dial tcp 0.0.0.0:"),

@@ -210,10 +210,12 @@ impl Webhook {
         {
             return Ok(Route::Loopback(LoopbackCall::new(server)));
         }
+
         request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
         if self.client.has_https_proxy() {
             request.extensions_mut().insert(self.target.for_proxy(services));
         }
+
         match self.target.addresses(services) {
             Ok(None) => {}
             Ok(Some(addresses)) => drop(request.extensions_mut().insert(addresses)),

@@ -52,6 +52,7 @@ pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
         Ok(response) => response,
         Err(error) => return matches!(error.kind, Kind::ConnectionLost | Kind::HandshakeReset),
     };
+
     let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());
     // client-go reports this as an internal error.
     if media_type
@@ -59,10 +60,12 @@ pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
     {
         return true;
     }
+
     let code = response.status().as_u16();
     if matches!(code, 200..=206) {
         return false;
     }
+
     let is_status = |body: &Value| {
         [body.text("kind"), body.text("status")] == ["Status", "Failure"]
             && matches!(body.text("apiVersion"), "" | "v1")

@@ -59,6 +59,7 @@ impl Target {
                 path: requested_path(&Vec::from_iter(percent_decode_str(path))),
             });
         }
+
         let service = &client_config["service"];
         let text = |member: &str| service[member].as_str().unwrap_or_default().to_owned();
         let namespace = text("namespace");

@@ -16,6 +16,7 @@ pub(super) fn verify(leaf: &Certificate<'_>, name: &ServerName<'_>) -> Result<()
         ServerName::IpAddress(ip) => (IpAddr::from(*ip).to_canonical().to_string(), true),
         _ => (name.to_str().into_owned(), false),
     };
+
     let names = &leaf.extensions().names;
     let of_its_type = |name: &AltName<'_>| match name {
         AltName::Address(address) if is_address => Some(address.to_canonical().to_string()),
@@ -26,11 +27,13 @@ pub(super) fn verify(leaf: &Certificate<'_>, name: &ServerName<'_>) -> Result<()
     if valid.iter().any(|pattern| matches(pattern, &host)) {
         return Ok(());
     }
+
     // Go accepts such a name if the host has a final dot too, but a `ServerName` has lost that dot.
     let dotted = format!("{host}.");
     if valid.iter().any(|pattern| pattern.eq_ignore_ascii_case(&dotted)) {
         return Err(ChainError::Malformed("the server's DNS name ends in a dot"));
     }
+
     Err(match valid.len() {
         0 if names.is_none() && matches(leaf.0.subject.common_name(), &host) => {
             ChainError::CommonNameOnly

@@ -107,12 +107,14 @@ impl CaBundle {
                 "the chain has more than 100 intermediates or 64 KiB",
             ));
         }
+
         let sent = sent().map(Certificate::parse).collect::<Result<Vec<_>, _>>()?;
         let parsed = &sent[0];
         parsed.check(now)?;
         if let Usage::ServerAuth(name) = usage {
             hostname::verify(parsed, name)?;
         }
+
         if !self.named(parsed.subject()).contains(leaf) {
             let issuers: Vec<_> = sent.iter().map(Certificate::issuer).collect();
             return search::verify(self, sent, usage, now).map_err(|error| {
@@ -124,6 +126,7 @@ impl CaBundle {
                 }
             });
         }
+
         if parsed.allows(usage) {
             Ok(parsed.0.not_after)
         } else {

@@ -13,9 +13,11 @@ pub(super) fn check(chain: &[&Certificate<'_>], budget: &mut Budget) -> Result<(
     // How many more certificates may lack a policy, map policies, and use `anyPolicy`.
     let [mut explicit, mut mapping, mut any] = [u64::MAX; 3];
     let mut valid = BTreeSet::from([ANY_POLICY]);
+
     for (position, certificate) in chain.iter().enumerate().rev() {
         let policies = &certificate.extensions().policies;
         budget.spend(valid.len() + policies.own.len() + policies.mappings.len())?;
+
         let is_exempt = position > 0 && certificate.subject() == certificate.issuer();
         let expected = std::mem::take(&mut valid);
         let is_expected = |it: &&[u8]| expected.contains(it) || expected.contains(ANY_POLICY);
@@ -25,6 +27,7 @@ pub(super) fn check(chain: &[&Certificate<'_>], budget: &mut Budget) -> Result<(
         if policies.own.contains(ANY_POLICY) && (any > 0 || is_exempt) {
             valid.extend(expected);
         }
+
         if position == 0 {
             let is_required = explicit <= 1 || policies.require_explicit == Some(0);
             return if is_required && valid.is_empty() {
@@ -33,6 +36,7 @@ pub(super) fn check(chain: &[&Certificate<'_>], budget: &mut Budget) -> Result<(
                 Ok(())
             };
         }
+
         let mut mapped = Vec::new();
         for &(from, to) in &policies.mappings {
             if from == ANY_POLICY || to == ANY_POLICY {
@@ -46,6 +50,7 @@ pub(super) fn check(chain: &[&Certificate<'_>], budget: &mut Budget) -> Result<(
             valid.remove(from);
         }
         valid.extend(mapped);
+
         let count = |left: u64, limit: Option<u64>| {
             left.saturating_sub((!is_exempt).into()).min(limit.unwrap_or(u64::MAX))
         };

@@ -71,12 +71,14 @@ impl<'a> Graph<'a> {
         let mut error = ChainError::UnknownAuthority;
         let mut checks = 0;
         let mut trusted: VecDeque<usize> = (self.first_root..self.certificates.len()).collect();
+
         while let Some(index) = trusted.pop_front() {
             let issuer = &self.certificates[index];
             for (below, signed) in self.certificates[..self.first_root].iter().enumerate() {
                 if signed.issuer() != issuer.subject() || below == index || !issuer.may_sign() {
                     continue;
                 }
+
                 checks += 1;
                 if checks > STEPS_MAX {
                     return ChainError::TooManySignatureChecks;
@@ -127,6 +129,7 @@ impl<'a> Search<'a, '_> {
     fn extend(&mut self, below: &[&Certificate<'a>], index: usize) -> Result<i64, ChainError> {
         let issuer = &self.graph.certificates[index];
         let is_root = index >= self.graph.first_root;
+
         if below.iter().any(|known| known.is_same(issuer)) {
             return Err(ChainError::UnknownAuthority);
         }
@@ -137,10 +140,12 @@ impl<'a> Search<'a, '_> {
         if issuer.extensions().path_length.is_some_and(|max| below.len() as u64 - 1 > max) {
             return Err(ChainError::TooManyIntermediates);
         }
+
         let chain = [below, &[issuer]].concat();
         if !is_root {
             return self.complete(&chain, index);
         }
+
         policies::check(below, &mut self.budget)?;
         if !chain.iter().all(|link| link.allows(self.usage)) {
             return Err(ChainError::IncompatibleUsage);

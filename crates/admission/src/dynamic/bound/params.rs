@@ -149,6 +149,7 @@ impl ParamKind {
     ) -> Result<Params, ParamError> {
         let (resource, store) = self.find(request)?;
         let Some(reference) = reference else { return Ok(Params::Unbound) };
+
         let namespace = match (resource.described.namespaced, reference.namespace.as_str()) {
             (true, "") if request.namespace.is_empty() => return Err(ParamError::NoNamespace),
             (true, "") => request.namespace,
@@ -156,26 +157,31 @@ impl ParamKind {
             (false, "") => "",
             (false, _) => return Err(ParamError::Namespaced),
         };
+
         let mut entries = match &reference.selection {
             Selection::Named(name) => {
                 Vec::from_iter(store.cache.peek(&resource.key(namespace, name)))
             }
             Selection::Selected(_) => store.peek_in(namespace),
         };
+
         // A conversion webhook may change the labels, so with one every object is converted first.
         let converts_first = resource.reviewed.is_some();
         if !converts_first {
             reference.selection.apply(&mut entries);
         }
+
         if let Some(entry) = entries.iter().find(|entry| is_damaged(&entry.object)) {
             let why = format!("the stored value of {} is damaged", entry.key.as_str());
             return Err(ParamError::Unreadable(why));
         }
+
         let entries = registry::internal::as_read(request.registry, &resource, entries).await;
         let mut entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
         if converts_first {
             reference.selection.apply(&mut entries);
         }
+
         if entries.is_empty() && !reference.allows_none {
             return Err(ParamError::NotFound);
         }

@@ -36,6 +36,7 @@ pub(super) async fn changed(
 ) -> Result<Option<Value>, ApplyError> {
     let internal = |why: String| ApplyError::Object(Box::new(Status::internal_error(&why)));
     let before = request.converted(object, request.resource, resource).await.map_err(internal)?;
+
     let (after, is_strict) = match change {
         Change::Apply(fields) => {
             let type_def = type_of(request, resource)?;
@@ -51,6 +52,7 @@ pub(super) async fn changed(
             }
         }
     };
+
     let (after, problems) = read(request, resource, after).map_err(internal)?;
     if is_strict && !problems.is_empty() {
         return Err(internal(format!("strict decoding error: {}", problems.join(", "))));
@@ -85,11 +87,13 @@ fn merged(
             fields.insert(field.to_owned(), value.clone());
         }
     }
+
     let applied = Value::Object(fields);
     let failed = |why: String| format!("error applying patch: {why}");
     validate(type_def, &applied, Duplicates::Refused).map_err(|error| {
         failed(format!("failed to convert patch object to typed object: {error}"))
     })?;
+
     let atomic = atomics(type_def, &applied);
     if !atomic.is_empty() {
         let atomic: Vec<String> = atomic.iter().map(ToString::to_string).collect();
@@ -98,6 +102,7 @@ fn merged(
             atomic.join(", ")
         )));
     }
+
     validate(type_def, object, Duplicates::Allowed).map_err(|error| {
         failed(format!("failed to convert original object to typed object: {error}"))
     })?;
