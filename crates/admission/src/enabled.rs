@@ -1,4 +1,5 @@
-//! Which plugins the flags enable. All of kube-apiserver's names parse, implemented or not.
+//! The plugins that the flags enable. All of kube-apiserver's plugin names are accepted, even those
+//! of plugins that are not implemented.
 
 use std::collections::BTreeSet;
 
@@ -69,8 +70,8 @@ impl AdmissionPlugins {
         for (flag, names) in [("enable", enabled), ("disable", disabled)] {
             for name in names {
                 match KNOWN.iter().find(|(known, _)| known == name) {
-                    Some((known, _)) if flag == "enable" => drop(plugins.0.insert(known)),
-                    Some((known, _)) => drop(plugins.0.remove(known)),
+                    Some((known, _)) if flag == "enable" => plugins.set(known, true),
+                    Some((known, _)) => plugins.set(known, false),
                     None => errors.push(format!(
                         "{flag}-admission-plugins plugin {} is unknown",
                         go_quote(name)
@@ -90,7 +91,7 @@ impl AdmissionPlugins {
         if errors.is_empty() { Ok(plugins) } else { Err(errors) }
     }
 
-    /// These plugins and no others, as `--admission-control` names them.
+    /// Enables exactly the named plugins, as `--admission-control` does.
     ///
     /// # Errors
     ///

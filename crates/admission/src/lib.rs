@@ -38,7 +38,7 @@ pub struct Config {
     pub pod_security: PodSecurity,
 }
 
-/// The settings that are no part of [`Config`]. The default restricts nothing.
+/// Further admission settings beside [`Config`]. The default restricts nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Restrictions {

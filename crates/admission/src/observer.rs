@@ -9,13 +9,15 @@ use registry::internal::AdmissionTimer;
 
 /// Receives the measurements of admission.
 pub trait Observer: std::fmt::Debug + Send + Sync {
-    /// The timer of a plugin, or with `None` that of whole steps.
+    /// Returns the timer for one plugin, or with `None` the timer for whole admission steps.
     fn timer(&self, plugin: Option<&'static str>) -> Box<dyn AdmissionTimer>;
     /// Records a call to a webhook.
     fn webhook_called(&self, call: &WebhookCall<'_>);
     /// Records a validation that did not pass, or a mutation.
     fn policy_checked(&self, check: &PolicyCheck<'_>);
-    /// Gives the names of all webhooks, policies and bindings, when one is changed or deleted.
+    /// Called after a webhook configuration, policy or binding was changed or deleted, with the
+    /// names of all webhooks, policies and bindings that remain. Other metric series can be
+    /// dropped.
     fn configured(&self, names: &BTreeSet<&str>);
     /// The counter of PodSecurity. Only an enabled plugin asks for it.
     fn pod_security(&self) -> Box<dyn PodSecurityCounter>;
@@ -30,7 +32,8 @@ pub trait PodSecurityCounter: Send + Sync {
 /// What PodSecurity did with a pod or a pod template.
 #[derive(Debug, Clone, Copy)]
 pub enum PodSecurityEvent {
-    /// It applied a standard. For `audit` and `warn` only violations are reported.
+    /// A Pod Security Standard was evaluated. In the modes `audit` and `warn`, only violations are
+    /// reported.
     Evaluated {
         /// `enforce`, `audit` or `warn`.
         mode: &'static str,
@@ -70,9 +73,9 @@ pub struct WebhookCall<'a> {
     pub fails_closed: bool,
     /// The operation of the request.
     pub operation: Operation,
-    /// How it ended.
+    /// How the call ended.
     pub ending: CallEnding,
-    /// How long it took.
+    /// The duration of the call.
     pub took: Duration,
 }
 
@@ -81,11 +84,11 @@ pub struct WebhookCall<'a> {
 pub enum CallEnding {
     /// The webhook allowed the request.
     Allowed,
-    /// It rejected the request with this code.
+    /// The webhook rejected the request with this HTTP status code.
     Denied(u16),
     /// The call failed with this code, so `failurePolicy` decides.
     Failed(u16),
-    /// The client of the request left.
+    /// The client disconnected before the call ended.
     Cancelled,
     /// The server rejected the request, as when the patch does not apply.
     Internal,
@@ -100,8 +103,8 @@ pub struct PolicyCheck<'a> {
     pub binding: &'a str,
     /// `allow`, `audit`, `deny` or `warn`; `None` for a mutation.
     pub action: Option<&'static str>,
-    /// Why it did not pass.
+    /// Why the expression did not pass.
     pub error: Option<&'a str>,
-    /// How long it took.
+    /// The duration of the evaluation.
     pub took: Duration,
 }

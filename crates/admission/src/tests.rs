@@ -114,7 +114,8 @@ fn policy(kind: &str, mut spec: Value, mut binding: Value) -> Vec<Value> {
     ]
 }
 
-/// The objects that must exist, a write, and a text that the plugin puts into its result or error.
+/// Returns a plugin's test scenario: the objects that must exist, the object to write, and a text
+/// that the plugin puts into the result or the error.
 fn scenario(plugin: &str) -> (Vec<Value>, Value, &'static str) {
     match plugin {
         "NamespaceLifecycle" => (vec![], pod(), "namespaces \"a\" not found"),
@@ -290,11 +291,13 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
 #[tokio::test]
 async fn every_plugin_can_be_enabled_and_disabled() {
     for (plugin, _) in PLUGINS {
-        // This registry serves no beta kind. `e2e/tests/server/releases/pod_groups.rs` has the test.
+        // The test registry serves no beta kinds, so this plugin is tested in
+        // `e2e/tests/server/releases/pod_groups.rs`.
         if plugin == "PodGroupProtection" {
             continue;
         }
-        // Its effect is another object. `apiserver/tests/test_server/own_writes.rs` has the test.
+        // This plugin creates another object, so it is tested in
+        // `apiserver/tests/test_server/own_writes.rs`.
         if plugin == "NamespaceAutoProvision" {
             continue;
         }

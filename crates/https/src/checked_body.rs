@@ -1,7 +1,7 @@
-//! A body that fails if it was cut off.
+//! An HTTP body that returns an error if it was cut off.
 //!
-//! hyper reports an HTTP/2 reset or `GOAWAY` with the code `NO_ERROR` as the regular end of a body, and
-//! uses that code itself when a ping times out. For HTTP/1 it reports an error.
+//! hyper reports an HTTP/2 reset or `GOAWAY` with the code `NO_ERROR` as the regular end of a body,
+//! and uses that code itself when a ping times out. For HTTP/1 it reports an error.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -20,7 +20,7 @@ pub enum BodyError {
     CutOff,
 }
 
-/// Wrap every body in this that may arrive over HTTP/2.
+/// Detects a truncated HTTP/2 body. Use it for every body that may arrive over HTTP/2.
 #[derive(Debug)]
 pub struct CheckedBody<B> {
     body: B,
@@ -28,7 +28,7 @@ pub struct CheckedBody<B> {
 }
 
 impl<B> CheckedBody<B> {
-    /// The body of a message of that version.
+    /// Wraps the body of a message that arrived over HTTP `version`.
     pub fn new(body: B, version: Version) -> Self {
         Self { body, is_http2: version == Version::HTTP_2 }
     }

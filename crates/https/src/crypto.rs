@@ -1,9 +1,9 @@
 //! Chooses the crypto library for each operation.
 //!
-//! AWS-LC knows more kinds of keys than ring, but its first random number costs over 100 ms of
+//! AWS-LC supports more key types than ring, but its first random number costs over 100 ms of
 //! collecting CPU jitter, and only an environment variable at build time turns that off. So ring
-//! does whatever needs randomness (key generation, key exchange, signing) for the keys it knows,
-//! and AWS-LC does the rest.
+//! does whatever needs randomness (key generation, key exchange, signing) for the keys that it
+//! supports, and AWS-LC does the rest.
 
 use std::sync::Arc;
 
@@ -21,14 +21,15 @@ pub fn provider() -> CryptoProvider {
     provider
 }
 
-/// Gives the rest of the process a default provider unless it has one: with both of its providers
-/// enabled, rustls would panic rather than choose.
+/// Installs the process-wide default provider, unless there is one. With both ring and AWS-LC
+/// enabled, rustls would otherwise panic instead of choosing one.
 pub fn install_default() {
     drop(provider().install_default());
 }
 
 /// The provider without the post-quantum key exchange, which Go clients prefer and only AWS-LC has.
-/// It protects recorded traffic, and loopback traffic crosses no network.
+/// That exchange protects against recorded traffic being decrypted later, and loopback traffic
+/// crosses no network.
 pub fn provider_for_loopback() -> CryptoProvider {
     let CryptoProvider { kx_groups, secure_random, .. } = ring::default_provider();
     CryptoProvider {
@@ -51,7 +52,7 @@ impl KeyProvider for RingFirst {
     }
 }
 
-/// A key that signs certificates: with ring if it is on P-256, as all generated keys are.
+/// A key that signs certificates. P-256 keys, which include all generated keys, sign with ring.
 pub struct CertificateSigner {
     key: KeyPair,
     p256: Option<EcdsaKeyPair>,

@@ -2,10 +2,10 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 
-/// All but the unreserved characters of URIs.
+/// All bytes except the unreserved characters of RFC 3986.
 pub const RESERVED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// What is escaped in a path.
+/// The bytes that Go escapes in a URL's path.
 pub const ESCAPED_IN_PATH: &AsciiSet = &RESERVED
     .remove(b'/')
     .remove(b'$')

@@ -39,11 +39,12 @@ pub fn addresses_of(
     services.addresses(namespace, name, port)?.into_iter().map(parse).collect()
 }
 
-/// Like [`Client::stream`], to the first replica that takes a connection. No other gets the request.
+/// Like [`Client::stream`], but sends to the first replica that accepts a connection. No other
+/// replica gets the request.
 ///
 /// # Errors
 ///
-/// The failure of the request, or that of the last connection.
+/// The failure of the request, or of the last connection attempt.
 pub async fn stream_to_any(
     client: &Client,
     addresses: &[Address],
@@ -52,7 +53,7 @@ pub async fn stream_to_any(
     client.stream_to_any(addresses, request_for).await.map_err(|failure| failure.cause)
 }
 
-/// A client with the same connections, which reads responses of up to this size.
+/// Returns a client that shares the connections, but reads responses of up to `bytes_max` bytes.
 #[must_use]
 pub fn with_response_limit(client: &Client, bytes_max: usize) -> Client {
     let mut client = client.clone();

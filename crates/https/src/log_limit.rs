@@ -1,4 +1,4 @@
-//! Bounds how often a failure is logged that every request or connection can repeat.
+//! Rate-limits the log lines for failures that can repeat with every request or connection.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 const PERIOD: Duration = Duration::from_secs(10);
-/// The most lines in one period.
+/// The maximum number of subjects, and thus of lines, that are logged in one period.
 const SUBJECTS_MAX: usize = 20;
 
 /// Allows one line per subject and period, so that one failing webhook does not hide another.
@@ -18,18 +18,19 @@ pub struct LogLimit(Mutex<Period>);
 struct Period {
     ends: Option<Instant>,
     subjects: BTreeSet<String>,
-    /// The lines that were left out since the last one, whatever their subjects.
+    /// The number of lines, of any subject, that were suppressed since the last logged line.
     skipped: u64,
 }
 
 impl LogLimit {
-    /// A limit for one kind of line.
+    /// Creates a limit. Use one for each log statement.
     #[must_use]
     pub const fn new() -> Self {
         Self(Mutex::new(Period { ends: None, subjects: BTreeSet::new(), skipped: 0 }))
     }
 
-    /// `None` if the line must be left out. Otherwise the number that were left out before it.
+    /// Returns `None` if the line must be suppressed. Otherwise returns the number of lines that
+    /// were suppressed before it.
     pub fn admit(&self, subject: &str) -> Option<u64> {
         let now = Instant::now();
         let mut period = self.0.lock();

@@ -1,9 +1,9 @@
 //! Looks up host names.
 //!
-//! The system's resolver blocks a thread and cannot be cancelled, so a lookup outlives the request
-//! that gave up on it. Lookups therefore have threads of their own, and all callers that ask for a
-//! name share one lookup: a silent name server costs one thread for each name, however often
-//! clients retry.
+//! The system's resolver blocks a thread and cannot be cancelled, so a lookup outlives a request
+//! that stops waiting for it. Lookups therefore run on dedicated threads, and all callers that ask
+//! for the same name share one lookup. An unresponsive DNS server thus blocks one thread for each
+//! name, however often clients retry.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,15 +15,15 @@ use tokio::sync::{Semaphore, watch};
 /// How many names one [`Resolver`] looks up at once.
 const LOOKUPS_MAX: usize = 64;
 
-/// For the nodes and pods that clients connect to.
+/// The resolver for the nodes and pods that requests are relayed to.
 pub static NODES: Resolver = Resolver::new(ask_system);
-/// For webhooks, token issuers and aggregated API servers.
+/// The resolver for webhooks, token issuers and aggregated API servers.
 pub(crate) static SERVICES: Resolver = Resolver::new(ask_system);
 
 /// The result of a lookup, once it has ended.
 type Found = watch::Receiver<Vec<SocketAddr>>;
 
-/// A bounded set of lookups, which no other set can delay.
+/// Runs a limited number of DNS lookups at once. Slow lookups in one resolver do not delay another.
 pub struct Resolver {
     ask: fn(&str) -> Vec<SocketAddr>,
     running: Mutex<BTreeMap<String, Found>>,
@@ -40,16 +40,18 @@ impl Resolver {
         Self { ask, running: Mutex::new(BTreeMap::new()), threads }
     }
 
-    /// The addresses of a host name or of an IP address in text; none if the lookup fails.
+    /// Resolves a host name, or parses an IP address. Returns an empty list if the lookup fails.
     pub async fn lookup(&'static self, host: &str, port: u16) -> Vec<SocketAddr> {
         if let Ok(address) = host.parse::<IpAddr>() {
             return vec![SocketAddr::new(address, port)];
         }
         let Ok(mut found) = self.join_or_start(host).await else { return Vec::new() };
-        // It fails only if the thread panicked, and the list is then empty.
+        // `changed` fails only if the lookup thread panicked, and the list is then empty.
         let _ended = found.changed().await;
         let mut addresses = found.borrow().clone();
-        addresses.iter_mut().for_each(|address| address.set_port(port));
+        for address in &mut addresses {
+            address.set_port(port);
+        }
         addresses
     }
 
@@ -59,7 +61,7 @@ impl Resolver {
         }
         let permit = self.threads.acquire().await.map_err(io::Error::other)?;
         let mut running = self.running.lock();
-        // Another caller may have started it while this one waited.
+        // Another caller may have started the lookup while this one waited for the permit.
         if let Some(found) = running.get(host) {
             return Ok(found.clone());
         }
@@ -84,7 +86,7 @@ mod tests {
 
     use super::*;
 
-    /// Locked while the name server is silent about the names that start with `slow`.
+    /// While this is locked, lookups of names that start with `slow` hang.
     static SILENCE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
     fn ask(host: &str) -> Vec<SocketAddr> {
@@ -103,11 +105,15 @@ mod tests {
     async fn abandoned_lookups_take_one_thread_for_each_name_up_to_the_limit() {
         static RESOLVER: Resolver = Resolver::new(ask);
         let silence = SILENCE.lock().await;
-        (0..1000).for_each(|_| ask_and_give_up(&RESOLVER, "slow"));
+        for _ in 0..1000 {
+            ask_and_give_up(&RESOLVER, "slow");
+        }
         assert_eq!(RESOLVER.running.lock().len(), 1);
         assert_eq!(RESOLVER.lookup("quick", 443).await, [(Ipv4Addr::LOCALHOST, 443).into()]);
 
-        (0..1000).for_each(|number| ask_and_give_up(&RESOLVER, &format!("slow-{number}")));
+        for number in 0..1000 {
+            ask_and_give_up(&RESOLVER, &format!("slow-{number}"));
+        }
         assert!(RESOLVER.running.lock().len() <= LOOKUPS_MAX);
         assert_eq!(RESOLVER.lookup("::1", 80).await, ["[::1]:80".parse().unwrap()]);
 

@@ -1,7 +1,8 @@
 //! Runs an outgoing call in a task of its own.
 //!
-//! A request is not polled while it waits for the CPU, nor a response while its client reads nothing. A call that
-//! was polled by the request would stand still meanwhile, and our own delay would use up the other side's timeout.
+//! A request is not polled while it waits for CPU time, and a response is not polled while its
+//! client does not read. An outgoing call inside such a future would stall too, and this server's
+//! own delay would use up the call's timeout.
 
 use std::time::Duration;
 
@@ -19,8 +20,8 @@ pub(crate) async fn output_of<T>(task: JoinHandle<T>) -> T {
     match AbortOnDropHandle::new(task).await.map_err(|error| error.try_into_panic()) {
         Ok(output) => output,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The runtime is shutting down, and will drop the caller too. An error could count as the
-        // failure of a webhook whose failures are ignored.
+        // The runtime is shutting down, and will drop the caller too. Returning an error could let
+        // a request skip a webhook with `failurePolicy: Ignore`.
         Err(Err(_cancelled)) => std::future::pending().await,
     }
 }
@@ -48,7 +49,7 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Begins a call of so many steps, and looks at it again only after a minute.
+    /// Starts a call that takes `steps` seconds, and does not poll it again for a minute.
     async fn neglected(steps: u32) -> Result<(), Elapsed> {
         let mut call = Box::pin(call_within(3 * SECOND, async move {
             for _ in 0..steps {

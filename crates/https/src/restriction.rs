@@ -1,5 +1,6 @@
-//! Recognizes failures at this server's own limits, for which authentication and authorization fail
-//! closed: kube-apiserver might have got a denial.
+//! Recognizes restrictions: failures that are caused by a limit of this server which kube-apiserver
+//! does not have. Authentication and authorization fail closed on them, because kube-apiserver
+//! might have received a denial.
 
 use api::decode::parse_json;
 use codec::internal::exceeds_yaml_limit;
@@ -17,8 +18,9 @@ pub fn is_client_restriction(error: &Error) -> bool {
     error.kind == Kind::OverLimit || is_restriction(&error.cause)
 }
 
-/// Whether Go's client might have got a response. Unlike [`is_client_restriction`], this includes every
-/// failure in doubt: a server that refuses a handshake does not say what it would have accepted.
+/// Whether Go's client might have received a response. Unlike [`is_client_restriction`], this
+/// includes all ambiguous failures. For example, a server that refuses a TLS handshake does not say
+/// what it would have accepted.
 #[must_use]
 pub fn may_be_client_restriction(error: &Error) -> bool {
     match (&error.cause, error.kind) {
@@ -56,7 +58,7 @@ pub fn is_certificate_restriction(der: &[u8]) -> bool {
 #[must_use]
 pub fn is_parser_restriction(body: &[u8]) -> bool {
     if is_json(body) {
-        // Skipping checks only the syntax, not depth or numbers.
+        // `IgnoredAny` checks only the syntax, and has no limit on depth or on the size of numbers.
         parse_json(body).is_err() && serde_json::from_slice::<IgnoredAny>(body).is_ok()
     } else {
         exceeds_yaml_limit(body)
@@ -117,7 +119,7 @@ mod tests {
             let text = STANDARD.encode(der);
             format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
         };
-        // A NULL after the signature.
+        // Append an ASN.1 NULL after the signature.
         let mut ca = certificates(&server.certificate)[0].to_vec();
         ca.extend([5, 0]);
         let length = u16::try_from(ca.len() - 4).unwrap();

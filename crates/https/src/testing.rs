@@ -16,7 +16,7 @@ use tokio_util::task::AbortOnDropHandle;
 /// A request as it arrived.
 #[derive(Debug, Clone)]
 pub struct Seen {
-    /// The number of its connection, from 0.
+    /// The index of the request's connection, counted from 0.
     pub connection: usize,
     /// The request line and the headers.
     pub head: String,
@@ -55,7 +55,8 @@ pub struct Mock {
 }
 
 impl Mock {
-    /// Starts the server. After a response that is not HTTP/1.1, it closes without `close_notify`.
+    /// Starts the server. After a response that is not HTTP/1.1, it closes the connection without
+    /// `close_notify`.
     pub async fn start(respond: impl Fn(&Seen) -> String + Send + Sync + 'static) -> Self {
         let (config, certificate) = server_config();
         let acceptor = TlsAcceptor::from(Arc::new(config));

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fmt, io};
 
-/// A file and what it held at the last reading. Contents are compared, because a replaced file or
-/// link can have the size and the time of the former one.
+/// A file and its content at the last read. Changes are detected by comparing contents, because a
+/// replaced file or symlink can have the same size and modification time as the old one.
 pub struct WatchedFile {
     path: PathBuf,
     content: io::Result<Vec<u8>>,
-    /// A pipe can be read only once.
+    /// Only regular files are read again, because a pipe can be read only once.
     is_regular: bool,
 }
 
@@ -33,17 +33,17 @@ impl WatchedFile {
         &self.path
     }
 
-    /// The result of the last reading.
+    /// The file's content at the last read.
     ///
     /// # Errors
     ///
-    /// If that failed.
+    /// If the last read failed.
     pub fn content(&self) -> Result<&[u8], &io::Error> {
         self.content.as_deref()
     }
 
-    /// Reads the file again, and returns whether the result is new. So the owner reports a file that
-    /// stays broken or missing only once.
+    /// Reads the file again, and returns whether the content or the kind of error has changed. The
+    /// owner thus reports a file that stays broken or missing only once.
     pub fn refresh(&mut self) -> bool {
         if !self.is_regular {
             return false;

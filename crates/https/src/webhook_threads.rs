@@ -1,12 +1,13 @@
 //! The threads that call webhooks.
 //!
-//! On a connection's thread, each step of a call would wait behind that thread's requests. A flood of
-//! them could then use up the call's timeout, and a webhook whose failures are ignored would be skipped.
+//! On a connection's thread, each step of a call would wait behind that thread's requests. A flood
+//! of requests could then use up the call's timeout, and a webhook with `failurePolicy: Ignore`
+//! would be skipped.
 //!
-//! Contention: all calls share these threads for TLS and HTTP, so many large reviews can delay other
-//! calls. The checks of aggregated servers run here too, and so does the request by which the server
-//! calls a webhook through itself. The locks are held only to start the threads, to count their tasks
-//! or to clone a handle.
+//! Contention: all calls share these threads for TLS and HTTP, so many large reviews can delay
+//! other calls. The availability checks of aggregated API servers run here too, and so do calls to
+//! webhooks behind the Service `default/kubernetes`. The locks are held only to start the threads,
+//! to count their tasks or to clone a handle.
 
 use std::cell::Cell;
 use std::io;
@@ -26,7 +27,7 @@ thread_local! {
     static IS_WEBHOOK_THREAD: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether the caller runs on one of these threads.
+/// Whether the caller runs on a webhook thread.
 pub(crate) fn is_webhook_thread() -> bool {
     IS_WEBHOOK_THREAD.get()
 }
@@ -62,7 +63,8 @@ impl WebhookThreads {
         limit: Duration,
         call: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, Elapsed> {
-        // A runtime cannot start without free file descriptors. The next call tries again.
+        // A runtime cannot start without free file descriptors. This call then uses the current
+        // runtime, and the next call tries again.
         let runtime = self.runtime().unwrap_or_else(|_| Handle::current());
         output_of(runtime.spawn(async move { tokio::time::timeout(limit, call).await })).await
     }

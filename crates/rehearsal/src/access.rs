@@ -7,9 +7,9 @@ use auth::authorize::{Attributes, Authorization, Authorizer, Decision, Target, U
 
 use crate::GROUP;
 
-/// Denies access to Faults to all but `system:masters`. It runs before the other authorizers,
-/// because a Fault can stop any request, which no wildcard in a role was meant to allow. Only a
-/// list or watch of kube-controller-manager is left to them.
+/// Denies access to Faults to everyone outside `system:masters`. It runs before the other
+/// authorizers, because a Fault can block any request, and no wildcard in an RBAC role was meant to
+/// allow that. Only lists and watches by kube-controller-manager are left to the other authorizers.
 #[derive(Debug, Clone, Copy)]
 pub struct MastersOnly;
 
@@ -35,8 +35,9 @@ impl Authorizer for MastersOnly {
     }
 }
 
-/// The garbage collector follows every resource in discovery. While it cannot list one, it waits
-/// 30 seconds at its start and after each change of discovery.
+/// Whether kube-controller-manager lists or watches. Its garbage collector watches every resource
+/// in discovery. If it cannot list one, it waits 30 seconds at startup and after each discovery
+/// change.
 fn is_garbage_collectors_read(attributes: &Attributes<'_>) -> bool {
     attributes.user.name == "system:kube-controller-manager"
         && matches!(attributes.verb, "list" | "watch")

@@ -1,4 +1,5 @@
-//! The type of a Fault, with its validation tags. The comments are what `kubectl explain` shows.
+//! The Fault type and its validation tags. `kubectl explain` shows the doc comments of the schema
+//! types.
 
 use api::Schema;
 use api::flowcontrol::v1::PolicyRulesWithSubjects;

@@ -19,14 +19,15 @@ use crate::{Effect, occupancy, resource, response};
 /// How many requests one Fault may hold or delay at a time.
 const HELD_MAX: i64 = 1000;
 
-/// The status values that change without the lock, since requests and watches release in `Drop`.
+/// The status values that change without the lock on all Faults, because held requests and watches
+/// update them in `Drop`.
 struct Gauges {
     holding: AtomicI64,
     message: Mutex<String>,
     changed: Arc<Notify>,
 }
 
-/// Counts in a Fault's `status.holding` until it is dropped.
+/// A guard that adds one to a Fault's `status.holding` until it is dropped.
 pub(crate) struct Held(Arc<Gauges>);
 
 impl Drop for Held {
@@ -41,18 +42,18 @@ pub(crate) struct InForce {
     pub(crate) uid: String,
     pub(crate) ledger: Ledger,
     gauges: Arc<Gauges>,
-    /// `hold.release`. Dropping it releases all.
+    /// The current `hold.release`. Dropping the sender releases all held requests.
     released: watch::Sender<i64>,
     _occupancy: Option<AbortOnDropHandle<()>>,
     /// The status as last stored: matched, holding and the message.
     pub(crate) published: (i64, i64, String),
 }
 
-/// What is left to do for a request once the lock is released.
+/// The action to apply to a request, after the lock on all Faults has been released.
 pub(crate) enum Step {
     Now(Effect),
     Delay(Duration, Held),
-    /// The request's number among those that were held.
+    /// Wait until `hold.release` reaches this request's number among the affected requests.
     Hold(i64, watch::Receiver<i64>, Held),
 }
 
@@ -135,8 +136,8 @@ impl InForce {
     }
 
     pub(crate) fn unpublished(&self) -> Option<FaultStatus> {
-        let (holding, message) =
-            (self.gauges.holding.load(Ordering::Relaxed), self.gauges.message.lock().clone());
+        let holding = self.gauges.holding.load(Ordering::Relaxed);
+        let message = self.gauges.message.lock().clone();
         let now = (self.ledger.status.matched, holding, message);
         (now != self.published).then(|| FaultStatus {
             holding,
@@ -146,11 +147,12 @@ impl InForce {
     }
 }
 
-/// A Fault ends when it is deleted or the server stops. If it did nothing, its test proved nothing.
+/// A Fault ends when it is deleted or the server stops. Logs a warning if it never fired, because
+/// the test that created it then proved nothing.
 impl Drop for InForce {
     fn drop(&mut self) {
         let FaultStatus { matched, fired, .. } = self.ledger.status;
-        // `occupy` counts no requests, and holds its level to the end.
+        // `occupy` never counts as fired, but has `holding` set while it occupies its level.
         if fired > 0 || self.gauges.holding.load(Ordering::Relaxed) > 0 {
             return;
         }

@@ -29,9 +29,10 @@ pub struct Caller {
 /// The point in the request pipeline at which a Fault applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    /// In the place of flow control: 429s.
+    /// Where API Priority and Fairness admits the request. Injected 429s apply here, except with
+    /// `afterCommit`.
     Admission,
-    /// After authorization: everything else but watches.
+    /// After authorization. All other actions apply here, except `watch`.
     Authorized,
     /// While a watch is open.
     Watching,

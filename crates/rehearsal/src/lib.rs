@@ -1,5 +1,6 @@
-//! The Fault kind: failures and overload on demand, for tests of clients. It knows no HTTP; the
-//! server asks [`Rehearsal`] what is to happen to a request, and makes it happen.
+//! Fault injection: the Fault kind produces failures and overload on demand, to test clients. This
+//! crate has no HTTP code. The server asks [`Rehearsal`] what should happen to a request, and
+//! applies the result.
 
 mod access;
 mod fault;
@@ -25,5 +26,5 @@ pub use watches::{OpenWatch, Order};
 
 /// The API group of Faults.
 pub const GROUP: &str = "rehearsal.apiserver.test";
-/// Its only version.
+/// The only API version of Faults.
 pub const VERSION: &str = "v1alpha1";

@@ -1,5 +1,6 @@
-//! `spec.resourceNames`. Programs build a [`FaultSpec`](crate::FaultSpec) field by field, so it
-//! cannot get another; the served type has the fields of both structs.
+//! `spec.resourceNames`. It is a separate struct, because a new field in the public
+//! [`FaultSpec`](crate::FaultSpec) would break programs that build it with a struct literal. The
+//! served schema has the fields of both structs.
 
 use std::sync::Arc;
 

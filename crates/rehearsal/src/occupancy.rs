@@ -1,4 +1,4 @@
-//! The phantom request of `occupy`.
+//! The `occupy` action: a phantom request that takes all seats of a priority level.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use apf::gate::{RequestDescription, RequestDetails};
 /// The retry interval for a priority level that is busy or was just created.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// The phantom request, with the name of its FlowSchema and user in dumps and metrics.
+/// The phantom request. The string is its FlowSchema name and user name in APF dumps and metrics.
 struct Phantom(String);
 
 impl RequestDetails for Phantom {

@@ -1,4 +1,5 @@
-//! What a Fault cannot affect. A test with such a Fault would pass without having met it.
+//! Finds the parts of a Fault that can never affect a request. A test that relies on such a Fault
+//! would pass without ever seeing the failure.
 
 use apf::classify::is_all;
 use apf::config::EXEMPT;
@@ -7,10 +8,11 @@ use auth::request_info::RequestInfo;
 
 use crate::{FaultSpec, GROUP};
 
-/// Warnings are sent as headers.
+/// Caps the number of warnings, because each one is sent as an HTTP header.
 const WARNINGS_MAX: usize = 20;
 
-/// Whether a path is exempt, so that a test can always remove its Faults and check health.
+/// Whether a path is exempt from Faults, so that a test can always remove its Faults and check the
+/// server's health.
 pub(crate) fn is_untouchable(path: &str) -> bool {
     let mut segments = path.split('/').skip(1);
     matches!(
@@ -19,7 +21,7 @@ pub(crate) fn is_untouchable(path: &str) -> bool {
     )
 }
 
-/// Whether a request that matches can name an object.
+/// Whether any rule can match a request that names an object, as `resourceNames` requires.
 pub(crate) fn has_named_requests(spec: &FaultSpec) -> bool {
     resource_rules(spec).any(|rule| {
         rule.verbs.iter().any(|verb| verb != "create" && verb != "deletecollection")
@@ -27,7 +29,7 @@ pub(crate) fn has_named_requests(spec: &FaultSpec) -> bool {
     })
 }
 
-/// The parts of a valid spec that can never match or fire.
+/// Returns warnings for the parts of a valid spec that can never match or fire.
 pub(crate) fn warnings(spec: &FaultSpec) -> Vec<String> {
     let has_watches = resource_rules(spec).any(|rule| has_any(&rule.verbs, &["watch"]));
     let is_exempt = spec.occupy.as_ref().is_some_and(|it| it.priority_level == EXEMPT);

@@ -125,7 +125,8 @@ impl Strategy for Rules {
     fn validate_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
         let mut errors = self.validate(object, Some(old));
         errors.extend(object_meta::validate_update(&Metadata::of(object), &Metadata::of(old)));
-        // The action is immutable: held requests and watch orders do not carry over to another.
+        // The action is immutable, because requests and watches that it already affects cannot be
+        // moved to another action.
         let [spec, before] = [object, old].map(|each| each.member("spec"));
         for action in ACTIONS {
             let is_fixed = matches!(action, "occupy" | "watch");

@@ -1,4 +1,4 @@
-//! The Status of `respond`.
+//! Builds the Status for the `respond` action.
 
 use api::status::{Details, Status};
 

@@ -34,7 +34,7 @@ const COMPACTION_INTERVAL: Duration = Duration::from_secs(10);
 pub struct Verdict {
     /// The Fault's name.
     pub fault: String,
-    /// What happens.
+    /// What happens to the request.
     pub effect: Effect,
     /// Whether the request is served before the effect applies.
     pub after_commit: bool,
@@ -49,7 +49,7 @@ pub enum Effect {
     Fail(Box<Status>, Option<u64>),
     /// No response.
     Disconnect,
-    /// It was held or delayed, and now goes on.
+    /// The request was held or delayed, and can continue.
     Proceed,
 }
 
@@ -63,8 +63,8 @@ struct State {
     read_at: Option<Revision>,
 }
 
-/// The Faults of a server. They have a store of their own in memory, so they neither survive a
-/// restart nor move the revisions of other objects.
+/// The Faults of a server. They are kept in a separate in-memory store, so they do not survive a
+/// restart, and do not advance the resourceVersions of other objects.
 pub struct Rehearsal {
     store: Arc<ObjectStore>,
     backend: Arc<dyn Backend>,
@@ -81,7 +81,7 @@ impl Rehearsal {
     ///
     /// # Errors
     ///
-    /// Those of the store.
+    /// If the in-memory store cannot be opened.
     pub async fn open(clock: Arc<dyn Clock>) -> Result<Opened, storage::Error> {
         let stored = resource::Stored::default();
         let resource = Arc::new(resource::counted_in(Arc::clone(&stored)));
@@ -92,7 +92,8 @@ impl Rehearsal {
         Ok(Opened { store, backend, clock })
     }
 
-    /// Follows changes that no request makes, such as a held client that leaves. Never ends.
+    /// Keeps the active Faults and their status up to date between requests, for example when a
+    /// held client disconnects. Never returns.
     pub async fn run(self: Arc<Self>) {
         let follow = async {
             loop {
@@ -113,7 +114,8 @@ impl Rehearsal {
         self.publish().await;
     }
 
-    /// Counts a request, and waits for as long as a Fault holds it. `None` if none fires.
+    /// Applies the Faults of `stage` to a request, and waits while one holds or delays it. Returns
+    /// `None` if no Fault fires.
     pub async fn meet(&self, stage: Stage, caller: &Caller) -> Option<Verdict> {
         if is_untouchable(&caller.info.path) {
             return None;
@@ -146,8 +148,8 @@ impl Rehearsal {
         Some(Verdict { fault, effect: Effect::Proceed, after_commit })
     }
 
-    /// Registers a watch for current and later Faults. Also returns one that fires at once, by
-    /// name.
+    /// Registers a watch, so that current and future Faults apply to it. Also returns the name of a
+    /// Fault that fires at once. Returns `None` if the path is exempt from Faults.
     pub async fn open_watch(
         self: &Arc<Self>,
         caller: Caller,
@@ -173,7 +175,8 @@ impl Rehearsal {
         self.state.lock().watches.remove(&number);
     }
 
-    /// Whether any Fault matched, and the one that fired. Those after it do not see the request.
+    /// Returns whether any Fault matched, and the first one that fired. Later Faults do not count
+    /// the request.
     fn first_to_fire<'f>(
         &self,
         faults: impl Iterator<Item = (&'f String, &'f mut InForce)>,
@@ -275,7 +278,7 @@ impl Rehearsal {
     }
 }
 
-/// The store of Faults, before the server has flow control.
+/// The opened store of Faults. It becomes a `Rehearsal` once the flow controller exists.
 pub struct Opened {
     /// The store, which the caller adds to its catalog.
     pub store: Arc<ObjectStore>,
@@ -284,7 +287,7 @@ pub struct Opened {
 }
 
 impl Opened {
-    /// `controller` is API Priority and Fairness, if it is on.
+    /// Builds the `Rehearsal`. `controller` is `None` if API Priority and Fairness is disabled.
     #[must_use]
     pub fn with(self, controller: Option<Arc<FlowController>>) -> Rehearsal {
         let Self { store, backend, clock } = self;

@@ -11,11 +11,11 @@ use crate::runtime::Rehearsal;
 /// What a watch is to do next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// No Fault has fired for it.
+    /// No Fault has fired for the watch.
     None,
-    /// It delivers objects one by one, and reports each with [`OpenWatch::delivered`].
+    /// The watch delivers objects one by one, and reports each with [`OpenWatch::delivered`].
     Count,
-    /// It ends, or stalls.
+    /// The watch ends or stalls.
     End(WatchEnd),
 }
 
@@ -37,7 +37,7 @@ pub struct OpenWatch {
 }
 
 impl OpenWatch {
-    /// The current order.
+    /// Returns what the watch should do next.
     pub fn order(&mut self) -> Order {
         match &*self.changes.borrow_and_update() {
             None => Order::None,
@@ -54,7 +54,11 @@ impl OpenWatch {
 
     /// Counts an object that was delivered.
     pub fn delivered(&self) {
-        self.slot.send_modify(|claim| claim.iter_mut().for_each(|claim| claim.events_left -= 1));
+        self.slot.send_modify(|claim| {
+            if let Some(claim) = claim {
+                claim.events_left -= 1;
+            }
+        });
     }
 
     /// Notes in the Fault's status that the watch ends now.

@@ -21,10 +21,10 @@ use tokio_rustls::TlsConnector;
 use crate::error::Error;
 use crate::socket::{ReadAhead, keep_alive};
 
-/// The largest head of a response, and the size of the connection's buffers.
+/// The size of the connection's buffers, which also limits the size of a response's headers.
 const BUFFER_BYTES: usize = 64 * 1024;
 const HEADERS_MAX: usize = 256;
-/// The silence after which TCP probes a backend, as in kube-apiserver.
+/// The idle time before TCP keepalive probes start, as in kube-apiserver.
 const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(30);
 /// How long a replica may take to accept a connection, if there is another to try.
 const REPLICA_CONNECT_MAX: Duration = Duration::from_secs(2);
@@ -34,24 +34,25 @@ const REPLICA_CONNECT_MAX: Duration = Duration::from_secs(2);
 pub struct Backend {
     /// A name or an IP address, without brackets.
     pub host: String,
-    /// Its port.
+    /// The TCP port.
     pub port: u16,
-    /// Other replicas, which are tried in order if the host takes no connection.
+    /// Other replicas, which are tried in order if the host accepts no connection.
     pub fallbacks: Vec<SocketAddr>,
-    /// The addresses that the host may have.
+    /// Which addresses the host is allowed to resolve to.
     pub reach: Reach,
     /// `None` for plain HTTP.
     pub tls: Option<Tls>,
-    /// The time for the lookup, the connection and the TLS handshake.
+    /// The combined timeout for the DNS lookup, the TCP connection and the TLS handshake.
     pub connect_max: Duration,
 }
 
 /// The addresses that may be dialled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// All.
+    /// Any address.
     Any,
-    /// Those of [`is_global_unicast`], for requests whose path and body a client chooses.
+    /// Only addresses that pass [`is_global_unicast`]. Used for requests whose path and body the
+    /// client chooses.
     GlobalUnicast,
 }
 
@@ -76,7 +77,8 @@ impl Backend {
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
     }
 
-    /// Sends a request whose URI is a path and query. Returns when the head of the response arrives.
+    /// Sends a request whose URI has only a path and query. Returns when the response headers
+    /// arrive.
     ///
     /// # Errors
     ///
@@ -93,7 +95,7 @@ impl Backend {
         }
     }
 
-    /// Whether the backend sees this server's identity on the connection.
+    /// Whether this server presents its client certificate to the backend.
     pub(crate) fn is_authenticated(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| tls.config.client_auth_cert_resolver.has_certs())
     }
@@ -110,7 +112,8 @@ impl Backend {
         let host = HeaderValue::try_from(self.authority()).map_err(http::Error::from)?;
         request.headers_mut().entry(HOST).or_insert(host);
 
-        // Some servers require a length of these methods, and hyper writes none for an empty body.
+        // Some servers require `Content-Length` with these methods, and hyper omits it for an empty
+        // body.
         if matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH)
             && request.body().is_end_stream()
         {
@@ -129,7 +132,7 @@ impl Backend {
         let mut builder = http1::Builder::new();
         builder.title_case_headers(true).max_buf_size(BUFFER_BYTES).max_headers(HEADERS_MAX);
         let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
-        // It ends when the response, or the wait for it, is dropped.
+        // The task ends when the response, or the future that waits for it, is dropped.
         tokio::spawn(connection.with_upgrades());
         Ok(sender.send_request(request).await?)
     }
@@ -145,7 +148,8 @@ impl Backend {
         Ok(Box::new(stream.map_err(Error::Tls)?))
     }
 
-    /// Takes addresses, not a name: a second lookup could give others than those that were checked.
+    /// Connects to the first reachable address. It takes addresses instead of a name, because a
+    /// second DNS lookup could return addresses that were not checked.
     async fn connect_to(&self, addresses: &[SocketAddr]) -> Result<TcpStream, Error> {
         let addresses = [addresses, &self.fallbacks].concat();
         self.reach.check(&addresses)?;
@@ -218,7 +222,7 @@ pub(crate) mod tests {
         Reach::GlobalUnicast.check(&Vec::from_iter(parsed)).is_ok()
     }
 
-    /// CVE-2020-8555
+    /// Guards against server-side request forgery, as in CVE-2020-8555.
     #[test]
     fn local_addresses_are_out_of_reach_in_every_spelling() {
         let local = "127.0.0.1 127.9.9.9 ::1 ::ffff:127.0.0.1 0.0.0.0 :: ::ffff:0.0.0.0 169.254.1.1 \
@@ -230,7 +234,7 @@ pub(crate) mod tests {
         assert!(is_allowed(&["192.0.2.1", "10.0.0.1", "fd00::1", "::ffff:10.0.0.1"]));
     }
 
-    /// CVE-2020-8562
+    /// Guards against DNS rebinding, as in CVE-2020-8562.
     #[tokio::test]
     async fn the_address_that_was_checked_is_dialled_without_another_lookup() {
         let (listener, backend) = listening().await;

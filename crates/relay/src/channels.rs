@@ -17,16 +17,19 @@ use crate::web_socket::{self, Receiver, Sender};
 
 /// How long a backend may take to accept the streams.
 const ACCEPT_MAX: Duration = Duration::from_secs(30);
-/// Older releases of client-go discard a message that arrives before they have set up their streams.
-/// kube-apiserver gives them time by calling the kubelet only after the handshake.
+/// The pause before a failure is sent to a client. Older releases of client-go discard a message
+/// that arrives before they have set up their streams. kube-apiserver gives them that time by
+/// calling the kubelet only after the handshake.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(200);
-/// How long a command may go on reading the input of a client that has left.
+/// How long a command may keep reading its buffered stdin after the client has disconnected.
 const ABANDONED_MAX: Duration = Duration::from_secs(300);
-/// How much it may print meanwhile: enough to echo the input that the sockets on the way can hold.
+/// How much output is discarded after the client has disconnected. It is enough for a command to
+/// echo all the input that the sockets in between can buffer.
 const ABANDONED_BYTES_MAX: u64 = 32 << 20;
-/// The silence after which a backend is pinged, because a runtime ends a connection that is idle.
+/// The idle time after which a backend is pinged, because container runtimes close idle
+/// connections.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
-/// The ID of those pings. A client's IDs are odd, and a server's even.
+/// The ID of the keep-alive pings. In SPDY, a client's ping IDs are odd and a server's are even.
 const PING_ID: u32 = 1;
 /// How much of a command's Status is kept.
 const STATUS_BYTES_MAX: usize = 32 * 1024;
@@ -36,7 +39,7 @@ const STDOUT: u8 = 1;
 const STDERR: u8 = 2;
 const ERROR: u8 = 3;
 const RESIZE: u8 = 4;
-/// Not a channel: the client closes the one in the second byte.
+/// A marker instead of a channel: the client closes the channel that the second byte names.
 const CLOSE: u8 = 255;
 /// The `streamtype` of each channel.
 const STREAM_TYPES: [&str; 5] = ["stdin", "stdout", "stderr", "error", "resize"];
@@ -48,7 +51,7 @@ pub struct Streams {
     pub stdin: bool,
     /// Standard output.
     pub stdout: bool,
-    /// Standard error, which a terminal does not keep apart.
+    /// Standard error. With a terminal it is merged into standard output.
     pub stderr: bool,
     /// A terminal, whose size the client sends.
     pub tty: bool,
@@ -61,12 +64,13 @@ impl Streams {
     }
 }
 
-/// A client's streams have odd, rising IDs.
+/// The SPDY stream ID of a channel. Streams that a client opens must have odd, increasing IDs.
 fn stream_of(channel: u8) -> u32 {
     2 * u32::from(channel) + 1
 }
 
-/// Returns whether the command has run to its end, with any exit code.
+/// Relays a remote command between a WebSocket client and a SPDY backend. Returns whether the
+/// command ran to its end, with any exit code.
 pub(crate) async fn run(
     client: impl AsyncRead + AsyncWrite,
     backend: impl AsyncRead + AsyncWrite,
@@ -74,16 +78,17 @@ pub(crate) async fn run(
 ) -> bool {
     let (mut sender, mut receiver) = web_socket::open(client);
     let (mut from_backend, mut to_backend) = tokio::io::split(backend);
-    let (channels, accepted, (pinged, pings)) =
-        (streams.channels(), Notify::new(), mpsc::channel(1));
+    let channels = streams.channels();
+    let accepted = Notify::new();
+    let (pinged, pings) = mpsc::channel(1);
 
     let (status, has_left_input) = tokio::select! {
         left = input(&mut receiver, &mut to_backend, &channels, &accepted, pings) => (None, left),
         status = output(&mut from_backend, &mut sender, &channels, &accepted, pinged) => (status, false),
     };
 
-    // A runtime drops the input that the command has not read yet when its connection ends. A
-    // terminal has no end of input to wait for.
+    // Keep the backend's connection open for a while, because the container runtime drops unread
+    // stdin when it closes. This is skipped for a terminal, which has no end of input to wait for.
     let unread_input = async move {
         if has_left_input && !streams.tty {
             let mut output = (&mut from_backend).take(ABANDONED_BYTES_MAX);
@@ -99,7 +104,7 @@ pub(crate) async fn run(
     status.text("status") == "Success" || status.text("reason") == "NonZeroExitCode"
 }
 
-/// Serves a client whose command has not started.
+/// Sends `status` to a client whose command could not be started, and closes the WebSocket.
 pub(crate) async fn fail(client: impl AsyncRead + AsyncWrite, status: &Value) {
     tokio::time::sleep(REFUSAL_PAUSE).await;
     let (sender, receiver) = web_socket::open(client);
@@ -154,8 +159,9 @@ impl Translator {
     }
 }
 
-/// Opens the streams, and passes on the client's messages until it leaves. Returns whether it has
-/// sent input. Failed writes are ignored, because the backend's last output says why it has left.
+/// Opens the SPDY streams, and forwards the client's messages until it disconnects. Returns whether
+/// the client sent any stdin. Failed writes are ignored, because the backend's remaining output
+/// says why it has closed.
 async fn input(
     client: &mut Receiver<impl AsyncRead>,
     mut backend: impl AsyncWrite + Unpin,
@@ -203,7 +209,7 @@ async fn output(
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDOUT | STDERR | ERROR));
 
-    // Clients take this empty message as the sign that the connection stands.
+    // Clients take this empty message as the signal that the connection is established.
     client.queue(&[&[*open.first()?]]);
 
     let mut decoder = Decoder::default();
@@ -231,8 +237,9 @@ async fn output(
             // Output must not wait for input, so a ping is dropped while another is unanswered.
             Ok(Some(Event::Ping(id))) => _ = pinged.try_send(id),
             Ok(None) => {
-                // Time that the client takes does not count. The backend may have closed meanwhile,
-                // and a ping would then reset the connection with its last output.
+                // The idle timer starts only after the flush to the client. During a slow flush the
+                // backend may have closed, and a ping would then reset the connection and lose its
+                // last output.
                 let next = async { tokio::time::timeout(PING_INTERVAL, backend.read()).await };
                 match client.flush_until(next).await? {
                     Ok(Ok(1..)) => {}
@@ -271,7 +278,8 @@ mod tests {
     }
 
     async fn opened(streams: Streams, expected: &[(u32, &str)]) -> (Client, DuplexStream) {
-        let ((client, near), (mut backend, far)) = (duplex(1024), duplex(1024));
+        let (client, near) = duplex(1024);
+        let (mut backend, far) = duplex(1024);
         tokio::spawn(run(near, far, streams));
         expect(&mut backend, &spdy::open(expected.iter().copied())).await;
         for (stream, _) in expected {
@@ -303,7 +311,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_refusal_leaves_the_client_time_to_set_up_its_streams() {
-        let ((client, near), start) = (duplex(1024), tokio::time::Instant::now());
+        let (client, near) = duplex(1024);
+        let start = tokio::time::Instant::now();
         tokio::spawn(async { fail(near, &serde_json::json!({ "code": 500 })).await });
         let mut client = WebSocketStream::from_raw_socket(client, Role::Client, None).await;
         assert_eq!(next(&mut client).await, b"\x03{\"code\":500}");
@@ -350,7 +359,8 @@ mod tests {
             ),
             (r#"{"status":"Failure","reason":"InternalError"}"#, false),
         ] {
-            let ((client, near), (mut backend, far)) = (duplex(1024), duplex(1024));
+            let (client, near) = duplex(1024);
+            let (mut backend, far) = duplex(1024);
             backend.write_all(&[data(7, status.as_bytes()), spdy::end(7)].concat()).await.unwrap();
             let client = WebSocketStream::from_raw_socket(client, Role::Client, None).await;
             let ended = tokio::join!(run(near, far, Streams::default()), client.count());

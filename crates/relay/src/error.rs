@@ -6,13 +6,13 @@ use std::net::SocketAddr;
 /// Why a request was not passed on, or got no usable response.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The host has an address that is out of reach.
+    /// The host resolves to an address that the backend's `Reach` does not allow.
     #[error("address not allowed")]
     AddressNotAllowed,
     /// The host has no address.
     #[error("dial tcp: lookup {0}: no such host")]
     NoSuchHost(String),
-    /// No address took the connection; this was the last.
+    /// No address accepted the connection. This holds the last address and its error.
     #[error("dial tcp {0}: connect: {why}", why = reason(.1))]
     Unreachable(SocketAddr, io::Error),
     /// The connection was not made in time.
@@ -21,7 +21,7 @@ pub enum Error {
     /// The TLS handshake failed.
     #[error("tls: {why}", why = tls_reason(.0))]
     Tls(io::Error),
-    /// The response is missing, malformed, or has too large a head.
+    /// The response is missing or malformed, or its headers are too large.
     #[error(transparent)]
     Http(#[from] hyper::Error),
     /// The request cannot be written.
@@ -30,7 +30,8 @@ pub enum Error {
     /// An upgrade got neither 101 nor an error, or another request got 101.
     #[error("invalid upgrade response: status code {0}")]
     Status(u16),
-    /// The protocol could carry further requests, with this server's identity.
+    /// The client asked for another protocol, such as h2c, over which it could send further
+    /// requests with this server's identity.
     #[error("only WebSocket and SPDY/3.1 upgrades are passed on to this backend")]
     ProtocolNotAllowed,
     /// The backend chose none of the offered subprotocols.
@@ -57,7 +58,7 @@ fn reason(error: &io::Error) -> String {
     error.to_string().split(" (os error").next().unwrap_or_default().to_lowercase()
 }
 
-/// rustls would show our verifier's error in its `Debug` form.
+/// Formats a TLS error. rustls itself would show the certificate verifier's error in `Debug` form.
 fn tls_reason(error: &io::Error) -> String {
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(rustls::CertificateError::Other(why))) => {

@@ -14,8 +14,8 @@ const HOP_BY_HOP: [&str; 9] = [
     "transfer-encoding",
     "upgrade",
 ];
-/// The prefixes of the headers with which a client could claim another user, method or path than
-/// was authorized.
+/// Prefixes of the headers with which a client could claim a different user, method or path than
+/// the ones that were authorized.
 const CLAIMS: [&str; 7] = [
     "impersonate-",
     "x-forwarded-",
@@ -26,7 +26,8 @@ const CLAIMS: [&str; 7] = [
     "x-rewrite-url",
 ];
 
-/// Removes a client's credentials and claims, and the headers that describe its connection.
+/// Removes a client's credentials, the headers with which it could claim another user, method or
+/// path, and the hop-by-hop headers.
 pub fn remove_from_request(headers: &mut HeaderMap) {
     remove_hop_by_hop(headers);
     let is_claim = |name: &&HeaderName| {
@@ -40,8 +41,8 @@ pub fn remove_from_request(headers: &mut HeaderMap) {
     }
 }
 
-/// Removes a backend's CORS permissions, and the headers that describe its connection. A web page
-/// could otherwise read the backend with the credentials of its visitor.
+/// Removes a backend's hop-by-hop headers and CORS permissions. With those permissions, a web page
+/// could read the backend with its visitor's credentials.
 pub fn remove_from_response(headers: &mut HeaderMap) {
     remove_hop_by_hop(headers);
     let is_permission = |name: &&HeaderName| name.as_str().starts_with("access-control-allow-");
@@ -50,7 +51,7 @@ pub fn remove_from_response(headers: &mut HeaderMap) {
     }
 }
 
-/// Removes the headers that describe one connection.
+/// Removes the hop-by-hop headers, including the ones that `Connection` names.
 pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
     let named: Vec<_> = listed(headers, &CONNECTION).map(str::to_owned).collect();
     for name in named.iter().map(String::as_str).chain(HOP_BY_HOP) {
@@ -58,7 +59,7 @@ pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
     }
 }
 
-/// The items of a header that is a list.
+/// The items of a comma-separated header, across all its occurrences.
 pub fn listed<'a>(
     headers: &'a HeaderMap,
     name: &HeaderName,

@@ -1,8 +1,8 @@
-//! Passes requests and upgraded connections on to kubelets, pods and aggregated API servers. It
-//! knows no kinds: the caller has authorized the request, and says where it goes.
+//! Proxies requests and upgraded connections to kubelets, pods and aggregated API servers. This
+//! crate knows no kinds: the caller has authorized the request, and says where it goes.
 //!
-//! Each request has a connection of its own, and no redirect is followed. A client's bytes reach
-//! that connection only through a `Switched`, which holds it only after a 101 response.
+//! Each request has its own backend connection, and no redirect is followed. A client's raw bytes
+//! reach that connection only through a `Switched`, which gets it only after the backend's 101.
 
 mod backend;
 mod channels;
@@ -23,6 +23,6 @@ mod tunnel;
 mod upgrade;
 mod web_socket;
 
-/// How much a stream reads at once, in each direction. With the heads of its frames, it fits into
-/// the 64 KiB that rustls sends at once.
+/// How much a stream reads at once, in each direction. Together with its frame headers, a chunk
+/// fits into the 64 KiB that rustls sends at once.
 const CHUNK_BYTES: usize = 60 * 1024;

@@ -22,13 +22,13 @@ const LINKS: [(&str, &str); 14] = [
     ("usemap", "img input"),
 ];
 
-/// A comment or a start tag. Each also matches if it is never closed, so no text is searched twice.
+/// Matches an HTML comment or start tag, even an unclosed one, so that no text is searched twice.
 static TAG: LazyLock<Regex> = LazyLock::new(|| {
     regex(r#"(?is-u)<!--.*?(?:-->|\z)|<([a-z][a-z0-9-]*)((?:"[^"]*"?|'[^']*'?|[^'">])*)"#)
 });
 static ATTRIBUTE: LazyLock<Regex> =
     LazyLock::new(|| regex(r#"(?s-u)([^\s=/]+)(?:\s*=\s*(?:"([^"]*)"?|'([^']*)'?|(\S*)))?"#));
-/// The elements whose content is not HTML, and their end.
+/// The elements whose content is not HTML. `RAW_TEXT_END` matches their end tags.
 const RAW_TEXT: &str = "script style textarea title";
 static RAW_TEXT_END: LazyLock<Regex> =
     LazyLock::new(|| regex("(?i-u)</(?:script|style|textarea|title)"));
@@ -48,7 +48,8 @@ pub(crate) struct Links<'a> {
 }
 
 impl Links<'_> {
-    /// `None` for a URL that stays: one that is relative, on another host, or has the prefix.
+    /// Rewrites a URL to lead through the proxy. Returns `None` if it needs no change: it is
+    /// relative, is on another host, or already has the prefix.
     pub(crate) fn url(&self, url: &str) -> Option<String> {
         let network = ["//", "http://", "https://"].into_iter().find_map(|it| url.strip_prefix(it));
         let (origin, path) = match network {
@@ -63,7 +64,7 @@ impl Links<'_> {
         Some(format!("{origin}{prefix}{path}")).filter(|new| path.starts_with('/') && new != url)
     }
 
-    /// `None` if the page would grow beyond `bytes_max`.
+    /// Rewrites the links of an HTML page. Returns `None` if it would grow beyond `bytes_max`.
     pub(crate) fn page(&self, page: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
         let mut rewritten = Vec::new();
         let mut copied = 0;

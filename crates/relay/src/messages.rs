@@ -1,5 +1,6 @@
-//! Reads a WebSocket client's messages in parts, as they arrive. tungstenite parses the head of each
-//! frame. Its own reader would hold a message whole, and some clients send a file as one.
+//! Reads a WebSocket client's messages in parts, as they arrive. tungstenite only parses the frame
+//! headers. Its own reader would buffer a whole message, and some clients send an entire file as
+//! one message.
 
 use std::io::Cursor;
 
@@ -19,14 +20,14 @@ pub enum Heard {
     Part(Part),
     /// A ping with this payload.
     Ping(Vec<u8>),
-    /// It closes the WebSocket.
+    /// A close frame.
     Close,
 }
 
-/// Some bytes of a text or binary message; never none.
+/// A non-empty piece of a text or binary message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
-    /// Whether the message begins with them.
+    /// Whether this is the first piece of its message.
     pub is_first: bool,
     /// The bytes, without their mask.
     pub bytes: Bytes,
@@ -35,9 +36,9 @@ pub struct Part {
 /// Reads frames from bytes as they arrive.
 #[derive(Debug, Default)]
 pub struct Messages {
-    /// The unread bytes of the current data frame.
+    /// The number of unread bytes in the current data frame.
     left: u64,
-    /// The mask of those bytes.
+    /// The frame's masking key, rotated to line up with the next unread byte.
     mask: [u8; 4],
     /// Whether the next data frame must continue a message.
     is_unfinished: bool,
@@ -46,7 +47,8 @@ pub struct Messages {
 }
 
 impl Messages {
-    /// Takes the next item from `input`. `None` asks for more, and leaves fewer than 139 bytes.
+    /// Takes the next item from `input`. `None` means that more input is needed, and fewer than 139
+    /// bytes (the largest control frame) are left in `input`.
     ///
     /// # Errors
     ///
@@ -57,7 +59,8 @@ impl Messages {
             let parsed = FrameHeader::parse(&mut cursor).map_err(|_| Malformed)?;
             let Some((head, length)) = parsed else { return Ok(None) };
             let head_bytes = cursor.position() as usize;
-            // No extension is negotiated, and a client must mask.
+            // The reserved bits must be clear, because no extension is negotiated. A client must
+            // mask every frame.
             let mask = head.mask.filter(|_| !(head.rsv1 || head.rsv2 || head.rsv3));
             let mask = mask.ok_or(Malformed)?;
 
@@ -65,7 +68,9 @@ impl Messages {
                 OpCode::Data(kind) if (kind == Data::Continue) == self.is_unfinished => {
                     input.advance(head_bytes);
                     self.is_first |= !self.is_unfinished;
-                    (self.left, self.mask, self.is_unfinished) = (length, mask, !head.is_final);
+                    self.left = length;
+                    self.mask = mask;
+                    self.is_unfinished = !head.is_final;
                 }
                 OpCode::Control(kind) if head.is_final && length <= CONTROL_BYTES_MAX => {
                     let end = head_bytes + length as usize;

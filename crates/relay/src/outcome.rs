@@ -1,5 +1,5 @@
-//! The Status that ends a translated command. kube-apiserver writes its own instead of the
-//! runtime's, and programs match on its message.
+//! The final Status of an exec or attach that is translated from WebSocket to SPDY. kube-apiserver
+//! replaces the container runtime's message with its own, and programs match on that message.
 
 use api::json::Fields as _;
 use http::Response;

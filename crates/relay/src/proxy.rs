@@ -17,17 +17,17 @@ use crate::error::Error;
 use crate::headers::remove_from_response;
 use crate::links::Links;
 
-/// A larger page is passed on as it is.
+/// The largest HTML page whose links are rewritten. A larger page is passed on unchanged.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
 /// The body of a backend's response, which is read only as fast as it is polled.
 pub type Chunks = BoxStream<'static, Result<Bytes, hyper::Error>>;
 
-/// A backend's response without its CORS permissions and what describes its connection.
+/// Turns a backend's response into a stream of chunks, without CORS and hop-by-hop headers.
 #[must_use]
 pub fn chunks(response: Response<Incoming>) -> Response<Chunks> {
     let (mut head, body) = response.into_parts();
-    // hyper has gone by `Transfer-Encoding`, so a length beside it may be wrong.
+    // hyper decodes the body by `Transfer-Encoding`, so a `Content-Length` beside it may be wrong.
     if head.headers.contains_key(http::header::TRANSFER_ENCODING) {
         head.headers.remove(CONTENT_LENGTH);
     }
@@ -96,7 +96,8 @@ impl Mount<'_> {
     }
 }
 
-/// The page with its new links and without its encoding.
+/// Decompresses a page and rewrites its links. Returns `None` if the encoding is unsupported or
+/// broken, or the page is too large.
 fn rewritten(links: &Links<'_>, page: &[u8], encoding: &str) -> Option<Vec<u8>> {
     let mut decoded = Vec::new();
     let page = match encoding {

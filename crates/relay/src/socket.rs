@@ -1,4 +1,4 @@
-//! What a socket needs to carry a stream, on a client's side as on a backend's.
+//! TCP keepalive and read buffering for streaming sockets, to both clients and backends.
 
 use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
@@ -15,8 +15,8 @@ use crate::CHUNK_BYTES;
 /// The pause between two keep-alive probes, as in Go.
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Has TCP probe a peer that has been silent for `idle`, so that one which has vanished is noticed.
-/// A listener passes this on to its connections.
+/// Enables TCP keepalive probes after `idle`, so that a peer which has vanished is noticed. A
+/// listener passes the setting on to its connections.
 ///
 /// # Errors
 ///
@@ -26,8 +26,8 @@ pub fn keep_alive(socket: &impl AsFd, idle: Duration) -> io::Result<()> {
     SockRef::from(socket).set_tcp_keepalive(&probes)
 }
 
-/// Goes between a socket and rustls, which asks for 4 KiB at a time. While much arrives, this reads
-/// large chunks for it. It has a buffer only while that holds bytes.
+/// A read buffer between a socket and rustls, which reads only 4 KiB at a time. Under heavy traffic
+/// it reads large chunks from the socket. The buffer is freed whenever it is empty.
 #[derive(Debug)]
 pub struct ReadAhead<IO> {
     socket: IO,
@@ -57,7 +57,8 @@ impl<IO: AsyncRead + Unpin> AsyncRead for ReadAhead<IO> {
             }
             let mut chunk = BytesMut::with_capacity(CHUNK_BYTES);
             let read = ready!(pin!(self.socket.read_buf(&mut chunk)).poll(context))?;
-            (self.ahead, self.is_busy) = (chunk, read >= buffer.remaining());
+            self.ahead = chunk;
+            self.is_busy = read >= buffer.remaining();
         }
         let taken = self.ahead.len().min(buffer.remaining());
         buffer.put_slice(&self.ahead[..taken]);

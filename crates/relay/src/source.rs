@@ -12,7 +12,8 @@ use crate::CHUNK_BYTES;
 
 pub(crate) struct Source<R> {
     reader: R,
-    /// What has been read. The caller leaves at most an incomplete head of a frame in it.
+    /// The bytes that were read. Before the next read, the caller must consume all but an
+    /// incomplete frame header or control frame.
     pub(crate) buffer: BytesMut,
     /// How the reader ended. It is reported after the bytes that came before.
     end: Option<Result<(), ErrorKind>>,
@@ -23,7 +24,8 @@ impl<R: AsyncRead + Unpin> Source<R> {
         Self { reader, buffer: BytesMut::new(), end: None }
     }
 
-    /// Adds what has arrived to the buffer, and says how much; 0 at the end. Cancel-safe.
+    /// Appends the available bytes to the buffer, and returns their number, or 0 at the end of the
+    /// stream. Cancel-safe.
     pub(crate) async fn read(&mut self) -> io::Result<usize> {
         poll_fn(|context| self.poll_read(context)).await
     }
@@ -32,7 +34,8 @@ impl<R: AsyncRead + Unpin> Source<R> {
         let before = self.buffer.len();
         self.buffer.reserve(CHUNK_BYTES - before);
         let mut room = (&mut self.buffer).limit(CHUNK_BYTES - before);
-        // TLS gives one record at a time, and each chunk costs a system call to send on.
+        // Read all that is available, because TLS yields one record at a time and forwarding each
+        // chunk costs a system call.
         while self.end.is_none() && room.has_remaining_mut() {
             match pin!(self.reader.read_buf(&mut room)).poll(context) {
                 Poll::Ready(Ok(0)) => self.end = Some(Ok(())),

@@ -1,7 +1,7 @@
 //! The frames of SPDY/3.1 that the client of a remote command needs.
 //!
-//! Kubernetes uses no flow control, and a reply's headers say nothing. So headers are written
-//! uncompressed and never read, and no frame is held whole.
+//! Kubernetes does not use SPDY flow control, and the headers of a reply carry no information. So
+//! headers are written uncompressed and never read, and no frame is buffered whole.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
@@ -21,11 +21,11 @@ const HEADERS: u32 = 8;
 /// What a backend has sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// It accepts a stream.
+    /// The backend accepted the stream with this ID.
     Reply(u32),
     /// Some bytes of a stream.
     Data(u32, Bytes),
-    /// It has closed or reset a stream.
+    /// The backend closed or reset the stream with this ID.
     End(u32),
     /// A ping with this ID.
     Ping(u32),
@@ -34,16 +34,17 @@ pub enum Event {
 /// Reads frames from bytes as they arrive.
 #[derive(Debug, Default)]
 pub struct Decoder {
-    /// The unread bytes of the current frame.
+    /// The number of unread payload bytes in the current frame.
     left: usize,
-    /// The stream that they belong to; without one they are skipped.
+    /// The stream that the payload belongs to. If `None`, the payload is skipped.
     stream: Option<u32>,
     /// The stream that ends with the current frame.
     ends: Option<u32>,
 }
 
 impl Decoder {
-    /// Takes the next event from `input`. `None` asks for more, and leaves fewer than 12 bytes.
+    /// Takes the next event from `input`. `None` means that more input is needed, and fewer than 12
+    /// bytes are left in `input`.
     ///
     /// # Errors
     ///
@@ -72,7 +73,8 @@ impl Decoder {
             let kind = first & 0xffff;
             let mut event = None;
             if first & CONTROL == 0 {
-                (self.stream, self.ends) = (Some(first), is_last.then_some(first));
+                self.stream = Some(first);
+                self.ends = is_last.then_some(first);
             } else if (first & !CONTROL) >> 16 != VERSION {
                 return Err(Malformed);
             } else if matches!(kind, SYN_REPLY | RST_STREAM | PING | HEADERS) {
@@ -81,7 +83,8 @@ impl Decoder {
                 }
                 let Some(id) = word(input, 2) else { return Ok(None) };
                 let ends = kind == RST_STREAM || (is_last && kind != PING);
-                (self.stream, self.ends) = (None, ends.then_some(id & !CONTROL));
+                self.stream = None;
+                self.ends = ends.then_some(id & !CONTROL);
                 event = match kind {
                     SYN_REPLY => Some(Event::Reply(id & !CONTROL)),
                     PING => Some(Event::Ping(id)),
@@ -134,7 +137,7 @@ pub(crate) fn ping(id: u32) -> Vec<u8> {
     control(PING, &id.to_be_bytes())
 }
 
-/// Opens all streams of a connection, each with its ID and its header `streamtype`.
+/// Builds the `SYN_STREAM` frames for all streams of a connection, from their IDs and `streamtype`.
 pub(crate) fn open<'a>(streams: impl Iterator<Item = (u32, &'a str)>) -> Vec<u8> {
     let mut frames = Vec::new();
     for (stream, kind) in streams {
@@ -150,7 +153,8 @@ pub(crate) fn open<'a>(streams: impl Iterator<Item = (u32, &'a str)>) -> Vec<u8>
         // No associated stream, priority or slot.
         payload.put_bytes(0, 6);
 
-        // The headers of all frames are one zlib stream. Its blocks are stored, and an empty one flushes.
+        // The headers of all frames form one zlib stream, whose header is in the first frame. Each
+        // frame adds an uncompressed ("stored") block, and then an empty block as a sync flush.
         if frames.is_empty() {
             payload.put_slice(&[0x78, 0x01]);
         }

@@ -10,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::source::Source;
 
-/// How long one direction may be silent once the other has ended. A peer that has left looks like
-/// one that has closed its half.
+/// How long one direction may be idle once the other has ended. The limit is needed because a peer
+/// that has disconnected looks the same as one that has only half-closed its socket.
 const HALF_CLOSED_IDLE_MAX: Duration = Duration::from_secs(300);
 /// How long a client's input is discarded after the backend has left. Closing a socket with unread
 /// input resets it, and the client would lose the output that it has not read yet.
@@ -22,8 +22,8 @@ enum Broken {
     Writer,
 }
 
-/// Unlike tokio's `copy_bidirectional`, this delivers the backend's last output even if the backend
-/// takes no more input.
+/// Copies bytes in both directions. Unlike tokio's `copy_bidirectional`, this delivers the
+/// backend's last output even if the backend accepts no more input.
 pub(crate) async fn run(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite) {
     let (mut from_client, mut to_client) = tokio::io::split(client);
     let (mut from_backend, mut to_backend) = tokio::io::split(backend);
@@ -99,7 +99,8 @@ mod tests {
     const PIPE_BYTES: usize = 1024;
 
     fn spliced() -> (DuplexStream, DuplexStream, JoinHandle<()>) {
-        let ((client, near), (backend, far)) = (duplex(PIPE_BYTES), duplex(PIPE_BYTES));
+        let (client, near) = duplex(PIPE_BYTES);
+        let (backend, far) = duplex(PIPE_BYTES);
         (client, backend, tokio::spawn(run(near, far)))
     }
 

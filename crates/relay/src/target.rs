@@ -9,7 +9,7 @@ pub fn escape_path(path: &str) -> String {
     utf8_percent_encode(path, ESCAPED_IN_PATH).to_string()
 }
 
-/// A decoded path with parameters, escaped and sorted by name.
+/// Builds an escaped request target from a decoded path and query parameters, sorted by name.
 #[must_use]
 pub fn with_query(path: &str, mut parameters: Vec<(&str, &str)>) -> String {
     parameters.sort_by_key(|(name, _)| *name);
@@ -22,8 +22,8 @@ pub fn with_query(path: &str, mut parameters: Vec<(&str, &str)>) -> String {
     target
 }
 
-/// Whether a server that normalizes paths could take this one for another. Some also end a segment
-/// at `\` or `;`.
+/// Whether the path has a `.` or `..` segment, with which a server that normalizes paths could
+/// resolve it to another path. Some servers also end a segment at `\` or `;`.
 #[must_use]
 pub fn has_dot_segment(path: &str) -> bool {
     path.split(['/', '\\', ';']).any(|segment| matches!(segment, "." | ".."))

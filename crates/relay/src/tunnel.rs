@@ -13,7 +13,7 @@ pub(crate) async fn run(client: impl AsyncRead + AsyncWrite, backend: impl Async
     let input = async {
         while let Some(parts) = receiver.next().await {
             let bytes = Vec::from_iter(parts.into_iter().map(|part| part.bytes)).concat();
-            // A backend that has left may still have output to be read.
+            // Ignore write errors, because a backend that has closed may still have unread output.
             drop(write(&mut to_backend, &bytes).await);
         }
     };
@@ -45,7 +45,8 @@ mod tests {
     type Client = WebSocketStream<DuplexStream>;
 
     async fn tunnelled() -> (Client, DuplexStream) {
-        let ((client, near), (backend, far)) = (duplex(1024), duplex(1024));
+        let (client, near) = duplex(1024);
+        let (backend, far) = duplex(1024);
         tokio::spawn(run(near, far));
         (WebSocketStream::from_raw_socket(client, Role::Client, None).await, backend)
     }

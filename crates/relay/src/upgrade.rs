@@ -23,10 +23,11 @@ use crate::{outcome, splice, tunnel};
 const SPDY: &str = "SPDY/3.1";
 const WEB_SOCKET: &str = "websocket";
 const STREAM_PROTOCOL: HeaderName = HeaderName::from_static("x-stream-protocol-version");
-/// The WebSocket subprotocol that can close a stream, and the same streams over SPDY.
+/// The WebSocket subprotocol of exec and attach that can close stdin. `SPDY_CHANNELS` has the same
+/// streams over SPDY.
 const CHANNELS: &str = "v5.channel.k8s.io";
 const SPDY_CHANNELS: &str = "v4.channel.k8s.io";
-/// Begins the WebSocket subprotocols that carry SPDY.
+/// The prefix of the WebSocket subprotocols that tunnel SPDY.
 const TUNNEL_PREFIX: &str = "SPDY/3.1+";
 
 /// A client's request to switch protocols.
@@ -53,13 +54,14 @@ pub enum Join {
 /// A backend's response to an [`Upgrade`].
 #[derive(Debug)]
 pub enum Answer {
-    /// 101
+    /// The client gets a 101 Switching Protocols.
     Switched(Switched),
-    /// An error, for the client. Its connection takes no further request.
+    /// The backend's error response, to pass on to the client. The backend connection is not
+    /// reused.
     Refused(Response<Incoming>),
 }
 
-/// What follows the 101 for the client.
+/// An accepted upgrade: the headers of the client's 101, and the backend connection to join.
 #[derive(Debug)]
 pub struct Switched {
     headers: HeaderMap,
@@ -69,7 +71,8 @@ pub struct Switched {
 }
 
 impl Upgrade {
-    /// Reads the request's headers as they arrived. Both sides will get each other's bytes.
+    /// Parses the upgrade from a request's original headers, or returns `None` if it asks for none.
+    /// The connections are joined by `Join::Bytes` unless that is changed afterwards.
     #[must_use]
     pub fn requested(headers: &HeaderMap) -> Option<Self> {
         listed(headers, &CONNECTION).find(|name| name.eq_ignore_ascii_case("upgrade"))?;
@@ -92,7 +95,7 @@ impl Upgrade {
         }
     }
 
-    /// Takes SPDY out of WebSocket messages, if the client offers such a tunnel.
+    /// Unwraps SPDY from the client's WebSocket messages, if the client offers such a tunnel.
     pub fn unwrap_tunnel(&mut self) {
         if self.accept.is_some() && self.tunnelled().next().is_some() {
             self.join = Join::Tunnel;
@@ -110,7 +113,7 @@ impl Upgrade {
         inner.filter(|name| name.ends_with(".k8s.io"))
     }
 
-    /// The subprotocols that the backend is offered, if this server ends the WebSocket.
+    /// The SPDY stream protocols to offer to the backend, if this server terminates the WebSocket.
     fn offered(&self) -> Option<Vec<&str>> {
         match self.join {
             Join::Bytes => None,
@@ -123,8 +126,9 @@ impl Upgrade {
     ///
     /// # Errors
     ///
-    /// [`Error`]; also for a redirect or a success other than 101. A translated command has none:
-    /// its Status says why it failed, because many clients cannot read a refused handshake's body.
+    /// [`Error`], also for a redirect or a success other than 101. With `Join::Channels`, a backend
+    /// failure is instead sent as a Status over the accepted WebSocket, because many clients cannot
+    /// read the body of a refused handshake.
     pub async fn ask(self, backend: &Backend, request: Request<()>) -> Result<Answer, Error> {
         let url = format!("https://{}{}", backend.authority(), request.uri());
         let answer = self.ask_backend(backend, request).await;
@@ -157,7 +161,8 @@ impl Upgrade {
     fn for_backend(&self, mut request: Request<()>) -> Result<Request<Empty<Bytes>>, Error> {
         let mut protocol = self.protocol.clone();
         if let Some(offered) = self.offered() {
-            (*request.method_mut(), protocol) = (Method::POST, HeaderValue::from_static(SPDY));
+            *request.method_mut() = Method::POST;
+            protocol = HeaderValue::from_static(SPDY);
             let headers = request.headers_mut();
             for name in [
                 SEC_WEBSOCKET_EXTENSIONS,
@@ -168,7 +173,7 @@ impl Upgrade {
             ] {
                 headers.remove(name);
             }
-            // The header map holds only so many values, and a client chooses these.
+            // Limit the count, because the client chooses it and `HeaderMap` has a maximum size.
             for name in offered.into_iter().take(16) {
                 headers.append(STREAM_PROTOCOL, value(name)?);
             }

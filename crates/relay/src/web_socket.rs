@@ -13,7 +13,7 @@ use crate::messages::{Heard, Messages, Part};
 use crate::source::Source;
 use crate::splice::LINGER;
 
-/// The room for the heads of frames, beside a chunk.
+/// Extra buffer space for frame headers, in addition to one chunk.
 const HEADS_BYTES: usize = 1024;
 
 pub(crate) struct Sender<S> {
@@ -33,7 +33,8 @@ pub(crate) struct Receiver<S> {
 }
 
 pub(crate) fn open<S: AsyncRead + AsyncWrite>(client: S) -> (Sender<S>, Receiver<S>) {
-    let ((reader, writer), (pinged, pings)) = (tokio::io::split(client), watch::channel(vec![]));
+    let (reader, writer) = tokio::io::split(client);
+    let (pinged, pings) = watch::channel(vec![]);
     let client = Source::new(reader);
     let messages = Messages::default();
     (
@@ -68,8 +69,8 @@ impl<S: AsyncRead + AsyncWrite> Sender<S> {
         self.client.flush().await.ok()
     }
 
-    /// Sends what is queued, and then answers pings until `next` completes. `None` if the client has
-    /// left.
+    /// Sends what is queued, and then answers pings until `next` completes. Returns `None` if the
+    /// client has disconnected.
     pub(crate) async fn flush_until<T>(&mut self, next: impl Future<Output = T>) -> Option<T> {
         let mut next = pin!(next);
         loop {
@@ -86,7 +87,7 @@ impl<S: AsyncRead + AsyncWrite> Sender<S> {
 
     /// Sends what is queued, closes the WebSocket, and waits for the client to do the same.
     pub(crate) async fn close(mut self, mut receiver: Receiver<S>) {
-        // A client may read only after it has sent all its input.
+        // Discard input while flushing, because some clients read only after sending all input.
         tokio::select! {
             _ = self.flush() => {}
             () = receiver.discard() => {}
@@ -102,7 +103,8 @@ impl<S: AsyncRead + AsyncWrite> Sender<S> {
 }
 
 impl<S: AsyncRead> Receiver<S> {
-    /// The parts of messages in the next chunk; `None` at the end. Cancel-safe.
+    /// Reads the next chunk, and returns the message parts in it, or `None` once the client's input
+    /// has ended. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<Vec<Part>> {
         if self.has_ended() || !self.client.read().await.is_ok_and(|read| read > 0) {
             self.end.get_or_insert(CloseCode::Normal);

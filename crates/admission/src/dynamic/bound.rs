@@ -92,12 +92,13 @@ impl<P> Definition<P> {
 }
 
 impl<P> Bound<P> {
-    /// The bindings that match a request, and the matched resource version; `None` if none does.
+    /// Returns the matched version of the resource and the bindings that match the request, or
+    /// `None` if the policy does not apply.
     ///
     /// # Errors
     ///
-    /// 404 if a namespace selector needs a namespace that does not exist, and 500 if the
-    /// matched version is not served and the policy fails closed.
+    /// 404 if a namespace selector needs a namespace that does not exist. 500 if the matched
+    /// version is not served, and the policy fails closed and can deny the request.
     pub(super) async fn find(
         &self,
         request: &Request<'_>,
@@ -120,7 +121,9 @@ impl<P> Bound<P> {
             return Ok(None);
         }
 
-        // Missing parameters can deny a request before any condition is evaluated.
+        // A match in an unserved version is harmless if `matchConditions` exclude the user. That
+        // does not hold with a `paramKind`: missing parameters can deny the request before any
+        // condition is evaluated.
         if matches!(matched, Matched::Missing(_))
             && self.param_kind.is_none()
             && Box::pin(self.user_conditions.exclude(request, objects)).await?
@@ -134,14 +137,15 @@ impl<P> Bound<P> {
         Ok(resource.map(|resource| (resource, bindings)))
     }
 
-    /// Passes over a failed lookup of parameters, with a warning if it fails only here.
+    /// Ignores a failed parameter lookup. Warns the client if kube-apiserver would have evaluated
+    /// the policy.
     pub(super) fn ignore(&self, error: &ParamError, request: &Request<'_>) {
         if error.is_limitation_of_this_server() {
             request.warn_of_skipped("policy", &self.name, &error.to_string());
         }
     }
 
-    /// The parameters of one of its bindings.
+    /// Looks up the parameters for one of the policy's bindings.
     pub(super) async fn params(
         &self,
         binding: &Binding,

@@ -12,26 +12,26 @@ use super::request::Request;
 use super::webhook::AdmissionWebhook;
 use crate::observer::{CallEnding, WebhookCall};
 
-/// The code of a call that got no usable response.
+/// The HTTP status code that is recorded for a call without a usable response.
 pub(super) const UNAVAILABLE: u16 = 503;
 
-/// A call's place among those of its request, which the keys of its annotations name.
+/// The round and index of a webhook call, which appear in the keys of its audit annotations.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Position {
     pub(super) is_mutating: bool,
     pub(super) is_second_round: bool,
-    /// Among all mutating webhooks, or among the validating ones that match.
+    /// The index among all mutating webhooks, or among the matching validating webhooks.
     pub(super) index: usize,
 }
 
-/// A call in progress. It is recorded when this is dropped.
+/// A webhook call in progress. Dropping it records the audit annotations and metrics.
 pub(super) struct Call<'a> {
     webhook: &'a AdmissionWebhook,
     request: &'a Request<'a>,
     context: Option<Arc<dyn RequestContext>>,
     since: Instant,
     pub(super) position: Position,
-    /// `None` if the request ends first.
+    /// Stays `None` if the API request times out or is cancelled before the call ends.
     pub(super) ending: Option<CallEnding>,
     pub(super) has_mutated: bool,
 }
@@ -53,11 +53,14 @@ impl<'a> Call<'a> {
         format!("{prefix}.webhook.admission.k8s.io/round_{round}_index_{index}")
     }
 
-    /// An annotation's value: the webhook's names, and then `fields`.
+    /// Builds an audit annotation's value: a JSON object with the names of the configuration and
+    /// the webhook, followed by `fields`.
     fn described<const COUNT: usize>(&self, fields: [(&str, Value); COUNT]) -> String {
         let AdmissionWebhook { configuration, name, .. } = self.webhook;
         let mut value = json!({ "configuration": configuration, "webhook": name });
-        fields.into_iter().for_each(|(name, field)| value[name] = field);
+        for (name, field) in fields {
+            value[name] = field;
+        }
         String::from_utf8_lossy(&text::to_vec(&value)).into_owned()
     }
 
@@ -67,7 +70,9 @@ impl<'a> Call<'a> {
         context.annotate_content(self.key("patch"), &|| {
             let mut patch = parse_json(patch).map(Tree::into_value).unwrap_or_default();
             let operations = patch.as_array_mut().into_iter().flatten();
-            operations.filter_map(Value::as_object_mut).for_each(serde_json::Map::sort_keys);
+            for operation in operations.filter_map(Value::as_object_mut) {
+                operation.sort_keys();
+            }
             self.described([("patch", patch), ("patchType", json!("JSONPatch"))])
         });
     }

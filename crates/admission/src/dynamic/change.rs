@@ -7,8 +7,8 @@ use super::request::Request;
 use registry::objects::metadata;
 use registry::resources::Resource;
 
-/// Decodes a mutated document and returns it with its strict decoding errors. A subresource's own
-/// kind is returned as it is.
+/// Decodes a mutated document and returns it with its strict decoding errors. If a subresource has
+/// its own kind, such as Scale, the document is returned unchanged.
 pub(super) fn read(
     request: &Request<'_>,
     resource: &Resource,

@@ -17,16 +17,17 @@ use registry::resources::Resource;
 /// The version in which a rule matches.
 pub(super) enum Matched {
     Served(Arc<Resource>),
-    /// One that the flags enable, and that only kube-apiserver serves.
+    /// A version that the flags enable, but that this server does not implement.
     Missing(&'static str),
 }
 
 impl Matched {
-    /// The version in which the webhook or policy `name` gets the objects; `None` if it is skipped.
+    /// Returns the version in which the webhook or policy `name` receives the objects. If that
+    /// version is not served, warns the client and returns `None`.
     ///
     /// # Errors
     ///
-    /// 500 for a missing version, if it fails closed.
+    /// 500 if the version is not served and `fails_closed` is set.
     pub(super) fn served(
         self,
         request: &Request<'_>,
@@ -108,7 +109,7 @@ impl Criteria {
         Ok(None)
     }
 
-    /// Whether the rules match, whatever the selectors say.
+    /// Whether the rules match. The namespace and object selectors are not checked.
     pub(super) fn may_match(&self, request: &Request<'_>) -> bool {
         self.rule(request).is_some()
     }
@@ -165,8 +166,9 @@ impl Criteria {
     }
 }
 
-/// Beside a simulated conversion webhook, a controller writes in the storage version instead of the
-/// preferred one. That must not get it past a rule with `matchPolicy: Exact`.
+/// Whether a built-in controller writes a resource whose conversion webhook is simulated. It then
+/// uses the storage version instead of the preferred one, which must not let the write bypass a
+/// rule with `matchPolicy: Exact`.
 fn avoids_conversion(request: &Request<'_>) -> bool {
     ControllerUser::current().is_some()
         && has_simulated_converter(&request.registry.catalog, request.resource)

@@ -1,5 +1,5 @@
-//! Lets the requests of `--load` skip the webhooks and policies that are loaded with them, and tell
-//! a denial from a webhook that gave no answer.
+//! Exempts the requests of `--load` from the webhooks and policies that are loaded with them. Also
+//! records which webhooks did not answer, so that `--load` can tell an outage from a denial.
 //!
 //! The exemption is a task-local value, so no client can ask for it.
 
@@ -20,20 +20,20 @@ struct LoadRequest {
     unanswered: RefCell<BTreeSet<String>>,
 }
 
-/// Which rules do not see a request.
+/// The webhooks and policies ("rules") that a request skips.
 #[derive(Debug, Clone)]
 pub enum Exemption {
-    /// No rule sees it. This is only for dry runs.
+    /// The request skips all rules. Used only for dry runs.
     All,
-    /// The loaded rules do not.
+    /// The request skips the rules that `--load` itself applies.
     Loaded {
         /// The kinds and names of webhook configurations, policies and bindings.
         rules: BTreeSet<(String, String)>,
-        /// Without this, a request fails where it would call another webhook.
+        /// If false, a request that matches any other webhook fails instead of calling it.
         calls_webhooks: bool,
     },
-    /// These rules do not see a controller's write, because they were loaded ahead of the manifest
-    /// that needs it.
+    /// A controller's write skips these rules, because `--load` applied them ahead of the namespace
+    /// or CRD that the write belongs to.
     EarlyRules(BTreeSet<(String, String)>),
 }
 
@@ -49,8 +49,9 @@ impl Exemption {
         LOADING.scope(LoadRequest { exemption: self, unanswered: RefCell::default() }, future)
     }
 
-    /// Like [`Self::covers`]. Also returns the webhooks that failed closed or could not be called yet, and
-    /// the mutating ones that a trial skipped.
+    /// Like [`Self::covers`], but also returns the webhooks that gave no answer: they failed
+    /// closed, could not be called yet, or are mutating webhooks that the trial of `--load`
+    /// skipped.
     pub async fn notice_missing_answers<F: Future>(
         self,
         request: F,
@@ -79,8 +80,8 @@ impl Origin {
         is_skipped.unwrap_or(false)
     }
 
-    /// Whether this policy is skipped for a binding. A manifest must pass the pair unless both are
-    /// loaded. A controller's write skips it if either of them came early.
+    /// Whether the request skips this policy under `binding`. A manifest skips it only if both the
+    /// policy and the binding are loaded. A controller's write skips it if either was loaded early.
     pub(super) fn is_skipped_with(&self, binding: &Self) -> bool {
         let is_of_controller =
             LOADING.try_with(|request| matches!(request.exemption, Exemption::EarlyRules(_)));
@@ -101,7 +102,8 @@ pub(super) fn note_missing_answer(webhook: &AdmissionWebhook) {
     });
 }
 
-/// Fails for a write of `--load` that precedes serving, whatever the webhook's `failurePolicy`.
+/// Returns a 503 for a write of `--load` that is made before the server starts serving, regardless
+/// of the webhook's `failurePolicy`.
 pub(super) fn check_may_call(webhook: &AdmissionWebhook) -> Result<(), Status> {
     let is_too_early = LOADING.try_with(|request| {
         matches!(request.exemption, Exemption::Loaded { calls_webhooks: false, .. })

@@ -1,7 +1,7 @@
 //! Expressions that are compiled when a request first needs them.
 //!
-//! A change is then in force at once, however long it takes to compile, and only the requests that it
-//! matches wait for that.
+//! A changed webhook or policy thus takes effect at once, however long it takes to compile. Only
+//! the requests that match it wait for the compilation.
 
 use features::Release;
 use registry::blocking;
@@ -20,7 +20,8 @@ impl<T> Lazy<T> {
         Self { source, compile, compiled: OnceCell::new() }
     }
 
-    /// The first caller compiles without waiting for a turn, because other users wait for it.
+    /// Returns the compiled value. The first caller compiles it without queuing for CPU time,
+    /// because requests of other users wait for the result too.
     pub(super) async fn get(&self, release: Release) -> &T {
         let compile = || async { blocking::run(true, || (self.compile)(&self.source, release)) };
         self.compiled.get_or_init(compile).await

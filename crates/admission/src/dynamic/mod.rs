@@ -1,7 +1,7 @@
 //! Dynamic admission: mutating and validating webhooks, and CEL policies.
 //!
-//! A change replaces the snapshot `Compiled`, which shares all unchanged objects with the one before. A
-//! request takes the current snapshot and runs the webhooks and policies that match.
+//! `Compiled` is a snapshot of all webhooks and policies. Each change builds a new snapshot, which
+//! reuses the unchanged objects. A request takes the current snapshot and runs whatever matches.
 
 mod bound;
 mod call;
@@ -65,7 +65,7 @@ struct Compiled {
     sources: Sources,
 }
 
-/// The objects of each of [`PLURALS`].
+/// The parsed objects of each resource in [`PLURALS`].
 #[derive(Debug, Default)]
 struct Sources {
     mutating: Stored<Vec<Arc<AdmissionWebhook>>>,
@@ -77,7 +77,8 @@ struct Sources {
 }
 
 impl Sources {
-    /// Also returns whether any object is changed or gone.
+    /// Reads the current objects from the cache. The flag is true if an earlier object was changed
+    /// or deleted.
     fn reloaded(&self, served: &Served, credentials: &WebhookCredentials) -> (Self, bool) {
         let [mutating, validating, policies, bindings, mutations, mutation_bindings] =
             PLURALS.map(|plural| (served, plural));
@@ -141,9 +142,9 @@ fn name(object: &Value) -> &str {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct WebhookCredentials {
-    /// Those of MutatingAdmissionWebhook.
+    /// The credentials of the MutatingAdmissionWebhook plugin.
     pub mutating: CredentialsByHost,
-    /// Those of ValidatingAdmissionWebhook.
+    /// The credentials of the ValidatingAdmissionWebhook plugin.
     pub validating: CredentialsByHost,
 }
 
@@ -161,7 +162,7 @@ pub struct DynamicAdmission(
 enum Writes {
     #[default]
     Real,
-    /// They go to a copy of the store.
+    /// The writes go to a copy of the store, for the trial of `--load`.
     Trial,
 }
 
@@ -172,13 +173,14 @@ impl DynamicAdmission {
         Self::new(Arc::new(credentials), None)
     }
 
-    /// Like [`DynamicAdmission::with_credentials`], but it and the chains made with it report to `observer`.
+    /// Like [`DynamicAdmission::with_credentials`], with an `observer` for the metrics of webhooks,
+    /// policies and every plugin chain that is built from this value.
     #[doc(hidden)]
     pub fn new(credentials: Arc<WebhookCredentials>, observer: Option<Arc<dyn Observer>>) -> Self {
         Self(Arc::default(), credentials, observer, Writes::Real)
     }
 
-    /// For the trial of a start, which calls no webhook.
+    /// Creates the admission for the trial of `--load` on a copy of the store. It calls no webhook.
     #[doc(hidden)]
     pub fn for_trial(credentials: Arc<WebhookCredentials>) -> Self {
         Self(Arc::default(), credentials, None, Writes::Trial)
@@ -188,8 +190,8 @@ impl DynamicAdmission {
         self.2.as_deref()
     }
 
-    /// Puts the cached configurations and policies in force. This blocks while it reads those that
-    /// have changed.
+    /// Activates the cached webhook configurations, policies and bindings. Blocks the thread while
+    /// it parses the objects that have changed.
     pub fn reload(&self, served: &Served) {
         let (sources, has_dropped) = self.0.load_full().sources.reloaded(served, &self.1);
         let compiled = Arc::new(Compiled::of(sources));

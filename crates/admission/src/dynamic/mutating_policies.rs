@@ -22,7 +22,7 @@ use crate::observer::PolicyCheck;
 use registry::admission::{Mutated, Operation};
 use registry::resources::Resource;
 
-/// The first release with metrics for mutations.
+/// The first Kubernetes release that has metrics for mutating policies.
 const COUNTED_SINCE: &str = "1.34";
 
 /// The policies that have a binding, sorted by name.
@@ -81,8 +81,8 @@ struct Failure {
 ///
 /// # Errors
 ///
-/// The failures of all policies whose `failurePolicy` is `Fail`, and those at a limit that
-/// kube-apiserver lacks.
+/// One Status with the failures of all policies whose `failurePolicy` is `Fail`. Exceeding a CEL
+/// limit that only this server has counts as a failure even under `Ignore`.
 pub(crate) async fn apply_policies(
     policies: &MutatingPolicies,
     request: &Request<'_>,

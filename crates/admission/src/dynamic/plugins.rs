@@ -17,16 +17,17 @@ pub(crate) struct MutatingWebhook(pub(crate) DynamicAdmission);
 pub(crate) struct ValidatingPolicy(pub(crate) DynamicAdmission);
 pub(crate) struct ValidatingWebhook(pub(crate) DynamicAdmission);
 
-/// What a mutating plugin keeps between its passes. A round refers to webhooks and policies by
-/// position, so both passes must use the same configuration.
+/// The state that a mutating plugin keeps between its two passes. `round` identifies webhooks by
+/// their index, so both passes must use the same snapshot.
 struct Progress<K> {
     compiled: Arc<Compiled>,
     round: Reinvocation<K>,
 }
 
 impl DynamicAdmission {
-    /// A controller's deletion that no rule matches must not depend on a conversion webhook, which
-    /// admission would call to show the object.
+    /// Whether dynamic admission handles the request. The server's own writes are handled only if a
+    /// rule may match. Otherwise a controller's deletion would depend on the conversion webhook
+    /// that is called to build the object for admission.
     fn sees(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         sender(request).is_some() && (request.user.is_some() || self.may_match(phase, request))
     }

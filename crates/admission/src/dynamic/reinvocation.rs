@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-/// The reinvocation state of one request. Everything runs in the first round; the second reruns
-/// those with `reinvocationPolicy: IfNeeded` after which the object changed.
+/// The reinvocation state of one request. Every webhook or policy runs in the first round. One with
+/// `reinvocationPolicy: IfNeeded` runs again in the second round if the object changed after it
+/// ran.
 #[derive(Debug)]
 pub(crate) struct Reinvocation<K> {
     is_second: bool,
-    /// Those that ran and are to be reinvoked if the object changes.
+    /// The `IfNeeded` webhooks or policies that have run since the object last changed.
     invoked: BTreeSet<K>,
     to_reinvoke: BTreeSet<K>,
     /// The object at the end of the first round.
@@ -40,7 +41,8 @@ impl<K: Ord> Reinvocation<K> {
         self.is_second
     }
 
-    /// Marks those that already ran for reinvocation, because the object changed.
+    /// Schedules the `IfNeeded` webhooks or policies that have already run for reinvocation. Call
+    /// this when the object has changed.
     pub(super) fn reinvoke_previous(&mut self) {
         self.to_reinvoke.append(&mut self.invoked);
     }
@@ -54,7 +56,7 @@ impl<K: Ord> Reinvocation<K> {
         self.invoked.insert(key);
     }
 
-    /// Ends the round.
+    /// Ends the round, and saves the object to detect later changes by other plugins.
     pub(super) fn leave(&mut self, object: Option<&Value>) {
         self.last_output = object.cloned();
     }

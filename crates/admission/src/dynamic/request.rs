@@ -46,7 +46,7 @@ pub(crate) struct Request<'a> {
     /// The options, such as a `CreateOptions`.
     pub(crate) options: Value,
     pub(crate) observer: Option<&'a dyn Observer>,
-    /// The release that is served.
+    /// The Kubernetes release that the server emulates.
     pub(crate) release: Release,
 }
 
@@ -58,8 +58,8 @@ pub(crate) struct Objects<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// `None` for writes without a user or an author, and for those that carry out an admitted request, which
-    /// webhooks and policies do not see.
+    /// Returns `None` if webhooks and policies do not see the write: it has neither a user nor a
+    /// `ControllerUser`, or it is part of a request that has already passed admission.
     pub(super) fn of(
         attributes: &Attributes<'a>,
         observer: Option<&'a dyn Observer>,
@@ -99,7 +99,7 @@ impl<'a> Request<'a> {
         })
     }
 
-    /// Takes the name that the object has got since the client sent it without one.
+    /// Takes the name from the object if the request has none, as with `generateName`.
     pub(super) fn named_after(self, object: &'a Value) -> Self {
         let name = if self.name.is_empty() { metadata::text(object, "name") } else { self.name };
         Self { name, ..self }
@@ -114,7 +114,8 @@ pub(super) fn sender<'a>(attributes: &Attributes<'a>) -> Option<&'a User> {
     attributes.user.or_else(|| Some(ControllerUser::current()?.user()))
 }
 
-/// Whether a built-in controller deletes one object where Kubernetes' would delete the collection.
+/// Whether this is a deletion by a built-in controller whose Kubernetes counterpart uses
+/// `deletecollection`.
 fn stands_for_collection(attributes: &Attributes<'_>) -> bool {
     attributes.operation == Operation::Delete
         && attributes.user.is_none()
@@ -148,12 +149,14 @@ impl Request<'_> {
         self.kind == self.resource.kind
     }
 
-    /// Webhooks see neither their own configurations nor policies, or one could block its own deletion.
+    /// Webhooks are not called for webhook configurations, policies or bindings. Otherwise a
+    /// webhook could block its own deletion.
     pub(super) fn is_exempt_from_webhooks(&self) -> bool {
         self.is_of_kind(&WEBHOOK_KINDS) || self.is_of_kind(&POLICY_KINDS)
     }
 
-    /// Policies see neither policies nor token and access reviews. They do see webhook configurations.
+    /// Policies do not apply to policies, bindings, or token and access reviews. They do apply to
+    /// webhook configurations.
     pub(super) fn is_exempt_from_policies(&self) -> bool {
         let is_review =
             self.resource.is_typed() && REVIEW_GROUPS.contains(&&*self.resource.kind.group);
@@ -165,7 +168,8 @@ impl Request<'_> {
         kind.group == super::GROUP && admission_kinds.contains(&kind.kind.as_str())
     }
 
-    /// The Namespace that `namespaceSelector` is matched against; `None` if there is none.
+    /// Returns the Namespace that `namespaceSelector` is matched against: `None` for a
+    /// cluster-scoped request, and a 404 if the namespace does not exist.
     pub(super) fn namespace_of(&self, objects: Objects<'_>) -> Result<Option<Value>, Status> {
         let own = self.written_namespace(objects);
         if own.is_some() || self.namespace.is_empty() {
@@ -174,7 +178,8 @@ impl Request<'_> {
         self.read_namespace(Object::value).map(Some)
     }
 
-    /// Whether that namespace, if any, matches. Every webhook and binding asks, so nothing is parsed or copied.
+    /// Whether the request's namespace matches `selector`. A cluster-scoped request always matches.
+    /// This runs for every webhook and binding, so it does not parse or copy the Namespace.
     pub(super) fn is_namespace_selected(
         &self,
         selector: &Selector,
@@ -245,7 +250,8 @@ impl Request<'_> {
             return Ok(object.clone());
         }
         let mut object = object.clone();
-        // kube-apiserver converts even within a version, which shows if that version is lossy.
+        // kube-apiserver converts even within one version, which changes the object if the
+        // conversion is lossy.
         if from.kind != to.kind || to.strategy.traits().has_lossy_conversion {
             object = match &to.reviewed {
                 Some(webhook) => {
@@ -281,9 +287,11 @@ impl Request<'_> {
         }
     }
 
-    /// Counts the result of a policy's expression.
+    /// Records the result of a policy's expression in the metrics.
     pub(super) fn count(&self, check: &PolicyCheck<'_>) {
-        self.observer.iter().for_each(|observer| observer.policy_checked(check));
+        if let Some(observer) = self.observer {
+            observer.policy_checked(check);
+        }
     }
 
     /// The object's name for error messages, falling back to `generateName`.

@@ -51,7 +51,7 @@ pub struct Answer {
     pub patch: Option<Vec<u8>>,
     /// Warnings for the client.
     pub warnings: Vec<String>,
-    /// Audit annotations; the keys lack the webhook's name as a prefix.
+    /// Audit annotations. The keys are not yet prefixed with the webhook's name.
     pub annotations: Vec<(String, String)>,
     /// The Status of a rejection.
     pub result: Value,
@@ -125,10 +125,10 @@ pub fn read(
     })
 }
 
-/// Whether the patch of an allowing response can be read. If not, the call counts as failed.
+/// Checks the patch of a response that allows the request. An error counts as a failed call.
 ///
-/// An undecodable patch passes without `must_decode`.
-/// Applying it then fails the request, whatever the `failurePolicy`.
+/// Without `must_decode`, an undecodable patch passes this check. Applying it then fails the
+/// request, regardless of `failurePolicy`.
 pub(super) fn check_patch(
     parsed: &Answer,
     patch_type: Option<&str>,

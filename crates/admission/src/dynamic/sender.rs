@@ -13,8 +13,9 @@ pub(crate) struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    /// Evaluates expressions off the connection threads. They run again once an authorization
-    /// webhook has decided what they asked, so they must have no effect but their result.
+    /// Evaluates CEL expressions once the request gets CPU time. If they call `authorizer` and an
+    /// authorization webhook must decide, they run again afterwards, so they must have no side
+    /// effects.
     pub(super) async fn evaluate<T>(&self, expressions: impl Fn() -> T) -> T {
         self.authorizer.settle_async(|| blocking::evaluate(&expressions)).await
     }

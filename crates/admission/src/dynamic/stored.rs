@@ -1,4 +1,5 @@
-//! What was built from each object of a resource, so that a reload reads only the changed ones.
+//! Caches the value that is built from each stored object, so that a reload parses only the changed
+//! objects.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 use super::GROUP;
 
-/// In the order of the objects' names.
+/// The objects of one resource, each with the value built from it, sorted by name.
 #[derive(Debug)]
 pub(super) struct Stored<T>(Vec<(ObjectEntry, Arc<T>)>);
 
@@ -19,8 +20,8 @@ impl<T> Default for Stored<T> {
 }
 
 impl<T> Stored<T> {
-    /// The same for the objects that are cached now. Sets `has_dropped` if an earlier one is changed
-    /// or gone.
+    /// Builds the list for the currently cached objects, reusing the values of unchanged ones. Sets
+    /// `has_dropped` if an earlier object was changed or deleted.
     pub(super) fn reloaded(
         &self,
         (served, plural): (&Served, &str),

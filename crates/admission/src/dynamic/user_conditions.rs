@@ -1,7 +1,8 @@
 //! The `matchConditions` that read only the user, and so mean the same in every API version.
 //!
-//! The charts of DRA drivers restrict their own service account in a version that is missing here.
-//! That must not fail the writes of everyone else.
+//! The Helm charts of DRA drivers restrict their own service account with rules for an API version
+//! that this server lacks. Such a match fails the request, so these conditions are evaluated first
+//! to let the writes of all other users pass.
 
 use api::json::Fields as _;
 use api::status::Status;
@@ -19,14 +20,15 @@ const VARIABLES: [&str; 7] =
 pub(super) struct UserConditions(Lazy<Conditions>);
 
 impl UserConditions {
-    /// Those of a webhook, or of a policy's spec.
+    /// Picks the user-only conditions from a webhook or from a policy's spec.
     pub(super) fn of(owner: &Value) -> Self {
         let all = owner.items("matchConditions").iter();
         let list = all.filter(|it| reads_only_user(it.text("expression"))).cloned().collect();
         Self(Lazy::new(list, |list, release| Conditions::compile_as(list, false, release)))
     }
 
-    /// Whether one is false, which takes precedence over all other conditions.
+    /// Whether any of the conditions is false. The webhook or policy is then skipped, whatever its
+    /// other conditions yield.
     pub(super) async fn exclude(
         &self,
         request: &Request<'_>,
@@ -39,7 +41,8 @@ impl UserConditions {
     }
 }
 
-/// A variable's name inside a string counts as a use, which errs towards refusing the request.
+/// Whether the expression uses no variable except `request.userInfo`. A variable's name inside a
+/// string literal counts as a use, which errs towards rejecting the request.
 fn reads_only_user(expression: &str) -> bool {
     expression
         .split("request.userInfo")

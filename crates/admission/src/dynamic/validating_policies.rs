@@ -110,9 +110,11 @@ impl Bound<Policy> {
         let mut annotations = AuditAnnotations::default();
         for (binding, outcomes) in bindings.into_iter().zip(evaluated) {
             match outcomes {
-                Ok(outcomes) => outcomes.into_iter().for_each(|outcome| {
-                    self.take(binding, request, outcome, verdict, &mut annotations);
-                }),
+                Ok(outcomes) => {
+                    for outcome in outcomes {
+                        self.take(binding, request, outcome, verdict, &mut annotations);
+                    }
+                }
                 Err(error) if !self.fails => self.ignore(&error, request),
                 Err(error) => {
                     let of_policy = error.is_policy_error();
@@ -177,7 +179,9 @@ impl Bound<Policy> {
             });
         };
 
-        ignored.iter().for_each(|error| count("allow", error));
+        for error in &ignored {
+            count("allow", error);
+        }
         for Decision { index, message, reason } in outcome.decisions {
             if binding.has("Warn") {
                 count("warn", &message);

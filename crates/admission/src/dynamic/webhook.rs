@@ -89,8 +89,9 @@ impl AdmissionWebhook {
     ///
     /// # Errors
     ///
-    /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed, or if they hit
-    /// a limit that kube-apiserver lacks. 500 if it fails closed and the matched version is not served.
+    /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed, or if they exceed
+    /// a CEL limit that only this server has. 500 if the webhook fails closed and the matched
+    /// version is not served.
     pub(super) async fn matches(
         &self,
         request: &Request<'_>,
@@ -126,7 +127,8 @@ impl AdmissionWebhook {
         }
     }
 
-    /// Whether the webhook is passed over because its pods are simulated; if so, says so.
+    /// Whether the webhook is skipped because its pods are simulated. If so, adds a warning and an
+    /// audit annotation to the request.
     pub(super) fn is_simulated(&self, request: &Request<'_>) -> bool {
         let is_simulated = self.accepts(request)
             && request.registry.catalog.modes.simulates_webhooks
@@ -183,7 +185,9 @@ impl AdmissionWebhook {
             }
         };
 
-        response.warnings.iter().for_each(|warning| request.warn(warning));
+        for warning in &response.warnings {
+            request.warn(warning);
+        }
         for (key, value) in &response.annotations {
             request.annotate(format!("{}/{key}", self.name), value.clone());
         }
@@ -195,7 +199,8 @@ impl AdmissionWebhook {
 
         let refusal = review::refusal(&self.name, &response.result);
         call.ending = Some(CallEnding::Denied(refusal.code));
-        // The server would take these for a race with another writer, and wait for that writer's event.
+        // A built-in controller would mistake a 404 or 409 for a race with another writer, and wait
+        // for that writer's watch event. It gets a 403 instead.
         let looks_like_race = matches!(refusal.code, 404 | 409)
             || matches!(refusal.reason, Some(Reason::NotFound | Reason::Conflict));
         if looks_like_race && ControllerUser::current().is_some() {
@@ -204,7 +209,8 @@ impl AdmissionWebhook {
         Err(refusal)
     }
 
-    /// A bad patch rejects a request despite `Ignore`, so the line has both the policy and the outcome.
+    /// Logs a failed call, with a rate limit. The line has both the `failurePolicy` and the
+    /// outcome, because a patch that cannot be applied rejects the request even under `Ignore`.
     pub(super) fn log_failure(&self, why: &str, request_rejected: bool) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
@@ -276,11 +282,12 @@ impl AdmissionWebhook {
     }
 }
 
-/// Why a call failed, and the code under which it is counted.
+/// Why a call failed, and the HTTP status code that the metrics record for it.
 struct CallFailure {
     code: u16,
     why: String,
-    /// A webhook that takes no connection is skipped without a warning, as by kube-apiserver.
+    /// Whether no connection could be made. Under `Ignore`, the client then gets no warning, as
+    /// with kube-apiserver.
     is_unreachable: bool,
 }
 
@@ -304,10 +311,12 @@ pub(super) struct VersionedObjects {
 }
 
 impl VersionedObjects {
+    /// Converts both objects to the version of `resource`.
+    ///
     /// # Errors
     ///
-    /// 500 if a conversion fails. That is no failure of an admission webhook, so its
-    /// `failurePolicy` does not apply.
+    /// 500 if a conversion fails. The admission webhook is not at fault, so its `failurePolicy`
+    /// does not apply.
     pub(super) async fn new(
         request: &Request<'_>,
         resource: &Resource,

@@ -1,4 +1,4 @@
-//! The plugins that fill in fields of a few kinds from cached objects, without waiting.
+//! The plugins that fill in fields of a few kinds. They read only cached objects and never wait.
 
 use kinds::admission::{self, Refusal, TolerationSeconds};
 use registry::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin};
@@ -74,7 +74,8 @@ pub(crate) fn priority() -> Box<dyn Plugin> {
 
     on_write(&[POD, POD_GROUP, (GROUP, "PriorityClass")], |request, object| {
         let served = request.registry.served();
-        // Every pod asks for these, so the others are not parsed in full.
+        // Finds the classes with `globalDefault`. This runs for every new pod without a class, so
+        // the other classes are not parsed in full.
         let classes = || {
             let Some(store) = served.stores.find(GROUP, "priorityclasses") else {
                 return Vec::new();
@@ -92,7 +93,7 @@ pub(crate) fn priority() -> Box<dyn Plugin> {
                 admission::keep_priority(object, old);
                 Ok(())
             }
-            // While the built-in kind is not served, a CRD can have its name.
+            // If the built-in PodGroup is not served, a CRD can define a kind of the same name.
             (POD_GROUP, None) if request.resource.is_typed() => {
                 let features = request.registry.features();
                 kinds::internal::set_group_priority(object, find, classes, features)

@@ -37,7 +37,9 @@ impl Plugin for LimitRanger {
         pod: &'a mut Value,
         _: &'a mut Pass,
     ) -> Admitting<'a, Mutated> {
-        ranges(request).iter().for_each(|range| fill_limits(pod, range));
+        for range in &ranges(request) {
+            fill_limits(pod, range);
+        }
         Box::pin(std::future::ready(Ok(Mutated::Unchanged)))
     }
 

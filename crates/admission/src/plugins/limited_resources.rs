@@ -1,4 +1,4 @@
-//! ResourceQuota's `limitedResources`: what may be used only where a quota covers it.
+//! ResourceQuota's `limitedResources`: resources that may be consumed only if a quota covers them.
 
 use std::collections::BTreeSet;
 
@@ -16,9 +16,10 @@ use super::resource_quota::may_change_usage;
 pub struct LimitedResource {
     /// The API group of the resource.
     pub group: String,
-    /// Its plural.
+    /// The plural name of the resource.
     pub resource: String,
-    /// Usage whose name contains one of these needs a quota with that name.
+    /// Substrings of quota resource names. Consuming a resource whose name contains one of them
+    /// requires a quota that limits this resource.
     pub match_contains: Vec<String>,
     /// Scope selector requirements. A pod that meets one needs a quota with that scope.
     pub match_scopes: Vec<Value>,
@@ -85,7 +86,7 @@ impl LimitedResources {
         if scopes.is_empty() {
             return Ok(());
         }
-        // kube-apiserver makes this a 500.
+        // kube-apiserver responds with a 500 here, not a 403.
         let scopes = Vec::from_iter(scopes.into_iter().map(as_go_prints)).join(" ");
         Err(Status::other(format!("insufficient quota to match these scopes: [{scopes}]")))
     }

@@ -19,7 +19,7 @@ pub(crate) struct NamespaceLifecycle;
 impl Plugin for NamespaceLifecycle {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         match (phase, request.operation) {
-            // A missing namespace name is for validation to report.
+            // An empty namespace is left for validation to report.
             (Phase::Mutate | Phase::Reserve, Operation::Create) => {
                 (phase == Phase::Mutate || request.subresource.is_empty())
                     && !request.namespace.is_empty()
@@ -69,7 +69,8 @@ impl Plugin for NamespaceLifecycle {
     }
 }
 
-/// Saves a call to etcd, but may miss a deletion that another replica has just begun.
+/// Whether the store is shared and the cache shows the namespace as active. Trusting the cache
+/// saves a call to etcd, but may miss a deletion that another replica has just begun.
 fn is_cached_as_active(request: &Attributes<'_>) -> bool {
     let served = request.registry.served();
     let namespaces = served.stores.find("", "namespaces");

@@ -33,8 +33,8 @@ impl Plugin for NodeRestriction {
             Operation::Connect => return Ok(()),
         };
 
-        // A `deletecollection` asks without a name, and then for each object. Only ResourceSlices
-        // are judged by their content alone.
+        // A `deletecollection` is admitted once without a name, and then once for each object. For
+        // ResourceSlices only the second check applies, because their content alone decides.
         let is_collection = request.operation == Operation::Delete && name.is_empty();
         if is_collection && request.group_kind() == ("resource.k8s.io", "ResourceSlice") {
             return Ok(());

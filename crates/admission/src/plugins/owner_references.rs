@@ -69,7 +69,8 @@ struct Check<'a> {
 impl Check<'_> {
     fn change(&self, blocking: &[&Value]) -> Result<(), Denial> {
         let request = self.request;
-        // The creator of an object could as well not create it.
+        // A create needs no `delete` permission, because the user could just as well not have
+        // created the object.
         if request.operation == Operation::Update {
             let target = ResourceTarget {
                 group: &request.resource.kind.group,
@@ -91,7 +92,7 @@ impl Check<'_> {
             name: "*",
             ..ResourceTarget::default()
         };
-        // Such a user may also name a kind that is not served yet.
+        // A user who may update all finalizers may also name an owner whose kind is not served yet.
         if blocking.is_empty() || self.may("update", any_owner).is_ok() {
             return Ok(());
         }
@@ -127,7 +128,8 @@ impl Check<'_> {
         }
     }
 
-    /// The error has the authorizer's reason and failure, as Go prints the two.
+    /// Authorizes `verb` on `target`. The error text has the authorizer's reason and error,
+    /// formatted as in kube-apiserver.
     fn may(&self, verb: &str, target: ResourceTarget<'_>) -> Result<(), String> {
         let asked =
             authorize::Attributes { user: self.user, verb, target: Target::Resource(target) };

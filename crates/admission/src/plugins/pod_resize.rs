@@ -9,7 +9,7 @@ use registry::admission::{Admitting, Attributes, Phase, Plugin};
 use serde_json::Value;
 use validation::text::go_quote;
 
-/// A check of the resized pod and the stored one.
+/// A check that receives the resized pod and the stored pod.
 type Check = fn(&Attributes<'_>, &Value, &Value) -> Result<(), Status>;
 
 pub(crate) struct OnResize(pub(crate) Check);
@@ -29,7 +29,8 @@ impl Plugin for OnResize {
     }
 }
 
-/// The node runs Linux, and could hold the pod if it were empty.
+/// Checks that the pod's node runs Linux, and that its allocatable CPU and memory cover the pod's
+/// requests. Other pods on the node are not counted.
 pub(crate) fn fits_node(request: &Attributes<'_>, pod: &Value, _: &Value) -> Result<(), Status> {
     if !request.registry.features().has(Change::PodResizeValidator) {
         return Ok(());
@@ -71,7 +72,7 @@ pub(crate) fn fits_node(request: &Attributes<'_>, pod: &Value, _: &Value) -> Res
     }
 }
 
-/// The node lists the features that this resize needs in `status.declaredFeatures`.
+/// Checks that the node's `status.declaredFeatures` lists every feature that this resize needs.
 pub(crate) fn is_declared(
     request: &Attributes<'_>,
     pod: &Value,
@@ -84,7 +85,8 @@ pub(crate) fn is_declared(
         needed.push("GuaranteedQoSPodCPUResize");
     }
 
-    let (spec, old) = (&pod["spec"], &old["spec"]);
+    let spec = &pod["spec"];
+    let old = &old["spec"];
     let is_resized = |(new, old): (&Value, &Value)| new["resources"] != old["resources"];
     let init = spec.items("initContainers").iter().zip(old.items("initContainers"));
     if is_resized((spec, old)) {
@@ -120,7 +122,7 @@ fn resizes_guaranteed_cpu(pod: &Value, old: &Value) -> bool {
         && containers.any(|(new, old)| !cpu(new).equals(cpu(old)))
 }
 
-/// The pod's node and its quoted name.
+/// Returns the quoted name of the pod's node, and the node.
 fn node_of(request: &Attributes<'_>, pod: &Value) -> Result<(String, Value), Status> {
     let name = pod["spec"].text("nodeName");
     let node = request.registry.served().object("", "nodes", "", name);

@@ -57,7 +57,8 @@ impl Enforcer {
     fn check(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
         // The server's own writes are exempt.
         let (Some(user), Some(recorder)) = (request.user, request.recorder) else { return Ok(()) };
-        let (namespace, (_, kind)) = (request.namespace, request.group_kind());
+        let namespace = request.namespace;
+        let (_, kind) = request.group_kind();
         if kind == "Namespace" {
             return self.check_namespace(request, recorder, object);
         }
@@ -78,13 +79,17 @@ impl Enforcer {
         };
 
         let (policy, _) = Policy::of_labels(&labels, self.config.defaults);
-        events(&verdict, policy).for_each(|event| self.count(request, event));
+        for event in events(&verdict, policy) {
+            self.count(request, event);
+        }
 
         let Verdict { refused, warning, annotations } = verdict;
         for (key, value) in annotations {
             recorder.annotate(format!("{ANNOTATION_PREFIX}{key}"), value);
         }
-        warning.into_iter().for_each(|warning| recorder.warn(warning));
+        if let Some(warning) = warning {
+            recorder.warn(warning);
+        }
         refused.map_or(Ok(()), |why| Err(request.forbidden(object, &why.0)))
     }
 
@@ -109,8 +114,9 @@ impl Enforcer {
             Ok(NamespaceVerdict::Fine) => {}
             Ok(NamespaceVerdict::Warn(warning)) => recorder.warn(warning),
             Ok(NamespaceVerdict::Existing(standard)) => {
-                let warnings = self.check_existing_pods(request, standard);
-                warnings.into_iter().for_each(|warning| recorder.warn(warning));
+                for warning in self.check_existing_pods(request, standard) {
+                    recorder.warn(warning);
+                }
             }
         }
         Ok(())
@@ -134,7 +140,8 @@ impl Enforcer {
     }
 }
 
-/// What led to a verdict. All but a warning leaves an audit annotation.
+/// Derives the metric events from a verdict. The `warn` event comes from its warning, and all other
+/// events from its audit annotations.
 fn events(verdict: &Verdict, policy: Policy) -> impl Iterator<Item = PodSecurityEvent> {
     let evaluated =
         |mode, standard, is_allowed| PodSecurityEvent::Evaluated { mode, standard, is_allowed };

@@ -1,4 +1,5 @@
-//! `--allow-privileged=false`. In kube-apiserver this is a rule of validation, so its errors are 422s.
+//! Implements `--allow-privileged=false`. kube-apiserver checks this during validation, so the
+//! errors are 422s.
 
 use api::json::Fields as _;
 use registry::admission::{Admitting, Attributes, Phase, Plugin};

@@ -1,8 +1,9 @@
 //! ResourceQuota: a write is charged before it is stored, and refunded if it is not.
 //!
-//! Within a replica a lock keeps a recount from missing a write that is charged but not yet stored.
-//! Between replicas the recount raises the namespace's barrier, on which the charge, the write and
-//! the refund all depend. What a write was charged before the barrier, the recount drops.
+//! A recount must not miss a write that is charged but not yet stored. Within one replica, a lock
+//! per namespace ensures that. Between replicas, the recount first writes the namespace's barrier
+//! key. The charge, the write and the refund commit only if that key has not changed since, so an
+//! overtaken write is retried, and the recount drops its earlier charge.
 //!
 //! Contention: a namespace's lock is held for one commit for each charged quota, and one for the
 //! object. A webhook on `resourcequotas/status` is called under the lock. A recount decodes the
@@ -10,8 +11,9 @@
 //!
 //! Upstream: `QuotaAdmission.Validate` in `k8s.io/apiserver/pkg/admission/plugin/resourcequota`.
 //!
-//! If the built-in controller runs, a write that adds to a changed limit's usage waits until that
-//! is counted. Among replicas, it gets a 429 until the leader has counted.
+//! If the built-in quota controller runs, a write that consumes a resource whose limit has just
+//! changed waits until the controller has updated the quota's status. It gets a 429 if that takes
+//! too long. With several replicas, the leader runs the controller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -36,12 +38,12 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use super::namespace_lifecycle::has_active_namespace;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
-/// Lets a recount drop the charge of a barred write before its next try, which that charge could
-/// otherwise get rejected.
+/// The pause before a write that conflicted on the barrier is retried. It gives the recount time to
+/// drop the write's earlier charge, which could otherwise get the retry rejected.
 const BARRED_PAUSE: Duration = Duration::from_millis(100);
-/// How often a write looks whether the controller has counted a changed quota.
+/// How often a waiting write checks whether the controller has recounted a changed quota.
 const RECOUNT_POLL: Duration = Duration::from_millis(20);
-/// How long it waits for that, with its seats, before it gets a 429.
+/// How long a write waits for the recount before it gets a 429. It keeps its APF seats meanwhile.
 const RECOUNT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Serializes charging and recounting in a namespace, so that `status.used` is never behind the
@@ -57,7 +59,8 @@ struct Namespaces {
     locks: BTreeMap<String, Weak<Mutex<()>>>,
     /// The number of locks at which the unused ones are removed.
     sweep_at: usize,
-    /// The resourceVersions of quotas whose status cannot be written, so that no write waits for it.
+    /// For each namespace, the resourceVersions of the quotas whose status cannot be written.
+    /// Writes do not wait for a recount of these quotas.
     uncountable: BTreeMap<String, BTreeSet<String>>,
     /// Whether a kube-controller-manager has taken over. It may run without its quota controller.
     is_left_to_others: bool,
@@ -70,8 +73,8 @@ impl Default for QuotaLocks {
 }
 
 impl QuotaLocks {
-    /// `is_recounted` says whether this server runs the quota controller. If not, a create whose name is
-    /// taken stays charged, as in kube-apiserver.
+    /// `is_recounted` says whether this server runs the quota controller. If not, a create that
+    /// fails with AlreadyExists stays charged, as in kube-apiserver.
     #[must_use]
     pub fn new(is_recounted: bool) -> Self {
         Self { namespaces: Arc::default(), is_recounted }
@@ -96,7 +99,8 @@ impl QuotaLocks {
         lock
     }
 
-    /// Says which quotas of a namespace, by their resourceVersions, will get no status.
+    /// Records the resourceVersions of a namespace's quotas whose status cannot be written, so that
+    /// writes do not wait for them.
     #[doc(hidden)]
     pub fn set_uncountable(&self, namespace: &str, versions: BTreeSet<String>) {
         let uncountable = &mut self.namespaces.lock().uncountable;
@@ -106,7 +110,8 @@ impl QuotaLocks {
         };
     }
 
-    /// Says whether a kube-controller-manager has taken over. Writes then do not wait until a quota is counted.
+    /// Records whether a kube-controller-manager has taken over from the built-in controller. If
+    /// so, writes do not wait for recounts.
     #[doc(hidden)]
     pub fn leave_to_others(&self, is_left: bool) {
         self.namespaces.lock().is_left_to_others = is_left;
@@ -131,7 +136,8 @@ impl QuotaLocks {
         self.is_recounted && quota["spec"]["hard"] != quota["status"]["hard"] && !is_uncountable()
     }
 
-    /// The key of the barrier that does between replicas what the lock does within one.
+    /// The storage key of a namespace's barrier, which orders charges and recounts between
+    /// replicas.
     #[must_use]
     pub fn barrier(namespace: &str) -> Key {
         Key::new(&format!("/registry/apiserver/quota-barriers/{namespace}"))
@@ -144,7 +150,7 @@ fn counted<'a>(request: &Attributes<'a>) -> Counted<'a> {
     Counted { group: &request.resource.kind.group, plural: &request.resource.described.plural }
 }
 
-/// A pod that has outlived its grace period uses nothing.
+/// Whether the stored object is a pod whose deletion grace period is over. It uses no quota.
 fn is_overdue_pod(request: &Attributes<'_>) -> bool {
     let Some(pod) = request.old.filter(|_| request.group_kind() == ("", "Pod")) else {
         return false;
@@ -165,8 +171,9 @@ pub(super) fn may_change_usage(request: &Attributes<'_>) -> bool {
     }
 }
 
-/// An update must meet a quota's conditions even if it uses no more: the usage is known, and all
-/// containers specify what is limited. For a pod that holds only if it is resized or gets a deadline.
+/// Checks the quota conditions that an update must meet even if its usage does not grow: the
+/// quota's usage is known, and all containers specify the limited resources. A pod is checked only
+/// if it is resized, or if `activeDeadlineSeconds` is added or removed.
 fn check_update(request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
     let has_deadline = |pod: &Value| !pod["spec"]["activeDeadlineSeconds"].is_null();
     let is_plain_pod_update = request.group_kind() == ("", "Pod")
@@ -250,7 +257,8 @@ impl Plugin for ResourceQuota {
                     && is_charged(quota)
             };
 
-            // The namespace may be deleted during the waits below, and its cleanup would miss a new object.
+            // The namespace may be deleted during the waits below, and its cleanup would then miss
+            // the new object.
             let creates_in_active_namespace = old.is_none() && has_active_namespace(request);
             let confirm_namespace = || {
                 if creates_in_active_namespace && !has_active_namespace(request) {
@@ -259,7 +267,8 @@ impl Plugin for ResourceQuota {
                 Ok(())
             };
 
-            // The server's own writes do not wait, because its start makes some before any controller runs.
+            // The server's own writes do not wait, because some are made at startup, before any
+            // controller runs.
             if request.user.is_some() && cached.iter().any(is_outdated) {
                 let recounted = async {
                     while cached.iter().any(is_outdated) {
@@ -305,7 +314,7 @@ impl Plugin for ResourceQuota {
                 lock,
             });
             for (name, delta) in due {
-                // Again on what is stored, which another replica may have charged meanwhile.
+                // Charges the stored quota, which another replica may have charged since the check.
                 let more = |live: &Value| match charge(live, counted, object, delta) {
                     Ok(used) => Ok(used.unwrap_or_else(|| live["status"]["used"].clone())),
                     Err(why) => Err(request.forbidden(object, &why.0)),
@@ -313,7 +322,7 @@ impl Plugin for ResourceQuota {
                 let write = set_used(registry, &charged.store, (namespace, &name), more);
                 let written = SERVER.writes(write).await;
                 if charged.store.is_barred() {
-                    // The write fails on the same guard, and is tried again.
+                    // The object's write will conflict on the same barrier, and be retried.
                     break;
                 }
                 match written {
@@ -342,12 +351,12 @@ impl Reservation for Uncharged {
     }
 }
 
-/// What one write was charged.
+/// The quota charges of one write. Cancelling the reservation refunds them.
 struct Charged {
     store: Arc<ObjectStore>,
     guard: Option<Guard>,
     namespace: String,
-    /// Each quota as the charge left it, and the amounts.
+    /// Each quota as it was stored after the charge, with the charged amounts.
     charges: Vec<(ObjectEntry, Amounts)>,
     is_recounted: bool,
     lock: OwnedMutexGuard<()>,
@@ -383,7 +392,8 @@ impl Reservation for Charged {
     }
 }
 
-/// A quota that changes meanwhile gets no refund, because a recount may have dropped the charge.
+/// Retries a failed refund once etcd is reachable again. A quota that changes meanwhile gets no
+/// refund, because a recount may already have dropped the charge.
 fn refund_after_outage(store: &Arc<ObjectStore>, quota: &ObjectEntry, delta: &Amounts) {
     let mut status = quota.object.value(&store.resource)["status"].take();
     status["used"] = without(&status["used"], delta);
@@ -394,7 +404,7 @@ fn refund_after_outage(store: &Arc<ObjectStore>, quota: &ObjectEntry, delta: &Am
     });
 }
 
-/// Returns the stored quota; `None` if it has been deleted meanwhile.
+/// Updates a quota's `status.used`. Returns the stored quota, or `None` if it has been deleted.
 async fn set_used(
     registry: &Registry,
     store: &Arc<ObjectStore>,

@@ -86,11 +86,13 @@ pub(crate) fn tolerate_extended_resources() -> Box<dyn Plugin> {
     })
 }
 
-/// AlwaysPullImages: no pod uses an image that another pod's credentials have pulled.
+/// AlwaysPullImages: forces the pull policy `Always`, so that no pod can use a cached image that
+/// was pulled with another pod's credentials.
 pub(crate) struct AlwaysPullImages;
 
 impl AlwaysPullImages {
-    /// Sets every pull policy, unless the write brings no new image. Returns whether one changed.
+    /// Sets every pull policy to `Always`, unless an update adds no new image. Returns whether any
+    /// policy changed.
     fn set_policies(pod: &mut Value, old: Option<&Value>) -> bool {
         let images = |pod| BTreeSet::from_iter(containers(pod).map(|it| it.text("image")));
         if old.is_some_and(|old| images(&*pod).is_subset(&images(old))) {
@@ -103,10 +105,14 @@ impl AlwaysPullImages {
         };
         let spec = pod.ensure("spec");
         for list in CONTAINER_LISTS {
-            spec.items_mut(list).for_each(|container| set(container, "imagePullPolicy"));
+            for container in spec.items_mut(list) {
+                set(container, "imagePullPolicy");
+            }
         }
         let volumes = spec.items_mut("volumes").filter_map(|volume| volume.present_mut("image"));
-        volumes.for_each(|image| set(image, "pullPolicy"));
+        for image in volumes {
+            set(image, "pullPolicy");
+        }
         changed
     }
 }
@@ -126,7 +132,7 @@ impl Plugin for AlwaysPullImages {
         Box::pin(std::future::ready(Ok(Mutated::Unchanged)))
     }
 
-    /// A webhook may have changed a policy back.
+    /// Checks again, because a mutating webhook may have changed a pull policy back.
     fn validate<'a>(&'a self, request: &'a Attributes<'a>, pod: &'a Value) -> Admitting<'a> {
         let is_refused = Self::set_policies(&mut pod.clone(), request.old);
         let refusal = || request.forbidden(pod, "imagePullPolicy: supported values: \"Always\"");
@@ -134,7 +140,7 @@ impl Plugin for AlwaysPullImages {
     }
 }
 
-/// NamespaceExists: new objects need their namespace, even if it is terminating.
+/// NamespaceExists: the namespace of a new object must exist, but may be terminating.
 pub(crate) struct NamespaceExists;
 
 impl Plugin for NamespaceExists {

@@ -20,7 +20,7 @@ impl Plugin for TopologyLabels {
             && request.registry.features().on(Gate::PodTopologyLabelsAdmission)
     }
 
-    /// The object is a pod or a Binding, whose labels the pod then takes.
+    /// The object is a pod or a Binding. A Binding's labels are later copied to its pod.
     fn mutate<'a>(
         &'a self,
         request: &'a Attributes<'a>,
@@ -38,7 +38,8 @@ impl Plugin for TopologyLabels {
     }
 }
 
-/// Reads only the cached labels, because a node is large and every binding asks.
+/// Returns the node's zone and region labels. Reads only the cached metadata, because Node objects
+/// are large and this runs for every binding.
 fn topology_of(request: &Attributes<'_>, node: &str) -> Map<String, Value> {
     let find = || request.registry.served().stores.peek("", "nodes", "", node);
     let Some(node) = (!node.is_empty()).then(find).flatten() else { return Map::new() };

@@ -1,4 +1,4 @@
-//! Which writes wait for a quota, and what they meet afterwards. No quota controller runs here.
+//! Tests which writes wait for a quota recount, and how they end. No quota controller runs here.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What restrictions make of updates, templates and quotas. The messages are kube-apiserver's.
+//! Tests the optional restrictions on updates, pod templates and quotas. The expected messages are
+//! kube-apiserver's.
 
 use super::*;
 

@@ -58,7 +58,7 @@ pub(super) fn connector(
         Some(name) => Arc::new(FixedServerNameResolver::new(name)),
         None => Arc::new(DefaultServerNameResolver::default()),
     };
-    // The tunnel is requested in HTTP/1.1, whatever is spoken inside it.
+    // The `CONNECT` request to a proxy uses HTTP/1.1, whichever protocol runs inside the tunnel.
     let mut http1_tls = tls.clone();
     http1_tls.alpn_protocols.retain(|protocol| protocol != b"h2");
     let tls = Arc::new(tls);
@@ -73,8 +73,8 @@ impl Connector {
     }
 
     pub(super) fn dialer(&self, destination: &Destination, avoids_http2: bool) -> Dialer {
-        let (Self { tls, proxies, http1_tls, names, .. }, destination) =
-            (self.clone(), destination.clone());
+        let Self { tls, proxies, http1_tls, names, .. } = self.clone();
+        let destination = destination.clone();
         let tls = if avoids_http2 { Arc::clone(&http1_tls) } else { tls };
         let address = match &destination {
             Destination::Service { address, .. } => address.clone().ok(),
@@ -100,8 +100,8 @@ pub(super) fn port(url: &Uri) -> u16 {
     url.port_u16().unwrap_or(if url.scheme() == Some(&Scheme::HTTP) { 80 } else { 443 })
 }
 
-/// Connects directly or through the proxy. If a Service is reached in neither way, the error is that
-/// of the direct connection.
+/// Connects directly or through the proxy. For a Service, the proxy is tried only if the direct
+/// connection fails or is slow. If both fail, returns the error of the direct connection.
 async fn route(
     proxies: Arc<Proxies>,
     destination: Destination,
@@ -124,7 +124,7 @@ async fn route(
     };
 
     let tunnel = Box::pin(transport(Some(proxy), target, tls));
-    // The first connection wins. A branch that fails drops out.
+    // The first successful connection wins. `select!` disables a branch that fails.
     tokio::select! {
         Ok(connected) = async { direct.await.map_err(|it| failure = it) }, if is_slow => Ok(connected),
         Ok(connected) = tunnel => Ok(connected),

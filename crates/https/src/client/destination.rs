@@ -1,4 +1,5 @@
-//! Where the connections for a request lead. Its URL keeps the Service's name, for `:authority`.
+//! The address that a request's connection is dialed to. The request's URL keeps the Service's
+//! name, which is sent as `:authority`.
 
 use bytes::Bytes;
 use http::uri::Authority;
@@ -6,7 +7,8 @@ use http::{Request, Uri};
 
 use super::{Address, Cause};
 
-/// A request extension: what stands for a Service in `NO_PROXY` and in the request to the proxy.
+/// A request extension that selects how a Service is named when it is matched against `NO_PROXY`,
+/// and in the request to the proxy.
 #[derive(Debug, Clone)]
 pub enum ProxyTarget {
     /// The replica's address.
@@ -19,9 +21,10 @@ pub enum ProxyTarget {
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
-    /// To the URL's host, or to its proxy.
+    /// Connects to the URL's host, or to the proxy for that URL.
     Url,
-    /// To a Service's address. If that fails or there is none, the proxy is asked for `target`.
+    /// Connects to a Service's address. If that fails or there is no address, connects to `target`
+    /// through the proxy.
     Service { address: Result<Authority, String>, target: Option<Authority> },
 }
 

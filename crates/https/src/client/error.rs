@@ -29,7 +29,7 @@ impl Error {
     }
 }
 
-/// A URL for messages, with `***` for its password as in Go. It need not be well formed.
+/// Replaces a URL's password with `***` for error messages, as Go does. The URL may be malformed.
 #[must_use]
 pub fn without_password(url: &str) -> String {
     let start = url.find("//").map_or(0, |at| at + 2);

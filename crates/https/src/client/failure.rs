@@ -1,4 +1,5 @@
-//! Classifies a failed request by the types of its errors. The released [`Cause`] keeps some only as text.
+//! Classifies a failed request by the types in its error chain. The public [`Cause`] keeps some
+//! failures only as text, so a separate kind is carried beside it.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -22,11 +23,12 @@ pub(crate) struct Failure {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The server turned the request away, with a graceful `GOAWAY` or with `REFUSED_STREAM`.
+    /// The server did not process the request: it sent a graceful `GOAWAY` or `REFUSED_STREAM`.
     NotProcessed,
     /// The connection was reset, or has not answered an HTTP/2 ping.
     ConnectionLost,
-    /// The handshake, the headers or the number of empty frames exceed a limit of our libraries.
+    /// The TLS handshake, the headers or the number of empty frames exceed a limit of rustls, hyper
+    /// or h2.
     OverLimit,
     /// h2 has rejected the response, as it does for a header such as `Keep-Alive`.
     MalformedHttp2,
@@ -35,7 +37,7 @@ pub(crate) enum Kind {
     Tls,
     /// The server reset the connection during the handshake.
     HandshakeReset,
-    /// A library has failed in a way that is not listed here, such as on a header that it cannot parse.
+    /// Any library error that is not listed here, such as a header that cannot be parsed.
     Unrecognized,
     /// A recognized failure that needs no special treatment.
     Other,
@@ -48,7 +50,8 @@ impl Failure {
         sources(error).find_map(Self::known).unwrap_or_else(innermost)
     }
 
-    /// A failure to open a connection. Some TLS servers refuse a handshake without sending an alert.
+    /// Classifies a failure to open a connection. Some TLS servers refuse a handshake by closing or
+    /// resetting the connection, without sending an alert.
     pub(super) fn of_connect(error: &(dyn Error + 'static)) -> Self {
         let failure = Self::of(error);
         let is_before_handshake = sources(error).any(|source| source.is::<Self>());
@@ -88,7 +91,7 @@ impl Failure {
         match error.kind() {
             ConnectionReset => Some(Self::new(Kind::ConnectionLost, "connection reset by peer")),
             UnexpectedEof => Some(Cause::Closed.into()),
-            // HTTP/2 reports the end of its connection as a broken pipe that is not the system's.
+            // h2 reports a closed connection as a `BrokenPipe` without an OS error number.
             BrokenPipe if error.raw_os_error().is_none() => Some(Cause::Closed.into()),
             _ if error.raw_os_error().is_some() => Some(Self::new(Kind::Other, error)),
             _ => None,
@@ -107,7 +110,7 @@ impl Failure {
     }
 
     fn of_http(error: &hyper::Error) -> Option<Self> {
-        // Only the pings have a timeout in hyper.
+        // The HTTP/2 keep-alive ping is the only timeout that is configured in hyper.
         if error.is_timeout() {
             Some(Self::new(Kind::ConnectionLost, "http2: client connection lost"))
         } else if error.is_parse_too_large() {
@@ -123,7 +126,7 @@ impl Failure {
             (Reason::REFUSED_STREAM, true) if error.is_reset() => Kind::NotProcessed,
             (Reason::ENHANCE_YOUR_CALM, false) => Kind::OverLimit,
             (Reason::PROTOCOL_ERROR, false) if error.is_reset() => Kind::MalformedHttp2,
-            // The server has given up, as Go's does after a panic.
+            // The server aborted the response, as a Go server does after a panic.
             (Reason::NO_ERROR | Reason::INTERNAL_ERROR | Reason::CANCEL, true) => Kind::Other,
             _ => Kind::Unrecognized,
         };
@@ -149,7 +152,8 @@ impl From<Cause> for Failure {
     }
 }
 
-/// An error and its source chain. `io::Error::source` skips the error that it wraps.
+/// Iterates over an error and its source chain. Unwraps `io::Error` by hand, because its `source`
+/// skips the error that it wraps.
 fn sources<'e>(
     error: &'e (dyn Error + 'static),
 ) -> impl Iterator<Item = &'e (dyn Error + 'static)> {

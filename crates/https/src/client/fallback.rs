@@ -1,7 +1,7 @@
 //! Falls back to HTTP/1.1 for a server whose HTTP/2 responses h2 rejects.
 //!
-//! Go's server sends headers such as `Keep-Alive` over HTTP/2, and Go's client accepts them. h2 resets
-//! the stream, and has no option to be lenient.
+//! Go's server sends headers such as `Keep-Alive` over HTTP/2, and Go's client accepts them. h2
+//! resets the stream, and has no option to be lenient.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,7 +10,7 @@ use http::{Request, Response, StatusCode};
 
 use super::{Cause, Failure, Kind, http2};
 
-/// A request extension: the server may get this request twice, as a webhook may get a review.
+/// A request extension that marks a request as safe to send twice, such as a webhook review.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Repeatable;
 
@@ -18,7 +18,8 @@ pub(super) fn is_repeatable(request: &Request<Bytes>) -> bool {
     request.method().is_safe() || request.extensions().get::<Repeatable>().is_some()
 }
 
-/// How one try is sent. Each try is told, because concurrent calls can switch the [`Fallback`].
+/// The protocol for one attempt. It is passed to each attempt, because concurrent calls can switch
+/// the shared [`Fallback`] at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ProtocolChoice {
     Negotiated,
@@ -31,7 +32,8 @@ pub(super) enum ProtocolChoice {
 pub(super) struct Fallback(AtomicBool);
 
 impl Fallback {
-    /// Sends a request. If its outcome changes the protocol, a repeatable one is sent again.
+    /// Sends a request. If the outcome calls for another protocol, remembers that for later calls,
+    /// and sends the request again if it is repeatable.
     pub(super) async fn send<B, F: Future<Output = Result<Response<B>, Failure>>>(
         &self,
         send: impl Fn(ProtocolChoice) -> F,
@@ -50,7 +52,8 @@ impl Fallback {
                 return outcome;
             }
 
-            // If both protocols fail, the call fails with the response that Go would have accepted.
+            // If both protocols fail, report the HTTP/2 failure, whose response Go would have
+            // accepted.
             if protocol == ProtocolChoice::Negotiated {
                 if began_with_http1 {
                     return outcome;
@@ -66,7 +69,7 @@ impl Fallback {
     }
 }
 
-/// What to try after an outcome that may be due to the protocol.
+/// The protocol to try next, or `None` if the outcome is unrelated to the protocol.
 fn next_protocol<B>(
     protocol: ProtocolChoice,
     outcome: &Result<Response<B>, Failure>,
@@ -82,7 +85,7 @@ fn next_protocol<B>(
             refusals.contains(&response.status()).then_some(ProtocolChoice::Negotiated)
         }
         Err(Failure { cause: Cause::Unreachable { .. } | Cause::NoSuchHost(_), .. }) => None,
-        // The server has sent an alert, as it does if it has no protocol in common with the client.
+        // The server sent a TLS alert, as it does if ALPN finds no common protocol.
         Err(Failure { cause: Cause::Other(_), kind: Kind::Tls }) => {
             Some(ProtocolChoice::Negotiated)
         }

@@ -1,4 +1,5 @@
-//! HTTP/2, which kube-apiserver offers to aggregated servers, and to webhooks on loopback or of a kubeconfig.
+//! HTTP/2 support. kube-apiserver offers HTTP/2 to aggregated API servers, to webhooks on loopback,
+//! and to webhooks that are configured by a kubeconfig.
 
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ pub fn offering_http2(mut tls: ClientConfig) -> ClientConfig {
     tls
 }
 
-/// Sends a request again as long as the server has not processed it.
+/// Sends a request, and retries it after each of `RETRY_PAUSES_MS` while the server reports that it
+/// did not process the request.
 pub(super) async fn until_processed<T, F: Future<Output = Result<T, Failure>>>(
     send: impl Fn() -> F,
 ) -> Result<T, Failure> {
@@ -98,7 +100,8 @@ mod tests {
         }
     }
 
-    /// The `clientConfig` of a server that speaks only HTTP/2, with the replies of each connection.
+    /// Starts a server that speaks only HTTP/2, and returns its `clientConfig`. `connections` has
+    /// the replies for each connection.
     async fn server(connections: [Vec<&'static [u8]>; 2]) -> Value {
         server_speaking(&["h2"], connections.into()).await
     }
@@ -161,7 +164,7 @@ mod tests {
         let client = Client::for_url(tls, None, 99);
         let request = Request::get(config["url"].as_str().unwrap()).body(Bytes::new()).unwrap();
         let unread = client.stream(request.clone(), None).await.unwrap().into_body();
-        // This response arrives behind all those frames.
+        // This response arrives only after all the small frames of the first one.
         client.exchange(request, None).await.unwrap();
         assert_eq!(unread.collect().await.unwrap().to_bytes().len(), 11_002);
     }

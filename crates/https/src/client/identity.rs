@@ -1,4 +1,4 @@
-//! Client certificates, which follow their files when those are rotated.
+//! Client certificates, which are reloaded when their files are rotated.
 
 use std::sync::Arc;
 
@@ -24,7 +24,8 @@ impl Identity {
         Ok(Self(Arc::new(SingleCertAndKey::from(parse(chain, key)?))))
     }
 
-    /// A client certificate that follows its files. While they are unusable, the last good pair is shown.
+    /// A client certificate that is reloaded when its files change. While the files are unusable,
+    /// the last good certificate and key are presented.
     #[doc(hidden)]
     pub fn from_files(chain: WatchedFile, key: WatchedFile) -> Result<Self, Error> {
         let last_good = parse_files(&chain, &key)?;
@@ -33,7 +34,7 @@ impl Identity {
     }
 }
 
-/// Looks at the files when the certificate is needed, so an unused one costs nothing.
+/// Checks the files only when the certificate is needed, so an unused certificate costs nothing.
 #[derive(Debug)]
 struct Reloading(Mutex<Files>);
 
@@ -41,7 +42,7 @@ struct Reloading(Mutex<Files>);
 struct Files {
     chain: WatchedFile,
     key: WatchedFile,
-    /// It stays in use while only one of the two files has been replaced.
+    /// The last valid pair. It stays in use while only one of the two files has been replaced.
     last_good: Arc<CertifiedKey>,
     read_at: Instant,
 }
@@ -97,9 +98,9 @@ fn parse(chain: &str, key: &str) -> Result<Arc<CertifiedKey>, Error> {
         .and_then(|block| PrivateKeyDer::try_from(block.der).ok())
         .ok_or_else(|| missing("key"))?;
     let key = crypto::provider().key_provider.load_private_key(key);
-    // Its own variant tells an unsupported key from the other errors.
+    // `Error::Other` lets callers tell an unsupported key from the other errors.
     let key = key.map_err(|why| Error::Other(OtherError(Arc::new(why))))?;
-    // rustls' own check would reject certificates of version 1.
+    // Compare the keys by hand, because the check in rustls rejects X.509 version 1 certificates.
     let certified = Certificate::parse(&chain[0])?.public_key().to_vec();
     if key.public_key().is_some_and(|public| *public != *certified) {
         return Err(Error::General("private key does not match public key".to_owned()));

@@ -62,7 +62,7 @@ pub struct Client {
     pools: Arc<Pools>,
     pub(crate) response_bytes_max: usize,
     rotation: Arc<Rotation>,
-    /// When the caller times out, if this clone is for one call.
+    /// The caller's deadline. It is set only on a clone that was made for a single call.
     deadline: Option<Instant>,
 }
 
@@ -85,8 +85,8 @@ impl Client {
         Self::build(tls, name, Proxies::from_environment(), response_bytes_max)
     }
 
-    /// A client for a Service, which is called at an [`Address`] and must be certified for `name`.
-    /// It uses no proxy, since none would know that address.
+    /// A client for a Service, which is called at an [`Address`] and whose certificate must be
+    /// valid for `name`. It uses no proxy, because a proxy would not know that address.
     pub fn for_service(
         tls: ClientConfig,
         name: ServerName<'static>,
@@ -107,8 +107,8 @@ impl Client {
         Self { pools, response_bytes_max, rotation, deadline: None }
     }
 
-    /// A clone for one call, which begins now. A request that is dropped before the call times out is
-    /// not its replica's fault.
+    /// Returns a clone for a single call that starts now. If its request is dropped before
+    /// `timeout`, that does not count as a timeout of the replica.
     pub(crate) fn timing_out_after(&self, timeout: Duration) -> Self {
         Self { deadline: Instant::now().checked_add(timeout), ..self.clone() }
     }
@@ -122,7 +122,8 @@ impl Client {
         self.deadline.map_or(REPLICA_TIMEOUT, |it| it.saturating_duration_since(Instant::now()))
     }
 
-    /// Sends a request, follows redirects and reads the whole response. The caller limits the time.
+    /// Sends a request, follows redirects and reads the whole response. The caller must apply a
+    /// timeout.
     pub async fn send(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, Error> {
         let mut next = request.clone();
         let mut url = request.uri().to_string();
@@ -221,7 +222,8 @@ fn resolve(base: &Uri, location: &str) -> Option<Uri> {
     target.to_string().parse().ok()
 }
 
-/// Prepares a redirect. Only 307 and 308 keep the method and body; no other host gets the token.
+/// Rewrites a request to follow a redirect. Only 307 and 308 keep the method and body. The
+/// `Authorization` header is not sent to another host.
 fn redirect(request: &mut Request<Bytes>, target: Uri, status: StatusCode) {
     if !matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT) {
         *request.method_mut() = Method::GET;

@@ -1,4 +1,5 @@
-//! Open connections, which are reused only while the client certificate and the protocol stay the same.
+//! Connection pools. A connection is reused only while the client certificate and the protocol stay
+//! the same.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,17 +25,19 @@ const IDLE_CONNECTIONS_MAX: usize = 25;
 const HEADER_BYTES_MAX: u32 = 10 << 20;
 /// How much of an HTTP/2 response is buffered for a slow reader.
 const STREAM_WINDOW: u32 = 256 << 10;
-/// h2 counts up to 256 bytes for each small unread frame, and closes the connection when they add up
-/// to half of this window. The stream's window must fill first.
+/// h2 counts up to 256 bytes for each small unread frame, and closes the connection when they add
+/// up to half of this window. It is this large so that the stream's window always fills first.
 const CONNECTION_WINDOW: u32 = 2 * 256 * STREAM_WINDOW;
 /// As in client-go, an HTTP/2 connection is pinged after this much silence.
 const PING_AFTER: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Where HTTP/2 is offered, lends each request its own pool, so a connection has one call at a time.
+/// A client's connection pools. If HTTP/2 is offered, each request borrows a pool of its own, so
+/// that a connection carries only one call at a time.
 ///
-/// At the server's limit of streams, Go opens another connection, but hyper lets calls wait until
-/// they time out. A shared connection that is dead would also outlive the calls that it fails.
+/// Multiplexing is avoided for two reasons. At the server's stream limit Go opens another
+/// connection, but hyper makes calls wait until they time out. And a shared connection that is dead
+/// would stay in use after the calls on it have failed.
 pub(super) struct Pools {
     pub(super) connector: Connector,
     unused: Mutex<Vec<Pool>>,
@@ -56,7 +59,7 @@ impl Pools {
         pool
     }
 
-    /// Takes back a pool whose request got a response, once that response's [`Loan`] is dropped.
+    /// Attaches a [`Loan`] to the response, which returns the pool when it is dropped.
     pub(super) fn put_back_after<B>(self: &Arc<Self>, pool: Pool, response: &mut Response<B>) {
         if self.connector.offers_http2() {
             response.extensions_mut().insert(Arc::new(Loan(Arc::clone(self), pool)));
@@ -71,7 +74,8 @@ fn keep(unused: &mut Vec<Pool>, pool: Pool) {
     unused.push(pool);
 }
 
-/// A response extension, in an `Arc`. Hold it while reading the body, to keep others off the connection.
+/// A response extension, stored in an `Arc`. Hold it while reading the body, so that no other
+/// request uses the connection meanwhile.
 pub struct Loan(Arc<Pools>, Pool);
 
 impl Drop for Loan {
@@ -80,7 +84,7 @@ impl Drop for Loan {
     }
 }
 
-/// Clones share their connections.
+/// The connections to one destination. Clones share them.
 #[derive(Clone)]
 pub(super) struct Pool(Arc<PoolState>);
 
@@ -93,7 +97,7 @@ struct PoolState {
 
 struct Connections {
     client: legacy::Client<Dialer, Full<Bytes>>,
-    /// The client certificate that they have shown.
+    /// The client certificate that these connections presented.
     certificate: Option<Arc<CertifiedKey>>,
     avoids_http2: bool,
 }
@@ -121,7 +125,8 @@ impl Pool {
         protocol: ProtocolChoice,
     ) -> ResponseFuture {
         let PoolState { connector, destination, connections, .. } = &*self.0;
-        // hyper would leave out port 443. Some HTTP/2 servers reject a `Host` beside `:authority`.
+        // Set `Host` by hand, because hyper would leave out port 443. Do so only for HTTP/1.1,
+        // because some HTTP/2 servers reject a `Host` beside `:authority`.
         if *destination != Destination::Url && !connector.offers_http2() {
             let host =
                 request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
@@ -131,7 +136,8 @@ impl Pool {
         let mut connections = connections.lock();
         let current = connector.tls.client_auth_cert_resolver.resolve(&[], &[]);
         let avoids_http2 = protocol != ProtocolChoice::Negotiated;
-        // A busy connection never idles out, and would go on with a certificate that has expired.
+        // Reconnect if the protocol or the certificate has changed. A busy connection never reaches
+        // the idle timeout, so it would keep using an expired certificate.
         if current.as_ref().map(|it| &it.cert)
             != connections.certificate.as_ref().map(|it| &it.cert)
             || connections.avoids_http2 != avoids_http2

@@ -1,11 +1,11 @@
-//! Which proxy a URL is called through, by `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
+//! Selects the proxy for a URL from `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
 
 use std::net::IpAddr;
 
 use http::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
-/// The values of those variables; the default is no proxy.
+/// The values of `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. The default uses no proxy.
 #[derive(Clone, Default)]
 pub(super) struct Proxies {
     pub(super) https: String,
@@ -21,7 +21,7 @@ pub(crate) fn is_loopback(host: &str) -> bool {
 }
 
 impl Proxies {
-    /// Unlike the library, and like Go, this does not read `ALL_PROXY`.
+    /// Reads the proxy variables. Like Go, and unlike hyper-util, this ignores `ALL_PROXY`.
     pub(super) fn from_environment() -> Self {
         let read = |name: &str| {
             let spellings = [name.to_owned(), name.to_lowercase()].into_iter();
@@ -37,7 +37,8 @@ impl Proxies {
         if is_loopback(host) {
             return None;
         }
-        // The library knows neither `*.domain` nor `host:port`, and `*` only for names.
+        // Rewrite `NO_PROXY` for hyper-util, which supports neither `*.domain` nor `host:port`, and
+        // applies `*` only to host names.
         let port = format!(":{}", super::connect::port(url));
         let exceptions = self.exceptions.split(',').map(str::trim).map(|entry| match entry {
             "*" => host,

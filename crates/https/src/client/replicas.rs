@@ -1,6 +1,6 @@
-//! Spreads requests over the replicas of a Service, and passes over those that take no connection.
+//! Spreads requests over the replicas of a Service, and skips replicas that accept no connection.
 //!
-//! A request is sent to one replica at most: once it has a connection, no other is tried.
+//! A request is sent to at most one replica: once it has a connection, no other replica is tried.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -19,8 +19,8 @@ use super::fallback::ProtocolChoice;
 use super::rotation::Call;
 use super::{Address, Cause, Client, Destination, Failure, Pool, Pools, fallback};
 
-/// How long a connection may take before the next replica is dialled too. A lost node does not
-/// refuse connections; it is silent.
+/// How long a connection attempt may take before the next replica is dialled in parallel. A lost
+/// node does not refuse connections, but drops them silently.
 const NEXT_ATTEMPT_AFTER: Duration = Duration::from_millis(250);
 
 /// A request extension: like [`Address`], for a host with several replicas.
@@ -30,14 +30,14 @@ pub(crate) struct Addresses(pub(crate) Vec<Address>);
 /// A request to one replica. It makes progress only while it is polled.
 struct Attempt {
     call: Call,
-    /// Its pool, and where that goes back to.
+    /// The borrowed pool, and the `Pools` that it is returned to.
     lent: (Pool, Arc<Pools>),
     response: ResponseFuture,
     /// Set just before the request is written.
     connection: CaptureConnection,
 }
 
-/// What happens next among the attempts of a request. The numbers are their positions.
+/// The next event among the attempts of a request. The numbers are indexes into the attempts.
 enum Progress {
     Ended(usize, Result<Response<Incoming>, legacy::Error>),
     Connected(usize),
@@ -51,7 +51,7 @@ impl Client {
         self.rotation.order(addresses)
     }
 
-    /// Like [`Self::stream`], to the first replica that takes a connection.
+    /// Like [`Self::stream`], but sends to the first replica that accepts a connection.
     pub(crate) async fn stream_to_any(
         &self,
         addresses: &[Address],
@@ -89,7 +89,9 @@ impl Client {
                 }
                 Progress::Connected(position) => {
                     let Attempt { mut call, lent, response, .. } = attempts.remove(position);
-                    attempts.drain(..position).for_each(|overtaken| overtaken.call.failed());
+                    for overtaken in attempts.drain(..position) {
+                        overtaken.call.failed();
+                    }
                     attempts.clear();
                     call.sent();
                     let outcome = response.await;
@@ -129,7 +131,8 @@ impl Client {
     }
 }
 
-/// Returns as soon as one attempt has a connection, before any other is polled and could send too.
+/// Polls the attempts until one connects or ends, or until the next replica should be dialled. Once
+/// an attempt has a connection, the others are not polled again, so they cannot send the request.
 async fn progress(attempts: &mut [Attempt], has_untried: bool) -> Progress {
     let mut slow = pin!(sleep(NEXT_ATTEMPT_AFTER));
     poll_fn(|context| {

@@ -1,7 +1,7 @@
-//! What a client knows about each replica of a Service, and whose turn it is.
+//! Tracks the health of each replica of a Service, and orders the replicas round-robin.
 //!
 //! Each replica has its own pool, so that connections which may lead to a lost node can be dropped.
-//! A lost node then costs the next request only a connection attempt.
+//! The next request then loses only a connection attempt, and not its whole timeout.
 //!
 //! Contention: the lock is held for one pass over a Service's endpoints.
 
@@ -20,10 +20,12 @@ use super::{Address, IDLE_MAX, Pools};
 const ATTEMPTS_MAX: usize = 8;
 /// How long other replicas are preferred to one whose connection failed.
 const AVOIDED_AFTER_FAILURE: Duration = Duration::from_secs(5);
-/// The same after a timeout. It doubles with each further timeout in a row, up to the maximum.
+/// How long a replica is avoided after a timeout. This doubles with each consecutive timeout, up to
+/// the maximum.
 const AVOIDED_AFTER_TIMEOUT: Duration = Duration::from_secs(2);
 const AVOIDED_AFTER_TIMEOUT_MAX: Duration = Duration::from_secs(16);
-/// A request that is given up sooner casts no doubt on the connections.
+/// If a request is abandoned after waiting this long for its response, the replica's connections
+/// are dropped, because they may be dead.
 const DOUBTFUL_AFTER: Duration = Duration::from_millis(500);
 
 pub(super) struct Rotation {
@@ -38,9 +40,10 @@ struct Replica {
     last_used: Instant,
     in_flight: usize,
     avoided_until: Instant,
-    /// How many timeouts there were since its last response.
+    /// The number of timeouts since the replica's last response.
     timeouts: u32,
-    /// Counts its responses and timeouts. A request that was overtaken by one tells nothing new.
+    /// Counts the replica's responses and timeouts. If it changes while a request is running, that
+    /// request's own timeout is outdated and is ignored.
     verdicts: u64,
 }
 
@@ -53,7 +56,8 @@ impl Replica {
         Self { pool: None, last_used: now, in_flight, avoided_until: now, timeouts, verdicts }
     }
 
-    /// After a timeout, it gets one request at a time until it responds.
+    /// Whether other replicas are preferred. After a timeout, a replica gets only one request at a
+    /// time until it responds.
     fn is_avoided(&self, now: Instant) -> bool {
         now < self.avoided_until || (self.timeouts > 0 && self.in_flight > 0)
     }
@@ -91,7 +95,8 @@ impl Rotation {
         order
     }
 
-    /// Begins a request to a replica, which counts as timed out if it is dropped after `timeout`.
+    /// Begins a request to a replica. The request counts as timed out if it is dropped without a
+    /// response after `timeout`.
     pub(super) fn begin(&self, address: &Address, timeout: Duration) -> (Call, Arc<Pools>) {
         let mut replicas = self.replicas.lock();
         let replica = replicas.entry(address.0.to_string());
@@ -111,14 +116,14 @@ impl Rotation {
     }
 }
 
-/// One request to a replica. It notes the outcome, at the latest when it is dropped.
+/// One request to a replica. It records the outcome in the replica's state, at the latest on drop.
 pub(super) struct Call {
     replica: Arc<Mutex<Replica>>,
-    /// The replica's count when the request began.
+    /// The replica's `verdicts` when the request began.
     verdicts: u64,
     since: Instant,
     timeout: Duration,
-    /// Whether it has been sent, and has neither a response nor an error.
+    /// Whether the request has been sent, and has neither a response nor an error yet.
     is_waiting: bool,
 }
 
@@ -130,11 +135,12 @@ impl Call {
     pub(super) fn responded(mut self) {
         self.is_waiting = false;
         let mut replica = self.replica.lock();
-        (replica.timeouts, replica.avoided_until) = (0, Instant::now());
+        replica.timeouts = 0;
+        replica.avoided_until = Instant::now();
         replica.verdicts += 1;
     }
 
-    /// Its connection failed, or that to another replica was faster.
+    /// Records that the request failed, or that a connection to another replica was faster.
     pub(super) fn failed(mut self) {
         self.is_waiting = false;
         self.replica.lock().avoid(AVOIDED_AFTER_FAILURE);
@@ -151,7 +157,8 @@ impl Drop for Call {
             return;
         }
         replica.pool = None;
-        // The caller's timer began a little earlier. Before that, it was the client that gave up.
+        // The 10% margin allows for the caller's timer, which started a little earlier. A shorter
+        // wait means that the API client cancelled the request.
         if waited >= self.timeout.mul_f32(0.9) {
             let factor = 2_u32.saturating_pow(replica.timeouts);
             let duration = AVOIDED_AFTER_TIMEOUT.saturating_mul(factor);

@@ -7,8 +7,10 @@ use std::task::{Context, Poll};
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 
-/// Many servers end a response of unknown length by closing the socket. Go takes that as its end,
-/// and rustls as an error. HTTP still notices a response that is shorter than it announced.
+/// Treats a TLS connection that closes without `close_notify` as a regular end of stream.
+///
+/// Many servers end a response of unknown length by closing the socket. Go accepts that, but rustls
+/// reports an error. hyper still detects a response that is shorter than it announced.
 pub(super) struct Stream<S>(pub(super) S);
 
 impl<S: Read + Unpin> Read for Stream<S> {

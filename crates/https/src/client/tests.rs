@@ -149,7 +149,8 @@ async fn a_proxy_gets_a_connect_with_its_credentials() {
     assert!(head.contains("proxy-authorization: basic ytpi"), "{head}");
 }
 
-/// The URL of a proxy that connects targets with the prefix `known` to a local port, and no others.
+/// Starts a proxy and returns its URL. It connects `CONNECT` targets that start with `known` to a
+/// local port, and refuses all other targets.
 async fn proxy_for(known: &'static str, port: u16) -> String {
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", proxy.local_addr().unwrap());
@@ -174,7 +175,8 @@ async fn proxy_for(known: &'static str, port: u16) -> String {
 #[tokio::test]
 async fn an_unreachable_service_is_tried_through_the_proxy() {
     let mock = Mock::start(|_| response("200 OK", "through")).await;
-    // It takes no connection, and its address is local without being a loopback address.
+    // This socket refuses connections. Its address is local, but is not a loopback address, which
+    // would never be proxied.
     let dead = TcpSocket::new_v4().unwrap();
     dead.bind("0.0.0.0:0".parse().unwrap()).unwrap();
     let mut request = post("https://hook.default.svc/");
@@ -204,7 +206,7 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
         request.extensions_mut().insert(target);
         let outcome = outcome(&client, &request).await;
         assert!(outcome.starts_with(expected), "{known}: {outcome}");
-        // Another host, as after a redirect, is not replaced by the Service.
+        // A request for another host, as after a redirect, is not sent to the Service.
         let other = client.send(&post(&format!("https://{address}/"))).await;
         assert_eq!(other.is_ok(), known == "0.0.0.0:", "{known}");
     }

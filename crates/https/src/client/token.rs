@@ -1,4 +1,4 @@
-//! The header `Authorization` of outgoing requests.
+//! The `Authorization` header of outgoing requests.
 
 use std::path::PathBuf;
 
@@ -29,7 +29,7 @@ impl Token {
         Self { value: Mutex::new(header("Basic", &STANDARD.encode(credentials))), file: None }
     }
 
-    /// Reloads the token from a file. While that is missing or empty, the last token is used.
+    /// Reloads the token from a file. While the file is missing or empty, the last token is used.
     #[must_use]
     pub fn reloaded_from(self, file: PathBuf) -> Self {
         Self { file: Some(file), ..self }

@@ -39,7 +39,8 @@ impl Roots {
     }
 }
 
-/// TLS for HTTP/1.1. Its rejections carry a [`crate::x509::ChainError`].
+/// Builds a TLS configuration for HTTP/1.1. A rejected server certificate is reported as a
+/// [`crate::x509::ChainError`].
 pub fn client_config(roots: Roots, identity: Option<Identity>) -> Result<ClientConfig, Error> {
     let builder = ClientConfig::builder_with_provider(Arc::new(crypto::provider()))
         .with_safe_default_protocol_versions()?;

@@ -15,11 +15,11 @@ static CALLS: Mutex<WebhookCalls> = Mutex::new(WebhookCalls::NONE);
 /// The numbers of calls so far.
 #[derive(Debug, Clone)]
 pub struct WebhookCalls {
-    /// A call that got no response has no code.
+    /// Calls by host and HTTP status code. The code is `None` if there was no response.
     pub by_host_and_code: BTreeMap<(String, Option<u16>), u64>,
-    /// Those that failed because the certificate has only a common name.
+    /// Calls that failed because the certificate has a common name, but no SAN.
     pub without_san: u64,
-    /// Those that failed because a certificate is signed with SHA-1.
+    /// Calls that failed because a certificate is signed with SHA-1.
     pub with_sha1: u64,
 }
 
@@ -75,7 +75,9 @@ mod tests {
     #[test]
     fn the_number_of_hosts_is_bounded() {
         let mut calls = WebhookCalls::NONE;
-        (0..ENTRIES_MAX + 9).for_each(|host| calls.count(host.to_string(), Ok(200)));
+        for host in 0..ENTRIES_MAX + 9 {
+            calls.count(host.to_string(), Ok(200));
+        }
         assert_eq!(calls.by_host_and_code.len(), ENTRIES_MAX + 1);
         assert_eq!(calls.by_host_and_code[&(String::new(), Some(200))], 9);
     }

@@ -39,7 +39,8 @@ impl CredentialsByHost {
         self.user(host, port).map(|(_, credentials)| credentials.clone()).unwrap_or_default()
     }
 
-    /// Tries the names in kube-apiserver's order: with the port, without port 443, then `*`.
+    /// Finds the user for a host, in kube-apiserver's order: `host:port` and its wildcards, the
+    /// same without the port if that is 443, `*`, and then the current user.
     fn user(&self, host: &str, port: u16) -> Option<(&String, &Credentials)> {
         let with_port = match host.contains(':') {
             true => format!("[{host}]:{port}"),

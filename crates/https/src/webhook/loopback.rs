@@ -1,7 +1,7 @@
 //! Calls to a webhook behind the Service `default/kubernetes`, which is this server.
 //!
-//! They are made with all permissions. So they stay in the process and follow no redirect: there is
-//! no credential that an endpoint or a `caBundle` could lead elsewhere.
+//! These calls have all permissions. They therefore stay in the process and follow no redirect, so
+//! that no endpoint or `caBundle` can divert a credential to another server.
 
 use std::fmt::Debug;
 use std::pin::Pin;
@@ -12,8 +12,8 @@ use http::{Request, Response};
 
 use crate::client::Cause;
 
-/// How deep these calls may be nested. The request of a call can match its own webhook, and flow
-/// control would not stop that loop.
+/// How deeply loopback calls may be nested. A call's request can match the same webhook again, and
+/// API Priority and Fairness would not stop that loop.
 const DEPTH_MAX: u8 = 2;
 
 tokio::task_local! {
@@ -22,10 +22,10 @@ tokio::task_local! {
 
 /// The server that calls the webhooks.
 pub trait Loopback: Debug + Send + Sync {
-    /// `--enable-aggregator-routing`
+    /// Whether `--enable-aggregator-routing` is set.
     fn routes_to_endpoints(&self) -> bool;
 
-    /// Serves a request as the server's own user. The response's body may have up to `bytes_max`.
+    /// Serves a request as the server's own user. The response body is limited to `bytes_max`.
     fn serve(
         &self,
         request: Request<Bytes>,
@@ -39,7 +39,8 @@ pub(super) struct LoopbackCall {
 }
 
 impl LoopbackCall {
-    /// It must be made in the task of the request that needs the webhook.
+    /// Call this in the task of the request that needs the webhook, because the nesting depth is a
+    /// task-local value.
     pub(super) fn new(server: Arc<dyn Loopback>) -> Self {
         Self { server, depth: DEPTH.try_with(|depth| *depth).unwrap_or(0) + 1 }
     }

@@ -43,13 +43,14 @@ pub trait Services: Send + Sync {
     /// A message, if the Service cannot be resolved.
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
 
-    /// Like [`Self::address`], with every ready replica. It is never empty.
+    /// Like [`Self::address`], but returns every ready replica. The list is never empty.
     #[doc(hidden)]
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         Ok(vec![self.address(namespace, name, port)?])
     }
 
-    /// What kube-apiserver would ask a proxy for, to call a webhook or an aggregated server.
+    /// The target that kube-apiserver would request from an HTTP proxy to call this Service, for a
+    /// webhook or an aggregated API server.
     #[doc(hidden)]
     fn proxy_target(
         &self,
@@ -88,7 +89,7 @@ impl CallError {
         }
     }
 
-    /// Whether a call failed because the webhook's address took no connection.
+    /// Whether the call failed because no TCP connection could be made.
     #[doc(hidden)]
     pub fn is_unreachable(&self) -> bool {
         matches!(&self.0, Failure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
@@ -101,7 +102,7 @@ enum Failure {
     Call(client::Error),
     #[error("unexpected error when reading response body. Please retry. Original error: {0}")]
     Body(Cause),
-    /// The message for an unusable response, and its code if that is an error's.
+    /// The message for an unusable response, and its status code unless that is a success.
     #[error("{0}")]
     Response(String, Option<u16>),
 }
@@ -149,7 +150,7 @@ impl Webhook {
         };
         let tls = client::client_config(roots, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
-        // kube-apiserver keeps to HTTP/1.1 wherever there can be several replicas.
+        // kube-apiserver offers HTTP/2 only on loopback, where there cannot be several replicas.
         let tls = if target.is_loopback() { offering_http2(tls) } else { tls };
         let client = client::Client::for_url(tls, target.service_name()?, RESPONSE_BYTES_MAX);
         Ok(Self { target, client, token, timeout, threads: WebhookThreads::shared() })
@@ -193,13 +194,14 @@ impl Webhook {
             .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
         let route =
             self.route(services, &mut request).map_err(|why| self.failed(Cause::Other(why)))?;
-        // Boxed, or the client's large future would be part of that of every write.
+        // Boxed, because the client's large future would otherwise enlarge every write's future.
         let sending = Box::pin(send_with_retries(route, request));
         let response = self.threads.call_within(self.timeout, sending).await;
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }
 
-    /// Decides how a request gets to the webhook, and adds the token and addresses that it needs there.
+    /// Chooses between a loopback call and the network. For the network, adds the token and the
+    /// Service's addresses to the request.
     fn route(
         &self,
         services: &dyn Services,
@@ -218,7 +220,9 @@ impl Webhook {
 
         match self.target.addresses(services) {
             Ok(None) => {}
-            Ok(Some(addresses)) => drop(request.extensions_mut().insert(addresses)),
+            Ok(Some(addresses)) => {
+                request.extensions_mut().insert(addresses);
+            }
             Err(why) if self.client.has_https_proxy() => {
                 let destination = Destination::to_service(request, Err(why));
                 request.extensions_mut().insert(destination);
@@ -248,7 +252,7 @@ impl Route {
     }
 }
 
-/// Sends a request, and sends it again as long as the webhook asks for that.
+/// Sends a request, and retries it up to `RETRIES_MAX` times while the response has `Retry-After`.
 async fn send_with_retries(
     route: Route,
     mut request: Request<Bytes>,

@@ -40,7 +40,7 @@ pub fn successful_body(response: Response<Bytes>) -> Result<Bytes, String> {
     }
 }
 
-/// The code of a failed response: that in its Status, or else the HTTP code.
+/// The code of a failed response: the one in its Status body, or else the HTTP status code.
 pub(super) fn error_code(response: &Response<Bytes>) -> Option<u16> {
     let code = Some(response.status().as_u16()).filter(|code| !(200..=206).contains(code))?;
     let of_status = || {

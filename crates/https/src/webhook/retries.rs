@@ -1,8 +1,8 @@
-//! When the webhook of a kubeconfig is called again.
+//! The retry rules for authentication and authorization webhooks.
 //!
-//! A review is tried again after a reset, a missed HTTP/2 ping, a 429, a 5xx other than 503, or an
-//! error with a positive `Retry-After`. If the response is a Status, its fields decide. It is not
-//! tried again after a timeout, or if the connection is refused or closed.
+//! A review is retried after a connection reset, a missed HTTP/2 ping, a 429, a 5xx other than 503,
+//! or an error with a positive `Retry-After`. If the response is a Status, its fields decide. A
+//! review is not retried after a timeout, or if the connection is refused or closed.
 
 use api::json::Fields as _;
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use super::{Route, content_type, decode, send_with_retries};
 use crate::client::{Client, Error, Kind};
 use crate::header_text;
 
-/// With these reasons, the codes 500 and 504 of a Status do not count.
+/// A Status with one of these reasons is not retried merely because its code is 500 or 504.
 const LASTING_REASONS: [&str; 15] = [
     "AlreadyExists",
     "BadRequest",
@@ -33,7 +33,8 @@ const LASTING_REASONS: [&str; 15] = [
     "UnsupportedMediaType",
 ];
 
-/// One try of client-go, which repeats the request after `Retry-After`. The caller limits the time.
+/// Sends a request as client-go does, repeating it while the response has `Retry-After`. The caller
+/// must apply a timeout.
 ///
 /// # Errors
 ///
@@ -54,7 +55,7 @@ pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
     };
 
     let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());
-    // client-go reports this as an internal error.
+    // client-go reports a malformed `Content-Type` as an internal error, which is retried.
     if media_type
         .is_some_and(|it| content_type::check(&String::from_utf8_lossy(it.as_bytes())).is_err())
     {

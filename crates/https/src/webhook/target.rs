@@ -88,7 +88,7 @@ impl Target {
         all.get(&self.host(), self.port.unwrap_or(HTTPS_PORT))
     }
 
-    /// The TLS server name, if the webhook is a Service and so is called at another address.
+    /// The TLS server name for a Service, which is dialled by address. `None` for a URL.
     pub(super) fn service_name(&self) -> Result<Option<ServerName<'static>>, ConfigError> {
         let Host::Service { .. } = self.host else { return Ok(None) };
         let name = ServerName::try_from(self.host());
@@ -102,7 +102,7 @@ impl Target {
         self.port.map_or_else(|| host.clone(), |port| format!("{host}:{port}"))
     }
 
-    /// Whether it is the Service of the API server itself, by reference or by URL.
+    /// Whether the target is the Service `default/kubernetes`, by reference or by URL.
     pub(super) fn is_api_server(&self) -> bool {
         let has_its_name = match &self.host {
             Host::Named(host) => host == "kubernetes.default.svc",
@@ -140,8 +140,8 @@ impl Target {
 
 /// The CAs of the `caBundle`, or the system's if there is none.
 ///
-/// Unlike a file, the bundle is parsed as strictly as by kube-apiserver: what fails on a cluster
-/// must fail here.
+/// Unlike a CA file, the bundle is parsed as strictly as in kube-apiserver, so that a bundle that
+/// fails on a cluster fails here too.
 pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
     let bundle = client_config["caBundle"].as_str().filter(|bundle| !bundle.is_empty());
     let Some(bundle) = bundle else { return Ok(Roots::System) };
@@ -155,16 +155,16 @@ pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
     bundle.map(Roots::Only).ok_or_else(|| ConfigError::Authorities(why.to_owned()))
 }
 
-/// Splits a URL before `Uri` sees it, which rejects characters that Go takes in a path, such as a
-/// space. A valid webhook may end with an empty query or fragment.
+/// Splits a URL by hand, because `Uri` rejects characters that Go accepts in a path, such as a
+/// space. Drops the query and fragment, which may be present but empty in a valid webhook.
 fn origin_and_path(url: &str) -> (&str, &str) {
     let url = url.split(['?', '#']).next().unwrap_or_default();
     let third_slash = url.match_indices('/').nth(2);
     url.split_at(third_slash.map_or(url.len(), |(at, _)| at))
 }
 
-/// A decoded path as Kubernetes requests it: escaped anew, and without empty or dot segments.
-/// envtest writes two slashes, which would cause a redirect.
+/// Cleans a decoded path as kube-apiserver does: escapes it again, and removes empty and dot
+/// segments. envtest writes a double slash, which would otherwise cause a redirect.
 fn requested_path(path: &[u8]) -> String {
     let mut segments = Vec::new();
     for segment in path.split(|byte| *byte == b'/') {

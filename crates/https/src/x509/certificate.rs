@@ -33,13 +33,14 @@ impl<'a> Certificate<'a> {
         &self.0.extensions
     }
 
-    /// Whether both have the same subject, key and names, so that a chain with both is a loop.
+    /// Whether both certificates have the same subject, key and SANs. A chain with both is a loop.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         (self.subject(), self.public_key(), &self.extensions().names)
             == (other.subject(), other.public_key(), &other.extensions().names)
     }
 
-    /// The rules for every certificate of a chain, the root included.
+    /// Checks the critical extensions, the validity period and the key size. This applies to every
+    /// certificate of a chain, including the root.
     pub(super) fn check(&self, now: i64) -> Result<(), ChainError> {
         if self.extensions().has_unhandled_critical {
             return Err(ChainError::UnhandledCriticalExtension);
@@ -58,7 +59,7 @@ impl<'a> Certificate<'a> {
         self.check_key()
     }
 
-    /// Whether its extended key usages allow a usage.
+    /// Whether the certificate's extended key usages allow `usage`.
     pub(super) fn allows(&self, usage: Usage<'_>) -> bool {
         self.extensions().purposes.is_none_or(|purposes| match usage {
             Usage::ClientAuth => purposes.client,
@@ -66,7 +67,7 @@ impl<'a> Certificate<'a> {
         })
     }
 
-    /// Whether the key is long enough to verify anything with.
+    /// Rejects an RSA key that is too short for the crypto provider.
     pub fn check_key(&self) -> Result<(), ChainError> {
         match self.0.key_info.key {
             Key::Rsa { modulus, .. } => signature::check_modulus(modulus),
@@ -74,12 +75,13 @@ impl<'a> Certificate<'a> {
         }
     }
 
-    /// Whether it may sign certificates. Before version 3 there is no CA flag, so a root may.
+    /// Whether this certificate may sign others. Versions 1 and 2 have no CA flag, so they pass
+    /// here, but the chain search accepts them only as roots.
     pub(super) fn may_sign(&self) -> bool {
         self.0.version < 3 || self.extensions().is_ca && !self.extensions().must_not_sign
     }
 
-    /// Whether it has the key of `other`, or names it as its issuer and is signed by it.
+    /// Whether this certificate has the same key as `other`, or is issued and signed by `other`.
     pub fn is_or_is_issued_by(&self, other: &Certificate<'_>) -> bool {
         self.public_key() == other.public_key()
             || self.issuer() == other.subject() && self.check_signed_by(other).is_ok()

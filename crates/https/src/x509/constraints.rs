@@ -7,7 +7,7 @@ use auth::pkix::{AltName, Mailbox, NameConstraints, Subtree, is_domain};
 use super::search::Budget;
 use super::{Certificate, ChainError};
 
-/// A comparison costs one more unit of the budget for each this many bytes of the name.
+/// Each full block of this many bytes in a name adds one unit to the cost of comparing the name.
 const BYTES_PER_COMPARISON: usize = 256;
 
 /// Checks the names of the certificates below a CA.
@@ -25,7 +25,7 @@ pub(super) fn check(
         };
         budget.spend(subtrees * (1 + length / BYTES_PER_COMPARISON))?;
         check_name(constraints, name).map_err(ChainError::NameNotPermitted)?;
-        // Go lets this pass, so the error must be one that counts as a restriction.
+        // Go accepts such a certificate, so use an error that `is_restriction` recognizes.
         if hides_excluded_ipv4(constraints, name) {
             return Err(ChainError::Malformed("an excluded IPv4 address is written as IPv6"));
         }
@@ -33,14 +33,15 @@ pub(super) fn check(
     Ok(())
 }
 
-/// An IPv4 address that is written as IPv6 matches the IPv4 host too.
+/// Whether the name is an IPv4-mapped IPv6 address whose IPv4 form is excluded. Such a name would
+/// also match the IPv4 host.
 fn hides_excluded_ipv4(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> bool {
     let AltName::Address(address @ IpAddr::V6(_)) = *name else { return false };
     let plain = Compared::Address(address.to_canonical());
     constraints.excluded.iter().any(|base| covers(base, &plain, true) == Some(true))
 }
 
-/// A name as it is compared.
+/// A subject alternative name, parsed for comparison with name constraints.
 enum Compared<'a> {
     Dns(&'a str),
     Email(Mailbox<'a>),
@@ -73,7 +74,7 @@ fn check_name(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> Result<(
     }
 }
 
-/// A URI's host without its port, unless it is empty or an address.
+/// A URI's host without its port. `None` if it is empty, an IP address or not a valid domain.
 fn host_name(host: &str) -> Option<&str> {
     let name = host.split_once(':').map_or(host, |(name, _)| name);
     let is_address = name.starts_with('[') || name.parse::<IpAddr>().is_ok();
@@ -100,7 +101,8 @@ fn covers(base: &Subtree<'_>, name: &Compared<'_>, is_excluded: bool) -> Option<
     })
 }
 
-/// A domain with a dot in front covers only the hosts below it; the empty one covers all.
+/// Whether `host` is in `domain`. A domain with a leading dot covers only its subdomains, and the
+/// empty domain covers every host.
 fn is_in_domain(host: &str, domain: &str) -> bool {
     let parts = host.len().checked_sub(domain.len()).and_then(|at| host.split_at_checked(at));
     parts.is_some_and(|(front, end)| {

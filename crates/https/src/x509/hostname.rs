@@ -7,7 +7,7 @@ use rustls_pki_types::ServerName;
 
 use super::{Certificate, ChainError};
 
-/// From this many names on, an error only counts them.
+/// With this many names or more, the error message gives only their number.
 const LISTED_MAX: usize = 100;
 
 /// Checks the subject alternative names. The common name only improves the error message.
@@ -28,7 +28,8 @@ pub(super) fn verify(leaf: &Certificate<'_>, name: &ServerName<'_>) -> Result<()
         return Ok(());
     }
 
-    // Go accepts such a name if the host has a final dot too, but a `ServerName` has lost that dot.
+    // Go accepts a DNS name with a trailing dot if the host has one too, but `ServerName` has
+    // already dropped the host's dot.
     let dotted = format!("{host}.");
     if valid.iter().any(|pattern| pattern.eq_ignore_ascii_case(&dotted)) {
         return Err(ChainError::Malformed("the server's DNS name ends in a dot"));

@@ -49,12 +49,14 @@ pub enum Usage<'a> {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct CaBundle {
     by_subject: BTreeMap<Vec<u8>, Vec<CertificateDer<'static>>>,
-    /// Those that Go may be able to parse. They are never trusted, and only explain a rejection.
+    /// Certificates that cannot be parsed here, but perhaps by Go. They are never trusted, and are
+    /// kept only to explain a rejection.
     unreadable: Vec<CertificateDer<'static>>,
 }
 
 impl CaBundle {
-    /// A bundle of those that are well formed. System trust stores often hold some that are not.
+    /// Builds a bundle from the certificates that can be parsed. System trust stores often contain
+    /// malformed ones.
     pub fn of_parsable(certificates: impl IntoIterator<Item = CertificateDer<'static>>) -> Self {
         let mut bundle = Self::default();
         let mut seen = BTreeSet::new();
@@ -68,12 +70,13 @@ impl CaBundle {
         bundle
     }
 
-    /// Whether it holds no certificate.
+    /// Whether the bundle has no usable certificate.
     pub fn is_empty(&self) -> bool {
         self.by_subject.is_empty()
     }
 
-    /// Whether a name occurs in an unreadable certificate, whose subject it may then be.
+    /// Whether the DER-encoded `name` occurs in an unreadable certificate, and so may be its
+    /// subject.
     fn is_unreadable_ca(&self, name: &[u8]) -> bool {
         self.unreadable.iter().any(|der| der.windows(name.len()).any(|part| part == name))
     }
@@ -135,7 +138,8 @@ impl CaBundle {
     }
 }
 
-/// Whether it is one DER sequence of a certificate's size, unlike random or cut-off data.
+/// Whether `der` is exactly one DER SEQUENCE of a plausible size for a certificate. Random or
+/// truncated data is not.
 pub(crate) fn is_whole_sequence(der: &[u8]) -> bool {
     let [0x30, form @ 0x81..=0x83, rest @ ..] = der else { return false };
     rest.split_at_checked(usize::from(*form - 0x80)).is_some_and(|(length, value)| {

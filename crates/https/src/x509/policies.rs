@@ -1,5 +1,5 @@
-//! Certificate policies, by section 6.1 of RFC 5280. Any policy is acceptable, so only the lowest
-//! level of the RFC's tree is kept.
+//! Validates certificate policies by section 6.1 of RFC 5280. Any policy is acceptable, so only the
+//! deepest level of the RFC's `valid_policy_tree` is kept.
 
 use std::collections::BTreeSet;
 

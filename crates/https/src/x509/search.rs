@@ -2,7 +2,7 @@
 //!
 //! Signatures are checked first, from the roots down, so only keys that chain to a root are ever
 //! used. Names and policies are compared only along valid signatures. A peer without a certificate
-//! from a root can therefore choose neither the cost of a check nor any comparison.
+//! from a trusted root therefore cannot cause expensive signature checks or comparisons.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,7 +14,7 @@ const STEPS_MAX: usize = 100;
 const COMPARISONS_MAX: usize = 250_000;
 const LEAF: usize = 0;
 
-/// The comparisons that are left.
+/// The number of name and policy comparisons that one verification may still make.
 pub(super) struct Budget(usize);
 
 impl Budget {
@@ -25,7 +25,8 @@ impl Budget {
     }
 }
 
-/// Verifies what a peer sent, the leaf first, and returns the last second of the chain's validity.
+/// Verifies the certificates that a peer sent, leaf first. Returns the last Unix second at which
+/// the chain is valid.
 pub(super) fn verify<'a>(
     roots: &'a CaBundle,
     sent: Vec<Certificate<'a>>,
@@ -40,10 +41,10 @@ pub(super) fn verify<'a>(
 
 /// The candidate certificates, and the verified signatures between them.
 struct Graph<'a> {
-    /// The leaf, then intermediates and roots that have the name of an issuer above it.
+    /// The leaf, then the intermediates and roots that are reachable from it by issuer names.
     certificates: Vec<Certificate<'a>>,
     first_root: usize,
-    /// For each certificate, those that signed it and lead to a root.
+    /// For each certificate except the roots, the indexes of its signers that chain to a root.
     issuers: Vec<Vec<usize>>,
 }
 

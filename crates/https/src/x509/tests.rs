@@ -187,7 +187,7 @@ fn the_extended_key_usage_of_a_leaf_decides_its_role() {
     );
 }
 
-/// A chain, and what `Verify` of Go 1.26 returned for it at [`NOW`].
+/// A chain, with the result that Go 1.26's `Certificate.Verify` returned for it at [`NOW`].
 #[derive(serde::Deserialize)]
 struct Recorded {
     name: String,
@@ -198,7 +198,7 @@ struct Recorded {
     roots: Vec<String>,
     /// The common name and the organizations of the leaf.
     subject: Option<Vec<String>>,
-    /// Whether it is rejected here on purpose, even if Go accepts it.
+    /// Whether this server rejects the chain on purpose, even if Go accepts it.
     #[serde(default)]
     stricter: bool,
 }
@@ -227,7 +227,7 @@ fn chains_are_accepted_and_rejected_as_by_go() {
         let case: Recorded = serde_json::from_str(line).unwrap();
         match (case.verify().map_err(|error| error.to_string()), case.error, case.name) {
             (Ok(_), None, _) => {}
-            // Go sometimes wraps the cause in a guess.
+            // Go sometimes adds a guess at the reason around the message.
             (Err(ours), Some(go), name) => assert!(go.contains(&ours), "{name}: {ours}, not {go}"),
             (ours, go, name) => panic!("{name}: {ours:?}, not {go:?}"),
         }
@@ -333,7 +333,7 @@ fn the_search_for_a_chain_is_limited() {
                 vec![rcgen::SanType::DnsName(format!("a{name}").try_into().unwrap())];
         })
     };
-    // Each of them signs all others, so there are 20! chains, and none allows the leaf's usage.
+    // Each twin signs all others, so there are 20! chains, and none allows the leaf's usage.
     let twins: Vec<_> = (0..20).map(twin).collect();
     let leaf = leaf(twins.first(), |it| {
         it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -342,7 +342,8 @@ fn the_search_for_a_chain_is_limited() {
     // Without a trusted root, the peer's keys are never used.
     let verified = verify(&[&ca("ca", None, |_| ())], &chain, Usage::ClientAuth);
     assert_eq!(verified, Err(ChainError::UnknownAuthority));
-    // Eight of them need few signature checks, and are stopped in the search.
+    // Twenty twins exceed the limit on signature checks. Eight stay below it, but exceed the limit
+    // on search steps.
     for chain in [&chain[..], &chain[..9]] {
         let verified = verify(&[&twin(20)], chain, Usage::ClientAuth);
         assert_eq!(verified, Err(ChainError::TooManySignatureChecks));

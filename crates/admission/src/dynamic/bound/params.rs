@@ -42,9 +42,9 @@ enum Selection {
 
 /// Parameters of a binding.
 pub(in crate::dynamic) enum Params {
-    /// The binding has no `paramRef`.
+    /// The policy has no `paramKind`, or the binding has no `paramRef`.
     Unbound,
-    /// The policy is evaluated once for each.
+    /// The policy is evaluated once for each of these objects.
     Found(Vec<Value>),
 }
 
@@ -97,7 +97,8 @@ pub(in crate::dynamic) enum ParamError {
 }
 
 impl ParamError {
-    /// Whether kube-apiserver would evaluate the policy instead.
+    /// Whether the lookup fails only in this server, while kube-apiserver would evaluate the
+    /// policy.
     pub(in crate::dynamic) fn is_limitation_of_this_server(&self) -> bool {
         matches!(self, Self::Aggregated { .. } | Self::Unstored { .. } | Self::Unreadable(_))
     }
@@ -141,7 +142,7 @@ impl ParamKind {
         self.find(request).map(|(resource, _)| resource)
     }
 
-    /// The parameters for a request.
+    /// Looks up the objects that a binding's `paramRef` selects for this request.
     pub(in crate::dynamic) async fn params(
         &self,
         reference: Option<&ParamRef>,
@@ -165,7 +166,7 @@ impl ParamKind {
             Selection::Selected(_) => store.peek_in(namespace),
         };
 
-        // A conversion webhook may change the labels, so with one every object is converted first.
+        // A conversion webhook may change the labels, so the selector is applied after it has run.
         let converts_first = resource.reviewed.is_some();
         if !converts_first {
             reference.selection.apply(&mut entries);
@@ -218,7 +219,8 @@ impl ParamKind {
 }
 
 impl Selection {
-    /// Keeps the objects that match, and those whose labels cannot be read, ordered by name.
+    /// Applies the label selector, if any, and sorts by name. Damaged objects are kept, because
+    /// their labels cannot be read.
     fn apply(&self, entries: &mut Vec<ObjectEntry>) {
         let Self::Selected(selector) = self else { return };
         entries.retain(|entry| {

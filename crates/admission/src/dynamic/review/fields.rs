@@ -51,7 +51,7 @@ fn mismatch(found: &str, field: &str, go_type: &str) -> String {
     )
 }
 
-/// The bytes of `patch`: in base64, or in an array as kube-rs sends them.
+/// Decodes `response.patch`, which is a base64 string or, as kube-rs sends it, an array of bytes.
 pub(super) fn patch(response: &Value) -> Result<Option<Vec<u8>>, String> {
     let byte = |value: &Value| {
         value.as_u64().and_then(|number| u8::try_from(number).ok()).ok_or_else(|| match value {
