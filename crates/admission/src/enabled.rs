@@ -113,7 +113,7 @@ impl AdmissionPlugins {
     }
 
     /// The enabled plugins that are off by default.
-    pub(crate) fn beyond_default(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn enabled_non_default(&self) -> impl Iterator<Item = &'static str> {
         KNOWN.iter().filter(|(name, on)| !on && self.has(name)).map(|(name, _)| *name)
     }
 

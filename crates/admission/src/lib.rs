@@ -49,16 +49,16 @@ pub struct Restrictions {
 }
 
 /// What plugins are built from.
-struct Inputs<'a> {
+struct PluginInputs<'a> {
     config: &'a Config,
     dynamic: &'a DynamicAdmission,
     quota_locks: &'a QuotaLocks,
 }
 
-type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
+type BuildPlugin = fn(&PluginInputs<'_>) -> Box<dyn Plugin>;
 
 /// Every implemented plugin, in kube-apiserver's order.
-const PLUGINS: [(&str, Build); 33] = [
+const PLUGINS: [(&str, BuildPlugin); 33] = [
     ("NamespaceAutoProvision", |_| Box::new(namespace_provision::AutoProvision)),
     ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
     ("NamespaceExists", |_| Box::new(restrictions::NamespaceExists)),
@@ -107,7 +107,10 @@ const PLUGINS: [(&str, Build); 33] = [
 
 /// The plugins that a flag enabled, but that are not implemented.
 pub fn without_effect(config: &Config) -> impl Iterator<Item = &'static str> {
-    config.plugins.beyond_default().filter(|name| PLUGINS.iter().all(|(built, _)| built != name))
+    config
+        .plugins
+        .enabled_non_default()
+        .filter(|name| PLUGINS.iter().all(|(built, _)| built != name))
 }
 
 /// The chain of the enabled plugins. Controllers share `dynamic` and `quota_locks` with it.
@@ -124,7 +127,7 @@ pub fn restricted_chain(
     dynamic: &DynamicAdmission,
     quota_locks: &QuotaLocks,
 ) -> Chain {
-    let inputs = Inputs { config, dynamic, quota_locks };
+    let inputs = PluginInputs { config, dynamic, quota_locks };
     let enabled = PLUGINS.iter().filter(|(name, _)| config.plugins.has(name));
     let timer = |name| dynamic.observer().map(|observer| observer.timer(name));
     let timed = |name: &'static str, plugin| TimedPlugin { plugin, timer: timer(Some(name)) };

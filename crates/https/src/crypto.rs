@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_ring_does_not_know_still_serves_and_signs() {
+    fn a_key_that_ring_does_not_support_still_serves_and_signs() {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P521_SHA512).unwrap();
         let der = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
         let serving = provider().key_provider.load_private_key(der).unwrap();

@@ -12,10 +12,10 @@ const SUBJECTS_MAX: usize = 20;
 
 /// Allows one line per subject and period, so that one failing webhook does not hide another.
 #[derive(Debug, Default)]
-pub struct LogLimit(Mutex<Period>);
+pub struct LogLimit(Mutex<LogPeriod>);
 
 #[derive(Debug, Default)]
-struct Period {
+struct LogPeriod {
     ends: Option<Instant>,
     subjects: BTreeSet<String>,
     /// The number of lines, of any subject, that were suppressed since the last logged line.
@@ -26,7 +26,7 @@ impl LogLimit {
     /// Creates a limit. Use one for each log statement.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Mutex::new(Period { ends: None, subjects: BTreeSet::new(), skipped: 0 }))
+        Self(Mutex::new(LogPeriod { ends: None, subjects: BTreeSet::new(), skipped: 0 }))
     }
 
     /// Returns `None` if the line must be suppressed. Otherwise returns the number of lines that

@@ -21,12 +21,12 @@ pub static NODES: Resolver = Resolver::new(ask_system);
 pub(crate) static SERVICES: Resolver = Resolver::new(ask_system);
 
 /// The result of a lookup, once it has ended.
-type Found = watch::Receiver<Vec<SocketAddr>>;
+type LookupResult = watch::Receiver<Vec<SocketAddr>>;
 
 /// Runs a limited number of DNS lookups at once. Slow lookups in one resolver do not delay another.
 pub struct Resolver {
     ask: fn(&str) -> Vec<SocketAddr>,
-    running: Mutex<BTreeMap<String, Found>>,
+    running: Mutex<BTreeMap<String, LookupResult>>,
     threads: Semaphore,
 }
 
@@ -55,7 +55,7 @@ impl Resolver {
         addresses
     }
 
-    async fn join_or_start(&'static self, host: &str) -> io::Result<Found> {
+    async fn join_or_start(&'static self, host: &str) -> io::Result<LookupResult> {
         if let Some(found) = self.running.lock().get(host) {
             return Ok(found.clone());
         }

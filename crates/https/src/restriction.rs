@@ -6,7 +6,7 @@ use api::decode::parse_json;
 use codec::internal::exceeds_yaml_limit;
 use serde::de::IgnoredAny;
 
-use crate::client::{Cause, Error, Kind};
+use crate::client::{Cause, Error, FailureKind};
 use crate::webhook::is_json;
 use crate::x509::{Certificate, ChainError, is_whole_sequence};
 
@@ -15,7 +15,7 @@ const GO_RSA_BITS_MIN: usize = 1024;
 /// Whether a request failed at a limit of this client.
 #[must_use]
 pub fn is_client_restriction(error: &Error) -> bool {
-    error.kind == Kind::OverLimit || is_restriction(&error.cause)
+    error.kind == FailureKind::OverLimit || is_restriction(&error.cause)
 }
 
 /// Whether Go's client might have received a response. Unlike [`is_client_restriction`], this
@@ -24,12 +24,11 @@ pub fn is_client_restriction(error: &Error) -> bool {
 #[must_use]
 pub fn may_be_client_restriction(error: &Error) -> bool {
     match (&error.cause, error.kind) {
-        (_, Kind::Tls | Kind::HandshakeReset | Kind::MalformedHttp2) | (Cause::Location(_), _) => {
-            true
-        }
+        (_, FailureKind::Tls | FailureKind::HandshakeReset | FailureKind::MalformedHttp2)
+        | (Cause::Location(_), _) => true,
         // A proxy refuses the tunnel to a server that is down.
-        (Cause::Proxy(_), Kind::Unrecognized) => false,
-        (_, Kind::Unrecognized) => true,
+        (Cause::Proxy(_), FailureKind::Unrecognized) => false,
+        (_, FailureKind::Unrecognized) => true,
         _ => is_client_restriction(error),
     }
 }

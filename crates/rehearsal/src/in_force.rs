@@ -12,7 +12,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::fault::{FaultSpec, FaultStatus};
-use crate::ledger::Ledger;
+use crate::ledger::FaultLedger;
 use crate::names::Names;
 use crate::{Effect, occupancy, resource, response};
 
@@ -21,27 +21,27 @@ const HELD_MAX: i64 = 1000;
 
 /// The status values that change without the lock on all Faults, because held requests and watches
 /// update them in `Drop`.
-struct Gauges {
+struct FaultGauges {
     holding: AtomicI64,
     message: Mutex<String>,
     changed: Arc<Notify>,
 }
 
 /// A guard that adds one to a Fault's `status.holding` until it is dropped.
-pub(crate) struct Held(Arc<Gauges>);
+pub(crate) struct HoldGuard(Arc<FaultGauges>);
 
-impl Drop for Held {
+impl Drop for HoldGuard {
     fn drop(&mut self) {
         self.0.holding.fetch_sub(1, Ordering::Relaxed);
         self.0.changed.notify_one();
     }
 }
 
-pub(crate) struct InForce {
+pub(crate) struct ActiveFault {
     name: String,
     pub(crate) uid: String,
-    pub(crate) ledger: Ledger,
-    gauges: Arc<Gauges>,
+    pub(crate) ledger: FaultLedger,
+    gauges: Arc<FaultGauges>,
     /// The current `hold.release`. Dropping the sender releases all held requests.
     released: watch::Sender<i64>,
     _occupancy: Option<AbortOnDropHandle<()>>,
@@ -50,14 +50,14 @@ pub(crate) struct InForce {
 }
 
 /// The action to apply to a request, after the lock on all Faults has been released.
-pub(crate) enum Step {
+pub(crate) enum RequestAction {
     Now(Effect),
-    Delay(Duration, Held),
+    Delay(Duration, HoldGuard),
     /// Wait until `hold.release` reaches this request's number among the affected requests.
-    Hold(i64, watch::Receiver<i64>, Held),
+    Hold(i64, watch::Receiver<i64>, HoldGuard),
 }
 
-impl InForce {
+impl ActiveFault {
     pub(crate) fn begin(
         name: &str,
         uid: String,
@@ -65,8 +65,11 @@ impl InForce {
         controller: Option<Arc<FlowController>>,
         changed: Arc<Notify>,
     ) -> Self {
-        let gauges =
-            Arc::new(Gauges { holding: AtomicI64::new(0), message: Mutex::default(), changed });
+        let gauges = Arc::new(FaultGauges {
+            holding: AtomicI64::new(0),
+            message: Mutex::default(),
+            changed,
+        });
 
         let occupancy = spec.occupy.as_ref().and_then(|occupy| {
             let level = occupy.priority_level.clone();
@@ -81,7 +84,7 @@ impl InForce {
         Self {
             name: name.to_owned(),
             uid,
-            ledger: Ledger::default(),
+            ledger: FaultLedger::default(),
             gauges,
             released: watch::Sender::new(0),
             _occupancy: occupancy,
@@ -95,34 +98,34 @@ impl InForce {
         self.ledger.names = names;
     }
 
-    pub(crate) fn hold(&self) -> Held {
+    pub(crate) fn hold(&self) -> HoldGuard {
         self.gauges.holding.fetch_add(1, Ordering::Relaxed);
-        Held(Arc::clone(&self.gauges))
+        HoldGuard(Arc::clone(&self.gauges))
     }
 
-    pub(crate) fn owns(&self, held: &Held) -> bool {
+    pub(crate) fn owns(&self, held: &HoldGuard) -> bool {
         Arc::ptr_eq(&self.gauges, &held.0)
     }
 
     /// What happens to the request for which the Fault has just fired.
-    pub(crate) fn step(&self, name: &str) -> Step {
+    pub(crate) fn step(&self, name: &str) -> RequestAction {
         let spec = &self.ledger.spec;
         if let Some(respond) = &spec.respond {
             let retry_after =
                 respond.retry_after_seconds.map(|seconds| seconds.unsigned_abs().into());
-            return Step::Now(match respond.code {
+            return RequestAction::Now(match respond.code {
                 429 => Effect::TooManyRequests(retry_after.unwrap_or(1)),
                 _ => Effect::Fail(Box::new(response::status(respond, name)), retry_after),
             });
         }
 
         if spec.disconnect.is_some() {
-            return Step::Now(Effect::Disconnect);
+            return RequestAction::Now(Effect::Disconnect);
         }
 
         if self.gauges.holding.load(Ordering::Relaxed) >= HELD_MAX {
             let message = format!("the Fault {name} holds {HELD_MAX} requests already");
-            return Step::Now(Effect::Fail(
+            return RequestAction::Now(Effect::Fail(
                 Box::new(Status::relayed(503, "ServiceUnavailable", message)),
                 None,
             ));
@@ -130,8 +133,8 @@ impl InForce {
 
         let held = self.hold();
         match spec.delay.as_deref().and_then(resource::delay) {
-            Some(delay) => Step::Delay(delay, held),
-            None => Step::Hold(self.ledger.status.fired, self.released.subscribe(), held),
+            Some(delay) => RequestAction::Delay(delay, held),
+            None => RequestAction::Hold(self.ledger.status.fired, self.released.subscribe(), held),
         }
     }
 
@@ -149,7 +152,7 @@ impl InForce {
 
 /// A Fault ends when it is deleted or the server stops. Logs a warning if it never fired, because
 /// the test that created it then proved nothing.
-impl Drop for InForce {
+impl Drop for ActiveFault {
     fn drop(&mut self) {
         let FaultStatus { matched, fired, .. } = self.ledger.status;
         // `occupy` never counts as fired, but has `holding` set while it occupies its level.
@@ -165,7 +168,7 @@ impl Drop for InForce {
     }
 }
 
-fn note_occupancy(gauges: &Weak<Gauges>, outcome: Result<(), String>) {
+fn note_occupancy(gauges: &Weak<FaultGauges>, outcome: Result<(), String>) {
     let Some(gauges) = gauges.upgrade() else { return };
     gauges.holding.store(outcome.is_ok().into(), Ordering::Relaxed);
     *gauges.message.lock() = outcome.err().unwrap_or_default();

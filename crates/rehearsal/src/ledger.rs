@@ -40,13 +40,13 @@ pub enum Stage {
 
 /// A Fault's spec and status.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct FaultLedger {
     pub(crate) spec: FaultSpec,
     pub(crate) names: Names,
     pub(crate) status: FaultStatus,
 }
 
-impl Ledger {
+impl FaultLedger {
     fn stage(&self) -> Stage {
         let is_429 = self.spec.respond.as_ref().is_some_and(|respond| respond.code == 429);
         if self.spec.watch.is_some() {
@@ -104,11 +104,11 @@ mod tests {
         }
     }
 
-    fn ledger() -> Ledger {
+    fn ledger() -> FaultLedger {
         let spec = json!({"skip": 1, "times": 2, "userAgentPrefix": "mine/", "respond": {"code": 429},
             "rules": [{"subjects": [{"kind": "User", "user": {"name": "a"}}], "resourceRules": [
                 {"verbs": ["list"], "apiGroups": [""], "resources": ["pods"], "clusterScope": true}]}]});
-        Ledger { spec: serde_json::from_value(spec).unwrap(), ..Ledger::default() }
+        FaultLedger { spec: serde_json::from_value(spec).unwrap(), ..FaultLedger::default() }
     }
 
     #[test]

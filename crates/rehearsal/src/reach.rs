@@ -13,7 +13,7 @@ const WARNINGS_MAX: usize = 20;
 
 /// Whether a path is exempt from Faults, so that a test can always remove its Faults and check the
 /// server's health.
-pub(crate) fn is_untouchable(path: &str) -> bool {
+pub(crate) fn is_exempt_path(path: &str) -> bool {
     let mut segments = path.split('/').skip(1);
     matches!(
         (segments.next(), segments.next()),
@@ -80,7 +80,7 @@ fn why_no_path(rule: &NonResourcePolicyRule) -> Option<&'static str> {
     let all = |is: fn(&str) -> bool| rule.non_resource_urls.iter().all(|url| is(url));
     if !has_any(&rule.verbs, &["get", "patch", "delete"]) {
         Some("the verb of a path is its HTTP method; use get")
-    } else if all(is_untouchable) {
+    } else if all(is_exempt_path) {
         Some("health checks and requests for Faults are never affected")
     } else if all(|url| {
         RequestInfo::resolve("GET", url, None).is_ok_and(|it| it.is_resource_request)
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_can_never_fire_is_warned_of() {
+    fn parts_that_can_never_fire_cause_warnings() {
         let of = |spec: Value| warnings(&serde_json::from_value(spec).unwrap());
         let get = |group, resource| {
             let rule = json!({"verbs": ["get"], "apiGroups": [group], "resources": [resource], "namespaces": ["*"]});

@@ -43,16 +43,16 @@ static TABLE: Table = Table {
 };
 
 /// The store of Faults, once it is open.
-pub(crate) type Stored = Arc<OnceLock<Weak<ObjectStore>>>;
+pub(crate) type FaultStoreCell = Arc<OnceLock<Weak<ObjectStore>>>;
 
 /// The resource `faults`, for validation without a server.
 #[must_use]
 pub fn resource() -> Resource {
-    counted_in(Stored::default())
+    resource_with_store(FaultStoreCell::default())
 }
 
 #[expect(clippy::expect_used, reason = "every test of this crate builds the resource")]
-pub(crate) fn counted_in(stored: Stored) -> Resource {
+pub(crate) fn resource_with_store(stored: FaultStoreCell) -> Resource {
     let type_def = Arc::new(names::served_type().expect("a Fault is a struct"));
     let validator = Validator::new(&type_def, CustomRules::default()).expect("its tags are valid");
 
@@ -82,7 +82,12 @@ pub(crate) fn counted_in(stored: Stored) -> Resource {
         published: None,
     };
 
-    Resource::built_in(&group_version, described, &TABLE, Box::new(Rules { validator, stored }))
+    Resource::built_in(
+        &group_version,
+        described,
+        &TABLE,
+        Box::new(FaultStrategy { validator, stored }),
+    )
 }
 
 pub(crate) fn delay(text: &str) -> Option<Duration> {
@@ -90,12 +95,12 @@ pub(crate) fn delay(text: &str) -> Option<Duration> {
     Some(Duration::from_nanos(nanos)).filter(|delay| *delay <= DELAY_MAX)
 }
 
-struct Rules {
+struct FaultStrategy {
     validator: Validator,
-    stored: Stored,
+    stored: FaultStoreCell,
 }
 
-impl Rules {
+impl FaultStrategy {
     fn validate(&self, object: &Value, old: Option<&Value>) -> ErrorList {
         let mut errors = object_meta::validate(&Metadata::of(object), NameRule::DnsSubdomain);
         let options = &BTreeMap::new();
@@ -105,7 +110,7 @@ impl Rules {
     }
 }
 
-impl Strategy for Rules {
+impl Strategy for FaultStrategy {
     fn creation_refusal(&self) -> Option<&'static str> {
         let store = self.stored.get()?.upgrade()?;
         (store.peek_in("").len() >= FAULTS_MAX).then_some("there may be at most 100 Faults")
@@ -222,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn each_mistake_is_named() {
+    fn each_invalid_spec_gets_its_own_error() {
         for (spec, expected) in [
             (json!({}), "spec: Invalid value: \"\": must specify one of: `respond`"),
             (json!({"hold": {}, "delay": "1s"}), "must specify exactly one of"),

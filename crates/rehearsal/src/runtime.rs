@@ -19,12 +19,12 @@ use storage::{Backend, Revision};
 use tokio::sync::{Notify, watch};
 
 use crate::fault::{FaultSpec, FaultStatus};
-use crate::in_force::{InForce, Step};
+use crate::in_force::{ActiveFault, RequestAction};
 use crate::ledger::{Caller, Stage};
 use crate::names::Names;
-use crate::reach::is_untouchable;
+use crate::reach::is_exempt_path;
 use crate::resource;
-use crate::watches::{Claim, OpenWatch, Slot};
+use crate::watches::{ClaimSlot, OpenWatch, WatchClaim};
 
 /// Each match writes a status, so the store's history is compacted often.
 const COMPACTION_INTERVAL: Duration = Duration::from_secs(10);
@@ -54,11 +54,11 @@ pub enum Effect {
 }
 
 #[derive(Default)]
-struct State {
+struct RehearsalState {
     /// The active Faults by name, which is the order in which they are tried.
-    faults: BTreeMap<String, InForce>,
+    faults: BTreeMap<String, ActiveFault>,
     /// The open watches, in the order in which they were opened.
-    watches: BTreeMap<u64, (Caller, Slot)>,
+    watches: BTreeMap<u64, (Caller, ClaimSlot)>,
     opened: u64,
     read_at: Option<Revision>,
 }
@@ -70,7 +70,7 @@ pub struct Rehearsal {
     backend: Arc<dyn Backend>,
     clock: Arc<dyn Clock>,
     controller: Option<Arc<FlowController>>,
-    state: Mutex<State>,
+    state: Mutex<RehearsalState>,
     changed: Arc<Notify>,
     /// Keeps an older status from overwriting a newer one.
     publishing: tokio::sync::Mutex<()>,
@@ -83,8 +83,8 @@ impl Rehearsal {
     ///
     /// If the in-memory store cannot be opened.
     pub async fn open(clock: Arc<dyn Clock>) -> Result<Opened, storage::Error> {
-        let stored = resource::Stored::default();
-        let resource = Arc::new(resource::counted_in(Arc::clone(&stored)));
+        let stored = resource::FaultStoreCell::default();
+        let resource = Arc::new(resource::resource_with_store(Arc::clone(&stored)));
         let backend: Arc<dyn Backend> = Arc::new(Memory::with_options(storage::Options::default()));
         let (_, opener) = Stores::open(&backend, &Resources::default()).await?;
         let store = opener.open(&resource).await?;
@@ -117,7 +117,7 @@ impl Rehearsal {
     /// Applies the Faults of `stage` to a request, and waits while one holds or delays it. Returns
     /// `None` if no Fault fires.
     pub async fn meet(&self, stage: Stage, caller: &Caller) -> Option<Verdict> {
-        if is_untouchable(&caller.info.path) {
+        if is_exempt_path(&caller.info.path) {
             return None;
         }
 
@@ -125,7 +125,7 @@ impl Rehearsal {
             let state = &mut *self.state.lock();
             self.read_store(state);
             let (has_matched, fired) = self.first_to_fire(state.faults.iter_mut(), stage, caller);
-            let step = |(name, fault): (&String, &mut InForce)| {
+            let step = |(name, fault): (&String, &mut ActiveFault)| {
                 (name.clone(), fault.step(name), fault.ledger.spec.after_commit == Some(true))
             };
             (has_matched, fired.map(step))
@@ -136,9 +136,9 @@ impl Rehearsal {
 
         let (fault, step, after_commit) = fired?;
         match step {
-            Step::Now(effect) => return Some(Verdict { fault, effect, after_commit }),
-            Step::Delay(delay, _held) => tokio::time::sleep(delay).await,
-            Step::Hold(number, mut released, _held) => {
+            RequestAction::Now(effect) => return Some(Verdict { fault, effect, after_commit }),
+            RequestAction::Delay(delay, _held) => tokio::time::sleep(delay).await,
+            RequestAction::Hold(number, mut released, _held) => {
                 // An error means that the Fault was deleted.
                 drop(released.wait_for(|released| *released >= number).await);
             }
@@ -154,7 +154,7 @@ impl Rehearsal {
         self: &Arc<Self>,
         caller: Caller,
     ) -> Option<(OpenWatch, Option<String>)> {
-        if is_untouchable(&caller.info.path) {
+        if is_exempt_path(&caller.info.path) {
             return None;
         }
         let (slot, changes) = watch::channel(None);
@@ -179,10 +179,10 @@ impl Rehearsal {
     /// the request.
     fn first_to_fire<'f>(
         &self,
-        faults: impl Iterator<Item = (&'f String, &'f mut InForce)>,
+        faults: impl Iterator<Item = (&'f String, &'f mut ActiveFault)>,
         stage: Stage,
         caller: &Caller,
-    ) -> (bool, Option<(&'f String, &'f mut InForce)>) {
+    ) -> (bool, Option<(&'f String, &'f mut ActiveFault)>) {
         let mut has_matched = false;
         for (name, fault) in faults.filter(|(_, fault)| fault.ledger.matches(stage, caller)) {
             has_matched = true;
@@ -195,19 +195,19 @@ impl Rehearsal {
 
     fn claim<'f>(
         &self,
-        faults: impl Iterator<Item = (&'f String, &'f mut InForce)>,
+        faults: impl Iterator<Item = (&'f String, &'f mut ActiveFault)>,
         caller: &Caller,
-        slot: &Slot,
+        slot: &ClaimSlot,
     ) -> Option<String> {
         let (name, fault) = self.first_to_fire(faults, Stage::Watching, caller).1?;
         let watch = fault.ledger.spec.watch.as_ref()?;
         let events_left = watch.after_events.unwrap_or(0);
         let end = watch.end();
-        slot.send_replace(Some(Claim { events_left, end, held: fault.hold() }));
+        slot.send_replace(Some(WatchClaim { events_left, end, held: fault.hold() }));
         Some(name.clone())
     }
 
-    fn read_store(&self, state: &mut State) {
+    fn read_store(&self, state: &mut RehearsalState) {
         let revision = Some(self.store.cache.progress());
         if std::mem::replace(&mut state.read_at, revision) == revision {
             return;
@@ -227,7 +227,7 @@ impl Rehearsal {
             let is_known = gone.get(&name).is_some_and(|fault| fault.uid == uid);
             let mut fault = is_known.then(|| gone.remove(&name)).flatten().unwrap_or_else(|| {
                 new.push(name.clone());
-                InForce::begin(
+                ActiveFault::begin(
                     &name,
                     uid,
                     &spec,
@@ -243,7 +243,8 @@ impl Rehearsal {
             return;
         }
         for (caller, slot) in state.watches.values() {
-            let is_gone = |claim: &mut Claim| gone.values().any(|fault| fault.owns(&claim.held));
+            let is_gone =
+                |claim: &mut WatchClaim| gone.values().any(|fault| fault.owns(&claim.held));
             slot.send_if_modified(|claim| claim.take_if(is_gone).is_some());
             if slot.borrow().is_none() {
                 self.claim(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use crate::fault::WatchEnd;
-use crate::in_force::Held;
+use crate::in_force::HoldGuard;
 use crate::runtime::Rehearsal;
 
 /// What a watch is to do next.
@@ -20,20 +20,20 @@ pub enum Order {
 }
 
 /// A Fault's pending action on a watch: how it ends, and after how many events.
-pub(crate) struct Claim {
+pub(crate) struct WatchClaim {
     pub(crate) events_left: i64,
     pub(crate) end: WatchEnd,
-    pub(crate) held: Held,
+    pub(crate) held: HoldGuard,
 }
 
-pub(crate) type Slot = watch::Sender<Option<Claim>>;
+pub(crate) type ClaimSlot = watch::Sender<Option<WatchClaim>>;
 
 /// A watch that Faults apply to, until this is dropped.
 pub struct OpenWatch {
     pub(crate) rehearsal: Arc<Rehearsal>,
     pub(crate) number: u64,
-    pub(crate) slot: Slot,
-    pub(crate) changes: watch::Receiver<Option<Claim>>,
+    pub(crate) slot: ClaimSlot,
+    pub(crate) changes: watch::Receiver<Option<WatchClaim>>,
 }
 
 impl OpenWatch {

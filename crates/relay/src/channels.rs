@@ -10,7 +10,7 @@ use tokio::sync::{Notify, mpsc};
 
 use crate::messages::Part;
 use crate::outcome;
-use crate::source::Source;
+use crate::source::ChunkReader;
 use crate::spdy::{self, Decoder, Event};
 use crate::splice::write;
 use crate::web_socket::{self, Receiver, Sender};
@@ -123,7 +123,7 @@ async fn finish<S: AsyncRead + AsyncWrite>(
 }
 
 /// Turns a client's messages into SPDY frames.
-struct Translator {
+struct SpdyTranslator {
     /// The channels on which the client may still send.
     open: Vec<u8>,
     /// The channel of the current message.
@@ -132,7 +132,7 @@ struct Translator {
     has_input: bool,
 }
 
-impl Translator {
+impl SpdyTranslator {
     fn frames(&mut self, parts: Vec<Part>) -> Vec<u8> {
         let size = parts.iter().map(|part| spdy::HEAD_BYTES + part.bytes.len()).sum();
         let mut frames = Vec::with_capacity(size);
@@ -179,7 +179,7 @@ async fn input(
 
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDIN | RESIZE));
-    let mut translator = Translator { open, channel: None, has_input: false };
+    let mut translator = SpdyTranslator { open, channel: None, has_input: false };
     loop {
         let frames = tokio::select! {
             parts = client.next() => match parts {
@@ -213,7 +213,7 @@ async fn output(
     client.queue(&[&[*open.first()?]]);
 
     let mut decoder = Decoder::default();
-    let mut backend = Source::new(backend);
+    let mut backend = ChunkReader::new(backend);
     let mut status = Vec::<u8>::new();
     while !open.is_empty() {
         match decoder.decode(&mut backend.buffer) {
@@ -325,7 +325,7 @@ mod tests {
             [(true, "\0"), (false, "\x04a"), (true, "\x01"), (false, "\0b"), (true, "\x04c")];
         let parts = parts.map(|(is_first, text)| Part { is_first, bytes: text.into() });
         let mut translator =
-            Translator { open: vec![STDIN, RESIZE], channel: None, has_input: false };
+            SpdyTranslator { open: vec![STDIN, RESIZE], channel: None, has_input: false };
         assert_eq!(translator.frames(parts.into()), [data(1, b"\x04a"), data(9, b"c")].concat());
         let close = [(true, CLOSE), (false, STDIN), (false, RESIZE)];
         let frames = close.map(|(is_first, byte)| {

@@ -16,7 +16,7 @@ const HOP_BY_HOP: [&str; 9] = [
 ];
 /// Prefixes of the headers with which a client could claim a different user, method or path than
 /// the ones that were authorized.
-const CLAIMS: [&str; 7] = [
+const SPOOFING_PREFIXES: [&str; 7] = [
     "impersonate-",
     "x-forwarded-",
     "x-http-method",
@@ -33,7 +33,7 @@ pub fn remove_from_request(headers: &mut HeaderMap) {
     let is_claim = |name: &&HeaderName| {
         // Servers with a CGI-like interface do not tell `_` from `-`.
         let name = name.as_str().replace('_', "-");
-        CLAIMS.iter().any(|prefix| name.starts_with(prefix))
+        SPOOFING_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
     };
     let claimed: Vec<_> = headers.keys().filter(is_claim).cloned().collect();
     for name in claimed.into_iter().chain([AUTHORIZATION, HOST, CONTENT_LENGTH, EXPECT]) {

@@ -39,7 +39,7 @@ fn regex(pattern: &str) -> Regex {
 }
 
 /// Where a backend's links should lead.
-pub(crate) struct Links<'a> {
+pub(crate) struct LinkRewriter<'a> {
     /// The escaped path under which clients reach the backend's root.
     pub(crate) prefix: &'a str,
     /// The host that the client asked for.
@@ -47,7 +47,7 @@ pub(crate) struct Links<'a> {
     pub(crate) backend: &'a str,
 }
 
-impl Links<'_> {
+impl LinkRewriter<'_> {
     /// Rewrites a URL to lead through the proxy. Returns `None` if it needs no change: it is
     /// relative, is on another host, or already has the prefix.
     pub(crate) fn url(&self, url: &str) -> Option<String> {
@@ -106,7 +106,8 @@ fn is_among(name: &[u8], names: &str) -> bool {
 mod tests {
     use super::*;
 
-    const PROXY: Links<'static> = Links { prefix: "/p", front: "front:1", backend: "back:2" };
+    const PROXY: LinkRewriter<'static> =
+        LinkRewriter { prefix: "/p", front: "front:1", backend: "back:2" };
 
     #[test]
     fn only_absolute_paths_on_the_backend_get_the_prefix() {

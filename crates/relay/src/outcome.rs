@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_success_keeps_the_runtimes_words() {
+    fn only_a_success_status_is_passed_on_unchanged() {
         let success = json!({"metadata": {}, "status": "Success"});
         assert_eq!(reported(success.to_string().as_bytes()), success);
         let exit = |message: &str| {

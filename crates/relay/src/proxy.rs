@@ -15,7 +15,7 @@ use hyper::body::{Body, Incoming};
 use crate::backend::Backend;
 use crate::error::Error;
 use crate::headers::remove_from_response;
-use crate::links::Links;
+use crate::links::LinkRewriter;
 
 /// The largest HTML page whose links are rewritten. A larger page is passed on unchanged.
 const PAGE_BYTES_MAX: usize = 1 << 20;
@@ -65,7 +65,7 @@ impl Mount<'_> {
         let (mut head, mut body) = chunks(backend.send(request).await?).into_parts();
 
         let authority = backend.authority();
-        let links = Links { prefix: self.prefix, front: self.host, backend: &authority };
+        let links = LinkRewriter { prefix: self.prefix, front: self.host, backend: &authority };
         let is_page = header_text(&head.headers, &CONTENT_TYPE).split(';').next().map(str::trim)
             == Some("text/html");
 
@@ -98,7 +98,7 @@ impl Mount<'_> {
 
 /// Decompresses a page and rewrites its links. Returns `None` if the encoding is unsupported or
 /// broken, or the page is too large.
-fn rewritten(links: &Links<'_>, page: &[u8], encoding: &str) -> Option<Vec<u8>> {
+fn rewritten(links: &LinkRewriter<'_>, page: &[u8], encoding: &str) -> Option<Vec<u8>> {
     let mut decoded = Vec::new();
     let page = match encoding {
         "" => page,
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_backend_cannot_open_itself_to_other_origins() {
+    async fn cors_headers_of_a_backend_are_removed() {
         let permissions = ["Origin: *", "Credentials: true", "Methods: PUT", "Headers: *"];
         let permissions = permissions.map(|rest| format!("\r\nAccess-Control-Allow-{rest}"));
         let response = proxied(&format!("200 OK{}", permissions.concat()), b"").await.unwrap();

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn small_reads_of_a_busy_socket_come_from_one_large_one() {
+    async fn small_reads_of_a_busy_socket_are_served_from_the_buffer() {
         let sent = Vec::from_iter((0..=250).cycle().take(CHUNK_BYTES + 99));
         let mut socket = ReadAhead::new(&sent[..]);
         let mut read = vec![0; 20];

@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 use crate::CHUNK_BYTES;
 
-pub(crate) struct Source<R> {
+pub(crate) struct ChunkReader<R> {
     reader: R,
     /// The bytes that were read. Before the next read, the caller must consume all but an
     /// incomplete frame header or control frame.
@@ -19,7 +19,7 @@ pub(crate) struct Source<R> {
     end: Option<Result<(), ErrorKind>>,
 }
 
-impl<R: AsyncRead + Unpin> Source<R> {
+impl<R: AsyncRead + Unpin> ChunkReader<R> {
     pub(crate) fn new(reader: R) -> Self {
         Self { reader, buffer: BytesMut::new(), end: None }
     }
@@ -63,7 +63,7 @@ mod tests {
     async fn an_idle_source_keeps_only_its_unread_bytes() {
         let (mut writer, reader) = duplex(2 * CHUNK_BYTES);
         writer.write_all(&vec![1; CHUNK_BYTES + 3]).await.unwrap();
-        let mut source = Source::new(reader);
+        let mut source = ChunkReader::new(reader);
         assert_eq!(source.read().await.unwrap(), CHUNK_BYTES);
         source.buffer.clear();
         assert_eq!(source.read().await.unwrap(), 3);
@@ -73,7 +73,7 @@ mod tests {
 
     #[tokio::test]
     async fn parts_are_joined_and_the_end_follows_them() {
-        let mut source = Source::new((&b"one"[..]).chain(&b"two"[..]));
+        let mut source = ChunkReader::new((&b"one"[..]).chain(&b"two"[..]));
         assert_eq!((source.read().await.unwrap(), source.read().await.unwrap()), (6, 0));
         assert_eq!(source.buffer, "onetwo");
     }

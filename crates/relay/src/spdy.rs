@@ -67,7 +67,9 @@ impl Decoder {
                 return Ok(Some(Event::End(stream)));
             }
 
-            let Some((first, second)) = word(input, 0).zip(word(input, 1)) else { return Ok(None) };
+            let Some((first, second)) = nth_u32(input, 0).zip(nth_u32(input, 1)) else {
+                return Ok(None);
+            };
             let is_last = second.to_be_bytes()[0] & FIN != 0;
             let length = (second & 0x00ff_ffff) as usize;
             let kind = first & 0xffff;
@@ -81,7 +83,7 @@ impl Decoder {
                 if length < 4 {
                     return Err(Malformed);
                 }
-                let Some(id) = word(input, 2) else { return Ok(None) };
+                let Some(id) = nth_u32(input, 2) else { return Ok(None) };
                 let ends = kind == RST_STREAM || (is_last && kind != PING);
                 self.stream = None;
                 self.ends = ends.then_some(id & !CONTROL);
@@ -103,7 +105,7 @@ impl Decoder {
     }
 }
 
-fn word(input: &[u8], index: usize) -> Option<u32> {
+fn nth_u32(input: &[u8], index: usize) -> Option<u32> {
     input.get(4 * index..)?.first_chunk().copied().map(u32::from_be_bytes)
 }
 
@@ -249,9 +251,9 @@ pub(crate) mod tests {
         let mut zlib = Decompress::new(true);
         let mut rest = &frames[..];
         for (stream, kind) in [(1, "error"), (3, "stdin")] {
-            assert_eq!((word(rest, 0), word(rest, 2)), (Some(0x8003_0001), Some(stream)));
+            assert_eq!((nth_u32(rest, 0), nth_u32(rest, 2)), (Some(0x8003_0001), Some(stream)));
             let frame;
-            (frame, rest) = rest.split_at(HEAD_BYTES + word(rest, 1).unwrap() as usize);
+            (frame, rest) = rest.split_at(HEAD_BYTES + nth_u32(rest, 1).unwrap() as usize);
             let mut headers = Vec::with_capacity(99);
             zlib.decompress_vec(&frame[18..], &mut headers, FlushDecompress::Sync).unwrap();
             assert_eq!(

@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::source::Source;
+use crate::source::ChunkReader;
 
 /// How long one direction may be idle once the other has ended. The limit is needed because a peer
 /// that has disconnected looks the same as one that has only half-closed its socket.
@@ -17,7 +17,7 @@ const HALF_CLOSED_IDLE_MAX: Duration = Duration::from_secs(300);
 /// input resets it, and the client would lose the output that it has not read yet.
 pub(crate) const LINGER: Duration = Duration::from_secs(30);
 
-enum Broken {
+enum BrokenSide {
     Reader,
     Writer,
 }
@@ -31,8 +31,8 @@ pub(crate) async fn run(client: impl AsyncRead + AsyncWrite, backend: impl Async
     // An error means that the client has left.
     let input = pin!(async {
         match copy(&mut from_client, &mut to_backend, &half_closed).await {
-            Err(Broken::Reader) => return Err(()),
-            Err(Broken::Writer) => {
+            Err(BrokenSide::Reader) => return Err(()),
+            Err(BrokenSide::Writer) => {
                 let mut sink = tokio::io::sink();
                 drop(timeout(LINGER, tokio::io::copy(&mut from_client, &mut sink)).await);
             }
@@ -42,8 +42,8 @@ pub(crate) async fn run(client: impl AsyncRead + AsyncWrite, backend: impl Async
     });
     let output = pin!(async {
         match copy(&mut from_backend, &mut to_client, &half_closed).await {
-            Err(Broken::Writer) => Err(()),
-            Err(Broken::Reader) | Ok(()) => Ok(()),
+            Err(BrokenSide::Writer) => Err(()),
+            Err(BrokenSide::Reader) | Ok(()) => Ok(()),
         }
     });
     let _ended = tokio::try_join!(input, output);
@@ -54,9 +54,9 @@ async fn copy(
     reader: &mut (impl AsyncRead + Unpin),
     writer: &mut (impl AsyncWrite + Unpin),
     half_closed: &CancellationToken,
-) -> Result<(), Broken> {
+) -> Result<(), BrokenSide> {
     let _ends = half_closed.clone().drop_guard();
-    let mut source = Source::new(reader);
+    let mut source = ChunkReader::new(reader);
 
     let end = loop {
         source.buffer.clear();
@@ -72,10 +72,10 @@ async fn copy(
 
         match read {
             Ok(0) => break Ok(()),
-            Ok(_) => write(writer, &source.buffer).await.map_err(|_| Broken::Writer)?,
+            Ok(_) => write(writer, &source.buffer).await.map_err(|_| BrokenSide::Writer)?,
             // Many peers end TLS without `close_notify`.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => break Ok(()),
-            Err(_) => break Err(Broken::Reader),
+            Err(_) => break Err(BrokenSide::Reader),
         }
     };
 

@@ -2,14 +2,14 @@
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::source::Source;
+use crate::source::ChunkReader;
 use crate::splice::write;
 use crate::web_socket;
 
 pub(crate) async fn run(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite) {
     let (mut sender, mut receiver) = web_socket::open(client);
     let (from_backend, mut to_backend) = tokio::io::split(backend);
-    let mut from_backend = Source::new(from_backend);
+    let mut from_backend = ChunkReader::new(from_backend);
     let input = async {
         while let Some(parts) = receiver.next().await {
             let bytes = Vec::from_iter(parts.into_iter().map(|part| part.bytes)).concat();

@@ -77,7 +77,7 @@ impl Upgrade {
     pub fn requested(headers: &HeaderMap) -> Option<Self> {
         listed(headers, &CONNECTION).find(|name| name.eq_ignore_ascii_case("upgrade"))?;
         let protocol = headers.get(UPGRADE)?.clone();
-        let is_web_socket = is(&protocol, WEB_SOCKET)
+        let is_web_socket = is_protocol(&protocol, WEB_SOCKET)
             && headers.get(SEC_WEBSOCKET_VERSION).is_some_and(|version| version == "13");
         let key = headers.get(SEC_WEBSOCKET_KEY).filter(|_| is_web_socket);
         Some(Self {
@@ -143,7 +143,7 @@ impl Upgrade {
     }
 
     async fn ask_backend(&self, backend: &Backend, request: Request<()>) -> Result<Answer, Error> {
-        let is_known = is(&self.protocol, WEB_SOCKET) || is(&self.protocol, SPDY);
+        let is_known = is_protocol(&self.protocol, WEB_SOCKET) || is_protocol(&self.protocol, SPDY);
         if backend.is_authenticated() && !is_known {
             return Err(Error::ProtocolNotAllowed);
         }
@@ -178,7 +178,7 @@ impl Upgrade {
                 headers.append(STREAM_PROTOCOL, value(name)?);
             }
         }
-        announce(request.headers_mut(), protocol);
+        set_upgrade_headers(request.headers_mut(), protocol);
         Ok(request.map(|()| Empty::new()))
     }
 
@@ -187,7 +187,10 @@ impl Upgrade {
             let mut headers = answered.clone();
             remove_hop_by_hop(&mut headers);
             headers.remove(CONTENT_LENGTH);
-            announce(&mut headers, answered.get(UPGRADE).unwrap_or(&self.protocol).clone());
+            set_upgrade_headers(
+                &mut headers,
+                answered.get(UPGRADE).unwrap_or(&self.protocol).clone(),
+            );
             return Ok(headers);
         };
         let chosen = listed(answered, &STREAM_PROTOCOL).find(|name| offered.contains(name));
@@ -233,13 +236,13 @@ impl Switched {
 /// The headers that accept a WebSocket.
 fn handshake(accept: &str, subprotocol: &str) -> Result<HeaderMap, Error> {
     let mut headers = HeaderMap::new();
-    announce(&mut headers, HeaderValue::from_static(WEB_SOCKET));
+    set_upgrade_headers(&mut headers, HeaderValue::from_static(WEB_SOCKET));
     headers.insert(SEC_WEBSOCKET_ACCEPT, value(accept)?);
     headers.insert(SEC_WEBSOCKET_PROTOCOL, value(subprotocol)?);
     Ok(headers)
 }
 
-fn is(protocol: &HeaderValue, name: &str) -> bool {
+fn is_protocol(protocol: &HeaderValue, name: &str) -> bool {
     protocol.as_bytes().eq_ignore_ascii_case(name.as_bytes())
 }
 
@@ -247,7 +250,7 @@ fn value(text: &str) -> Result<HeaderValue, http::Error> {
     Ok(text.parse()?)
 }
 
-fn announce(headers: &mut HeaderMap, protocol: HeaderValue) {
+fn set_upgrade_headers(headers: &mut HeaderMap, protocol: HeaderValue) {
     headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
     headers.insert(UPGRADE, protocol);
 }

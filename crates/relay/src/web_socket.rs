@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Control
 
 use crate::CHUNK_BYTES;
 use crate::messages::{Heard, Messages, Part};
-use crate::source::Source;
+use crate::source::ChunkReader;
 use crate::splice::LINGER;
 
 /// Extra buffer space for frame headers, in addition to one chunk.
@@ -24,7 +24,7 @@ pub(crate) struct Sender<S> {
 }
 
 pub(crate) struct Receiver<S> {
-    client: Source<ReadHalf<S>>,
+    client: ChunkReader<ReadHalf<S>>,
     messages: Messages,
     /// Input must not wait for output, so only the latest ping is kept.
     pings: watch::Sender<Vec<u8>>,
@@ -35,7 +35,7 @@ pub(crate) struct Receiver<S> {
 pub(crate) fn open<S: AsyncRead + AsyncWrite>(client: S) -> (Sender<S>, Receiver<S>) {
     let (reader, writer) = tokio::io::split(client);
     let (pinged, pings) = watch::channel(vec![]);
-    let client = Source::new(reader);
+    let client = ChunkReader::new(reader);
     let messages = Messages::default();
     (
         Sender { client: writer, unsent: BytesMut::new(), pings },

@@ -10,51 +10,51 @@ use api::status::Status;
 use serde_json::Value;
 
 pub(super) use self::params::{ParamError, ParamKind, ParamRef, Params};
-use super::criteria::{Criteria, Matched};
-use super::exemption::Origin;
-use super::lazy::Lazy;
+use super::criteria::{MatchCriteria, MatchedVersion};
+use super::exemption::RuleOrigin;
+use super::lazy::LazyCompiled;
 use super::name;
 use super::request::{Objects, Request};
-use super::stored::Stored;
+use super::stored::ParsedObjects;
 use super::user_conditions::UserConditions;
 use registry::resources::Resource;
 
 /// A policy without its bindings.
 #[derive(Debug)]
-pub(super) struct Definition<P> {
+pub(super) struct PolicyDefinition<P> {
     pub(super) name: String,
-    origin: Origin,
-    pub(super) criteria: Criteria,
+    origin: RuleOrigin,
+    pub(super) criteria: MatchCriteria,
     user_conditions: UserConditions,
     pub(super) param_kind: Option<ParamKind>,
     /// Whether `failurePolicy` is `Fail`.
     pub(super) fails: bool,
-    pub(super) policy: Lazy<P>,
+    pub(super) policy: LazyCompiled<P>,
 }
 
 /// A policy with its bindings, which are sorted by name.
 #[derive(Debug)]
-pub(super) struct Bound<P> {
-    definition: Arc<Definition<P>>,
-    bindings: Vec<Arc<Binding>>,
+pub(super) struct BoundPolicy<P> {
+    definition: Arc<PolicyDefinition<P>>,
+    bindings: Vec<Arc<PolicyBinding>>,
 }
 
-impl<P> Deref for Bound<P> {
-    type Target = Definition<P>;
+impl<P> Deref for BoundPolicy<P> {
+    type Target = PolicyDefinition<P>;
 
-    fn deref(&self) -> &Definition<P> {
+    fn deref(&self) -> &PolicyDefinition<P> {
         &self.definition
     }
 }
 
 /// A policy binding.
 #[derive(Debug)]
-pub(super) struct Binding {
+pub(super) struct PolicyBinding {
     pub(super) name: String,
-    origin: Origin,
+    origin: RuleOrigin,
     policy_name: String,
     /// `matchResources`, which narrows what the policy matches. `None` does not narrow it.
-    criteria: Option<Criteria>,
+    criteria: Option<MatchCriteria>,
     params: Option<ParamRef>,
     /// `validationActions`
     pub(super) actions: Vec<String>,
@@ -62,36 +62,36 @@ pub(super) struct Binding {
 
 /// The policies that have a binding, sorted by name.
 pub(super) fn bind<P>(
-    policies: &Stored<Definition<P>>,
-    bindings: &Stored<Binding>,
-) -> Vec<Bound<P>> {
+    policies: &ParsedObjects<PolicyDefinition<P>>,
+    bindings: &ParsedObjects<PolicyBinding>,
+) -> Vec<BoundPolicy<P>> {
     let mut by_policy: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for binding in bindings.iter() {
         by_policy.entry(&binding.policy_name).or_default().push(Arc::clone(binding));
     }
-    let bound = |definition: &Arc<Definition<P>>| {
+    let bound = |definition: &Arc<PolicyDefinition<P>>| {
         let bindings = by_policy.remove(definition.name.as_str())?;
-        Some(Bound { definition: Arc::clone(definition), bindings })
+        Some(BoundPolicy { definition: Arc::clone(definition), bindings })
     };
     policies.iter().filter_map(bound).collect()
 }
 
-impl<P> Definition<P> {
+impl<P> PolicyDefinition<P> {
     pub(super) fn new(policy: &Value, compile: fn(&Value, features::Release) -> P) -> Self {
         let spec = &policy["spec"];
         Self {
             name: name(policy).to_owned(),
-            origin: Origin::of(policy),
-            criteria: Criteria::of_policy(&spec["matchConstraints"]),
+            origin: RuleOrigin::of(policy),
+            criteria: MatchCriteria::of_policy(&spec["matchConstraints"]),
             user_conditions: UserConditions::of(spec),
             param_kind: ParamKind::of(&spec["paramKind"]),
             fails: spec["failurePolicy"] != "Ignore",
-            policy: Lazy::new(spec.clone(), compile),
+            policy: LazyCompiled::new(spec.clone(), compile),
         }
     }
 }
 
-impl<P> Bound<P> {
+impl<P> BoundPolicy<P> {
     /// Returns the matched version of the resource and the bindings that match the request, or
     /// `None` if the policy does not apply.
     ///
@@ -103,7 +103,7 @@ impl<P> Bound<P> {
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
-    ) -> Result<Option<Found<'_>>, Status> {
+    ) -> Result<Option<MatchedBindings<'_>>, Status> {
         let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
 
         let mut bindings = Vec::new();
@@ -124,9 +124,9 @@ impl<P> Bound<P> {
         // A match in an unserved version is harmless if `matchConditions` exclude the user. That
         // does not hold with a `paramKind`: missing parameters can deny the request before any
         // condition is evaluated.
-        if matches!(matched, Matched::Missing(_))
+        if matches!(matched, MatchedVersion::Missing(_))
             && self.param_kind.is_none()
-            && Box::pin(self.user_conditions.exclude(request, objects)).await?
+            && Box::pin(self.user_conditions.exclude_user(request, objects)).await?
         {
             return Ok(None);
         }
@@ -148,7 +148,7 @@ impl<P> Bound<P> {
     /// Looks up the parameters for one of the policy's bindings.
     pub(super) async fn params(
         &self,
-        binding: &Binding,
+        binding: &PolicyBinding,
         request: &Request<'_>,
     ) -> Result<Params, ParamError> {
         match &self.param_kind {
@@ -159,18 +159,18 @@ impl<P> Bound<P> {
 }
 
 /// The API version of the resource that matched, and the matching bindings.
-pub(super) type Found<'a> = (Arc<Resource>, Vec<&'a Binding>);
+pub(super) type MatchedBindings<'a> = (Arc<Resource>, Vec<&'a PolicyBinding>);
 
-impl Binding {
+impl PolicyBinding {
     pub(super) fn new(binding: &Value) -> Self {
         let spec = &binding["spec"];
         let actions = spec["validationActions"].as_array().into_iter().flatten();
         let matched = &spec["matchResources"];
         Self {
             name: name(binding).to_owned(),
-            origin: Origin::of(binding),
+            origin: RuleOrigin::of(binding),
             policy_name: spec["policyName"].as_str().unwrap_or_default().to_owned(),
-            criteria: matched.is_object().then(|| Criteria::of_binding(matched)),
+            criteria: matched.is_object().then(|| MatchCriteria::of_binding(matched)),
             params: ParamRef::of(&spec["paramRef"]),
             actions: actions.filter_map(Value::as_str).map(str::to_owned).collect(),
         }

@@ -17,7 +17,7 @@ pub(super) const UNAVAILABLE: u16 = 503;
 
 /// The round and index of a webhook call, which appear in the keys of its audit annotations.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Position {
+pub(super) struct CallPosition {
     pub(super) is_mutating: bool,
     pub(super) is_second_round: bool,
     /// The index among all mutating webhooks, or among the matching validating webhooks.
@@ -25,22 +25,22 @@ pub(super) struct Position {
 }
 
 /// A webhook call in progress. Dropping it records the audit annotations and metrics.
-pub(super) struct Call<'a> {
+pub(super) struct RecordedCall<'a> {
     webhook: &'a AdmissionWebhook,
     request: &'a Request<'a>,
     context: Option<Arc<dyn RequestContext>>,
     since: Instant,
-    pub(super) position: Position,
+    pub(super) position: CallPosition,
     /// Stays `None` if the API request times out or is cancelled before the call ends.
     pub(super) ending: Option<CallEnding>,
     pub(super) has_mutated: bool,
 }
 
-impl<'a> Call<'a> {
+impl<'a> RecordedCall<'a> {
     pub(super) fn start(
         webhook: &'a AdmissionWebhook,
         request: &'a Request<'a>,
-        position: Position,
+        position: CallPosition,
     ) -> Self {
         let context = current_context();
         let since = Instant::now();
@@ -48,7 +48,7 @@ impl<'a> Call<'a> {
     }
 
     fn key(&self, prefix: &str) -> String {
-        let Position { is_second_round, index, .. } = self.position;
+        let CallPosition { is_second_round, index, .. } = self.position;
         let round = u8::from(is_second_round);
         format!("{prefix}.webhook.admission.k8s.io/round_{round}_index_{index}")
     }
@@ -78,7 +78,7 @@ impl<'a> Call<'a> {
     }
 }
 
-impl Drop for Call<'_> {
+impl Drop for RecordedCall<'_> {
     fn drop(&mut self) {
         let webhook = self.webhook;
         let request = self.request;

@@ -9,19 +9,19 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::request::{Objects, Request};
-use super::rules::{Rule, Target};
+use super::rules::{Rule, RuleTarget};
 use registry::internal::own_writes::ControllerUser;
 use registry::internal::{has_simulated_converter, missing_versions_of};
 use registry::resources::Resource;
 
 /// The version in which a rule matches.
-pub(super) enum Matched {
+pub(super) enum MatchedVersion {
     Served(Arc<Resource>),
     /// A version that the flags enable, but that this server does not implement.
     Missing(&'static str),
 }
 
-impl Matched {
+impl MatchedVersion {
     /// Returns the version in which the webhook or policy `name` receives the objects. If that
     /// version is not served, warns the client and returns `None`.
     ///
@@ -39,7 +39,7 @@ impl Matched {
             Self::Served(resource) => return Ok(Some(resource)),
             Self::Missing(missing) => missing,
         };
-        let Target { group, version, .. } = request.target(request.resource);
+        let RuleTarget { group, version, .. } = request.target(request.resource);
         let why = format!(
             "matches this request only as {group}/{missing}, which a flag enables but this server \
              does not serve: add {version} to the rule's apiVersions"
@@ -54,7 +54,7 @@ impl Matched {
 
 /// The rules and selectors that a request must match.
 #[derive(Debug)]
-pub(crate) struct Criteria {
+pub(crate) struct MatchCriteria {
     rules: Vec<Rule>,
     excluded: Vec<Rule>,
     /// Whether an empty rule list matches everything.
@@ -65,7 +65,7 @@ pub(crate) struct Criteria {
     objects: Selector,
 }
 
-impl Criteria {
+impl MatchCriteria {
     /// A webhook's criteria.
     pub(crate) fn of_webhook(webhook: &Value) -> Self {
         Self::of(webhook, "rules")
@@ -101,7 +101,7 @@ impl Criteria {
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
-    ) -> Result<Option<Matched>, Status> {
+    ) -> Result<Option<MatchedVersion>, Status> {
         let Some(matched) = self.rule(request) else { return Ok(None) };
         if self.selects_object(objects) && self.selects_namespace(request, objects)? {
             return Ok(Some(matched));
@@ -115,23 +115,23 @@ impl Criteria {
     }
 
     /// The version in which a rule matches, preferring the request's.
-    fn rule(&self, request: &Request<'_>) -> Option<Matched> {
+    fn rule(&self, request: &Request<'_>) -> Option<MatchedVersion> {
         if self.match_rules(&self.excluded, request).is_some() {
             return None;
         }
         if self.rules_optional && self.rules.is_empty() {
-            return Some(Matched::Served(Arc::clone(request.resource)));
+            return Some(MatchedVersion::Served(Arc::clone(request.resource)));
         }
         self.match_rules(&self.rules, request)
     }
 
-    fn match_rules(&self, rules: &[Rule], request: &Request<'_>) -> Option<Matched> {
+    fn match_rules(&self, rules: &[Rule], request: &Request<'_>) -> Option<MatchedVersion> {
         let matches = |resource: &Resource| {
             let target = request.target(resource);
             rules.iter().any(|rule| rule.matches(&target))
         };
         if matches(request.resource) {
-            return Some(Matched::Served(Arc::clone(request.resource)));
+            return Some(MatchedVersion::Served(Arc::clone(request.resource)));
         }
         if rules.is_empty() || !(self.equivalent || avoids_conversion(request)) {
             return None;
@@ -139,13 +139,13 @@ impl Criteria {
         let served = request.registry.catalog.peek();
         let mut versions = served.resources.versions_of(request.resource);
         if let Some(version) = versions.find(|version| matches(version)) {
-            return Some(Matched::Served(Arc::clone(version)));
+            return Some(MatchedVersion::Served(Arc::clone(version)));
         }
         let missing = missing_versions_of(&served.resources, request.resource).find(|&version| {
-            let target = Target { version, ..request.target(request.resource) };
+            let target = RuleTarget { version, ..request.target(request.resource) };
             rules.iter().any(|rule| rule.matches(&target))
         });
-        missing.map(Matched::Missing)
+        missing.map(MatchedVersion::Missing)
     }
 
     fn selects_object(&self, objects: Objects<'_>) -> bool {

@@ -62,9 +62,9 @@ impl Exemption {
 
 /// The kind and name of the object that a rule comes from.
 #[derive(Debug)]
-pub(super) struct Origin((String, String));
+pub(super) struct RuleOrigin((String, String));
 
-impl Origin {
+impl RuleOrigin {
     pub(super) fn of(object: &Value) -> Self {
         let kind = object["kind"].as_str().unwrap_or_default();
         Self((kind.to_owned(), super::name(object).to_owned()))

@@ -9,13 +9,13 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 #[derive(Debug)]
-pub(super) struct Lazy<T> {
+pub(super) struct LazyCompiled<T> {
     source: Value,
     compile: fn(&Value, Release) -> T,
     compiled: OnceCell<T>,
 }
 
-impl<T> Lazy<T> {
+impl<T> LazyCompiled<T> {
     pub(super) fn new(source: Value, compile: fn(&Value, Release) -> T) -> Self {
         Self { source, compile, compiled: OnceCell::new() }
     }

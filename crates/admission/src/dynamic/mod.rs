@@ -1,6 +1,6 @@
 //! Dynamic admission: mutating and validating webhooks, and CEL policies.
 //!
-//! `Compiled` is a snapshot of all webhooks and policies. Each change builds a new snapshot, which
+//! An `AdmissionSnapshot` holds all webhooks and policies. Each change builds a new snapshot, which
 //! reuses the unchanged objects. A request takes the current snapshot and runs whatever matches.
 
 mod bound;
@@ -33,13 +33,13 @@ use https::webhook::CredentialsByHost;
 use registry::catalog::Served;
 use serde_json::Value;
 
-use self::bound::{Binding, Definition};
+use self::bound::{PolicyBinding, PolicyDefinition};
 use self::mutating_policies::MutatingPolicies;
 pub(crate) use self::plugins::{
     MutatingPolicy, MutatingWebhook, ValidatingPolicy, ValidatingWebhook,
 };
-use self::stored::Stored;
-use self::validating_policies::Policies;
+use self::stored::ParsedObjects;
+use self::validating_policies::ValidatingPolicies;
 use self::webhook::AdmissionWebhook;
 use crate::observer::Observer;
 
@@ -57,26 +57,26 @@ pub const PLURALS: [&str; 6] = [
 
 /// All webhooks and policies, in invocation order.
 #[derive(Debug, Default)]
-struct Compiled {
+struct AdmissionSnapshot {
     mutating: Vec<Arc<AdmissionWebhook>>,
     validating: Vec<Arc<AdmissionWebhook>>,
-    policies: Policies,
+    policies: ValidatingPolicies,
     mutations: MutatingPolicies,
-    sources: Sources,
+    sources: SnapshotSources,
 }
 
 /// The parsed objects of each resource in [`PLURALS`].
 #[derive(Debug, Default)]
-struct Sources {
-    mutating: Stored<Vec<Arc<AdmissionWebhook>>>,
-    validating: Stored<Vec<Arc<AdmissionWebhook>>>,
-    policies: Stored<Definition<Policy>>,
-    bindings: Stored<Binding>,
-    mutations: Stored<Definition<mutating_policies::Policy>>,
-    mutation_bindings: Stored<Binding>,
+struct SnapshotSources {
+    mutating: ParsedObjects<Vec<Arc<AdmissionWebhook>>>,
+    validating: ParsedObjects<Vec<Arc<AdmissionWebhook>>>,
+    policies: ParsedObjects<PolicyDefinition<Policy>>,
+    bindings: ParsedObjects<PolicyBinding>,
+    mutations: ParsedObjects<PolicyDefinition<mutating_policies::Policy>>,
+    mutation_bindings: ParsedObjects<PolicyBinding>,
 }
 
-impl Sources {
+impl SnapshotSources {
     /// Reads the current objects from the cache. The flag is true if an earlier object was changed
     /// or deleted.
     fn reloaded(&self, served: &Served, credentials: &WebhookCredentials) -> (Self, bool) {
@@ -93,30 +93,30 @@ impl Sources {
             }),
             policies: self
                 .policies
-                .reloaded(policies, dropped, |it| Definition::new(it, Policy::compile_as)),
-            bindings: self.bindings.reloaded(bindings, dropped, Binding::new),
+                .reloaded(policies, dropped, |it| PolicyDefinition::new(it, Policy::compile_as)),
+            bindings: self.bindings.reloaded(bindings, dropped, PolicyBinding::new),
             mutations: self.mutations.reloaded(mutations, dropped, |it| {
-                Definition::new(it, mutating_policies::Policy::compile)
+                PolicyDefinition::new(it, mutating_policies::Policy::compile)
             }),
             mutation_bindings: self.mutation_bindings.reloaded(
                 mutation_bindings,
                 dropped,
-                Binding::new,
+                PolicyBinding::new,
             ),
         };
         (sources, *dropped)
     }
 }
 
-impl Compiled {
-    fn of(sources: Sources) -> Self {
-        let webhooks = |configurations: &Stored<Vec<Arc<AdmissionWebhook>>>| {
+impl AdmissionSnapshot {
+    fn of(sources: SnapshotSources) -> Self {
+        let webhooks = |configurations: &ParsedObjects<Vec<Arc<AdmissionWebhook>>>| {
             configurations.iter().flat_map(|webhooks| webhooks.iter().cloned()).collect()
         };
         Self {
             mutating: webhooks(&sources.mutating),
             validating: webhooks(&sources.validating),
-            policies: Policies::bind(&sources.policies, &sources.bindings),
+            policies: ValidatingPolicies::bind(&sources.policies, &sources.bindings),
             mutations: MutatingPolicies::bind(&sources.mutations, &sources.mutation_bindings),
             sources,
         }
@@ -124,7 +124,8 @@ impl Compiled {
 
     /// The names of all webhooks, policies and bindings.
     fn names(&self) -> BTreeSet<&str> {
-        let Sources { policies, bindings, mutations, mutation_bindings, .. } = &self.sources;
+        let SnapshotSources { policies, bindings, mutations, mutation_bindings, .. } =
+            &self.sources;
         let webhooks = self.mutating.iter().chain(&self.validating).map(|it| &*it.name);
         webhooks
             .chain(policies.iter().map(|it| &*it.name))
@@ -151,15 +152,15 @@ pub struct WebhookCredentials {
 /// The webhooks and policies in force, replaced as a whole. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub struct DynamicAdmission(
-    Arc<ArcSwap<Compiled>>,
+    Arc<ArcSwap<AdmissionSnapshot>>,
     Arc<WebhookCredentials>,
     Option<Arc<dyn Observer>>,
-    Writes,
+    WriteMode,
 );
 
 /// Whether the admitted writes are kept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Writes {
+enum WriteMode {
     #[default]
     Real,
     /// The writes go to a copy of the store, for the trial of `--load`.
@@ -177,13 +178,13 @@ impl DynamicAdmission {
     /// policies and every plugin chain that is built from this value.
     #[doc(hidden)]
     pub fn new(credentials: Arc<WebhookCredentials>, observer: Option<Arc<dyn Observer>>) -> Self {
-        Self(Arc::default(), credentials, observer, Writes::Real)
+        Self(Arc::default(), credentials, observer, WriteMode::Real)
     }
 
     /// Creates the admission for the trial of `--load` on a copy of the store. It calls no webhook.
     #[doc(hidden)]
     pub fn for_trial(credentials: Arc<WebhookCredentials>) -> Self {
-        Self(Arc::default(), credentials, None, Writes::Trial)
+        Self(Arc::default(), credentials, None, WriteMode::Trial)
     }
 
     pub(crate) fn observer(&self) -> Option<&dyn Observer> {
@@ -194,7 +195,7 @@ impl DynamicAdmission {
     /// it parses the objects that have changed.
     pub fn reload(&self, served: &Served) {
         let (sources, has_dropped) = self.0.load_full().sources.reloaded(served, &self.1);
-        let compiled = Arc::new(Compiled::of(sources));
+        let compiled = Arc::new(AdmissionSnapshot::of(sources));
         self.0.store(Arc::clone(&compiled));
         if let Some(observer) = self.observer().filter(|_| has_dropped) {
             observer.configured(&compiled.names());

@@ -13,11 +13,11 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use self::apply::ApplyError;
-use super::bound::{self, Binding, Bound, Definition, ParamError, Params};
+use super::bound::{self, BoundPolicy, ParamError, Params, PolicyBinding, PolicyDefinition};
 use super::cel_inputs::CelInputs;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
-use super::stored::Stored;
+use super::stored::ParsedObjects;
 use crate::observer::PolicyCheck;
 use registry::admission::{Mutated, Operation};
 use registry::resources::Resource;
@@ -27,7 +27,7 @@ const COUNTED_SINCE: &str = "1.34";
 
 /// The policies that have a binding, sorted by name.
 #[derive(Debug, Default)]
-pub(crate) struct MutatingPolicies(Vec<Bound<Policy>>);
+pub(crate) struct MutatingPolicies(Vec<BoundPolicy<Policy>>);
 
 #[derive(Debug)]
 pub(super) struct Policy {
@@ -46,7 +46,10 @@ impl Policy {
 }
 
 impl MutatingPolicies {
-    pub(super) fn bind(policies: &Stored<Definition<Policy>>, bindings: &Stored<Binding>) -> Self {
+    pub(super) fn bind(
+        policies: &ParsedObjects<PolicyDefinition<Policy>>,
+        bindings: &ParsedObjects<PolicyBinding>,
+    ) -> Self {
         Self(bound::bind(policies, bindings))
     }
 
@@ -56,22 +59,22 @@ impl MutatingPolicies {
 }
 
 /// Identifies an invocation: the names of policy and binding, and the params' namespace and name.
-type Key = (String, String, Option<(String, String)>);
+type InvocationKey = (String, String, Option<(String, String)>);
 
 /// The reinvocation state of policies.
-pub(crate) type PolicyReinvocation = Reinvocation<Key>;
+pub(crate) type PolicyReinvocation = Reinvocation<InvocationKey>;
 
 /// One application of a policy, for one binding and params object.
-struct Invocation<'p> {
-    bound: &'p Bound<Policy>,
+struct PolicyInvocation<'p> {
+    bound: &'p BoundPolicy<Policy>,
     binding: &'p str,
     resource: Arc<Resource>,
     params: Option<Value>,
-    key: Key,
+    key: InvocationKey,
 }
 
 /// Why a policy could not be applied.
-struct Failure {
+struct MutationFailure {
     message: String,
     /// `None` if the policy or binding is misconfigured.
     reason: Option<Reason>,
@@ -113,7 +116,7 @@ pub(crate) async fn apply_policies(
         // kube-apiserver reinvokes even if the mutations had no effect.
         round.reinvoke_previous();
     }
-    round.leave(object.as_ref());
+    round.end_round(object.as_ref());
     match failures.is_empty() {
         true => Ok(mutated),
         false => Err(denied(failures, request, object.as_ref())),
@@ -125,8 +128,8 @@ async fn invocations<'p>(
     policies: &'p MutatingPolicies,
     request: &Request<'_>,
     objects: Objects<'_>,
-    failures: &mut Vec<Failure>,
-) -> Result<Vec<Invocation<'p>>, Status> {
+    failures: &mut Vec<MutationFailure>,
+) -> Result<Vec<PolicyInvocation<'p>>, Status> {
     let mut invocations = Vec::new();
     for bound in &policies.0 {
         let Some((resource, bindings)) = bound.find(request, objects).await? else { continue };
@@ -150,11 +153,15 @@ async fn invocations<'p>(
                     continue;
                 }
             };
-            invocations.extend(found.into_iter().map(|params| Invocation {
+            invocations.extend(found.into_iter().map(|params| PolicyInvocation {
                 bound,
                 binding: &binding.name,
                 resource: Arc::clone(&resource),
-                key: (bound.name.clone(), binding.name.clone(), params.as_ref().map(identity)),
+                key: (
+                    bound.name.clone(),
+                    binding.name.clone(),
+                    params.as_ref().map(namespace_and_name),
+                ),
                 params: params.map(|params| without_type_meta(params, is_built_in)),
             }));
         }
@@ -162,7 +169,7 @@ async fn invocations<'p>(
     Ok(invocations)
 }
 
-fn identity(params: &Value) -> (String, String) {
+fn namespace_and_name(params: &Value) -> (String, String) {
     let text = |field: &str| params["metadata"][field].as_str().unwrap_or_default().to_owned();
     (text("namespace"), text("name"))
 }
@@ -175,13 +182,13 @@ fn without_type_meta(mut params: Value, is_built_in: bool) -> Value {
     params
 }
 
-impl Bound<Policy> {
+impl BoundPolicy<Policy> {
     fn misconfigured(
         &self,
         binding: Option<&str>,
         error: &ParamError,
         request: &Request<'_>,
-    ) -> Option<Failure> {
+    ) -> Option<MutationFailure> {
         if !self.fails {
             self.ignore(error, request);
             return None;
@@ -195,7 +202,7 @@ impl Bound<Policy> {
                 self.name
             ),
         };
-        Some(Failure { message, reason: None })
+        Some(MutationFailure { message, reason: None })
     }
 
     fn denial_message(&self, binding: &str, message: &str) -> String {
@@ -203,21 +210,21 @@ impl Bound<Policy> {
     }
 }
 
-impl Invocation<'_> {
+impl PolicyInvocation<'_> {
     async fn apply(
         self,
         request: &Request<'_>,
         object: &mut Option<Value>,
         old: Option<&Value>,
         round: &mut PolicyReinvocation,
-        failures: &mut Vec<Failure>,
+        failures: &mut Vec<MutationFailure>,
     ) -> Result<Mutated, Status> {
         let Policy { mutations, reinvoked } =
             self.bound.policy.get(request.registry.features().release()).await;
         let mut fail = |why: &str| {
             if mutations.fails() || is_own_limit(why) {
                 let message = self.bound.denial_message(self.binding, why);
-                failures.push(Failure { message, reason: Some(Reason::Invalid) });
+                failures.push(MutationFailure { message, reason: Some(Reason::Invalid) });
             }
         };
 
@@ -282,7 +289,7 @@ impl Invocation<'_> {
             round.reinvoke_previous();
         }
         if *reinvoked {
-            round.note(self.key);
+            round.record_invocation(self.key);
         }
         Ok(applied)
     }
@@ -294,7 +301,7 @@ impl Invocation<'_> {
 }
 
 /// The Status for a request whose mutations failed.
-fn denied(failures: Vec<Failure>, request: &Request<'_>, object: Option<&Value>) -> Status {
+fn denied(failures: Vec<MutationFailure>, request: &Request<'_>, object: Option<&Value>) -> Status {
     let resource = request.resource.group_resource();
     let mut status = Status::forbidden(resource, request.display_name(object), "");
     if let Some(first) = failures.first() {

@@ -9,7 +9,7 @@ use api::status::Status;
 use registry::admission::Mutated;
 use serde_json::Value;
 
-use super::call::{Call, Position};
+use super::call::{CallPosition, RecordedCall};
 use super::change;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
@@ -43,7 +43,7 @@ pub(crate) async fn mutate(
         }
         let objects = Objects { object: object.as_ref(), old };
         let Some(resource) = webhook.matches(request, objects).await? else { continue };
-        if webhook.is_simulated(request) {
+        if webhook.skip_if_simulated(request) {
             continue;
         }
         super::exemption::check_may_call(webhook)?;
@@ -52,8 +52,9 @@ pub(crate) async fn mutate(
         let objects = VersionedObjects::new(request, &resource, objects).await;
         let objects = objects.map_err(|error| Status::internal_error(&error.message))?;
 
-        let position = Position { is_mutating: true, is_second_round: round.is_second(), index };
-        let mut call = Call::start(webhook, request, position);
+        let position =
+            CallPosition { is_mutating: true, is_second_round: round.is_second(), index };
+        let mut call = RecordedCall::start(webhook, request, position);
         let response = webhook.invoke(request, &resource, objects, &mut call).await?;
 
         let mut changed = None;
@@ -73,11 +74,11 @@ pub(crate) async fn mutate(
             round.reinvoke_previous();
         }
         if webhook.reinvoked {
-            round.note(index);
+            round.record_invocation(index);
         }
     }
 
-    round.leave(object.as_ref());
+    round.end_round(object.as_ref());
     Ok(mutated)
 }
 
@@ -88,7 +89,7 @@ async fn patched(
     resource: &Resource,
     object: Option<&Value>,
     patch: &[u8],
-    call: &Call<'_>,
+    call: &RecordedCall<'_>,
 ) -> Result<Option<Value>, Status> {
     let failed = |why: String| Status::internal_error(&why);
     let operations = super::review::fields::operations(patch).map_err(failed)?;

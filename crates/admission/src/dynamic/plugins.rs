@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request, sender};
 use super::{
-    Compiled, DynamicAdmission, Writes, exemption, mutating_policies, mutating_webhooks,
-    validating_policies, validating_webhooks,
+    AdmissionSnapshot, DynamicAdmission, WriteMode, exemption, mutating_policies,
+    mutating_webhooks, validating_policies, validating_webhooks,
 };
 
 pub(crate) struct MutatingPolicy(pub(crate) DynamicAdmission);
@@ -19,8 +19,8 @@ pub(crate) struct ValidatingWebhook(pub(crate) DynamicAdmission);
 
 /// The state that a mutating plugin keeps between its two passes. `round` identifies webhooks by
 /// their index, so both passes must use the same snapshot.
-struct Progress<K> {
-    compiled: Arc<Compiled>,
+struct PassState<K> {
+    compiled: Arc<AdmissionSnapshot>,
     round: Reinvocation<K>,
 }
 
@@ -33,7 +33,7 @@ impl DynamicAdmission {
     }
 
     fn calls_webhooks(&self) -> bool {
-        self.3 == Writes::Real
+        self.3 == WriteMode::Real
     }
 
     fn may_match(&self, phase: Phase, attributes: &Attributes<'_>) -> bool {
@@ -53,14 +53,14 @@ impl DynamicAdmission {
         &self,
         pass: &mut Pass,
         object: &Value,
-    ) -> Box<Progress<K>> {
-        match pass.state.take().and_then(|state| state.downcast::<Progress<K>>().ok()) {
+    ) -> Box<PassState<K>> {
+        match pass.state.take().and_then(|state| state.downcast::<PassState<K>>().ok()) {
             Some(mut progress) => {
                 progress.round.next(object);
                 progress
             }
             None => {
-                Box::new(Progress { compiled: self.0.load_full(), round: Reinvocation::default() })
+                Box::new(PassState { compiled: self.0.load_full(), round: Reinvocation::default() })
             }
         }
     }
@@ -171,7 +171,7 @@ impl Plugin for ValidatingPolicy {
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
             let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
-            let request = request.named_after(object);
+            let request = request.with_name_from(object);
             let compiled = self.0.0.load_full();
             let objects = objects(attributes, object);
             validating_policies::check_policies(&compiled.policies, &request, objects).await
@@ -194,7 +194,7 @@ impl Plugin for ValidatingWebhook {
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
             let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
-            let request = request.named_after(object);
+            let request = request.with_name_from(object);
             let compiled = self.0.0.load_full();
             let objects = objects(attributes, object);
             validating_webhooks::validate(&compiled.validating, &request, objects).await

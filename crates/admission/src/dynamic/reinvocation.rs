@@ -52,12 +52,12 @@ impl<K: Ord> Reinvocation<K> {
     }
 
     /// Records that a webhook or policy with `IfNeeded` ran.
-    pub(super) fn note(&mut self, key: K) {
+    pub(super) fn record_invocation(&mut self, key: K) {
         self.invoked.insert(key);
     }
 
     /// Ends the round, and saves the object to detect later changes by other plugins.
-    pub(super) fn leave(&mut self, object: Option<&Value>) {
+    pub(super) fn end_round(&mut self, object: Option<&Value>) {
         self.last_output = object.cloned();
     }
 }
@@ -72,10 +72,10 @@ mod tests {
     fn second_round_reinvokes_only_after_a_change() {
         let mut round = Reinvocation::default();
         assert!(round.is_due(&0) && round.is_due(&7), "all are asked once");
-        round.note(0);
+        round.record_invocation(0);
         round.reinvoke_previous();
-        round.note(1);
-        round.leave(Some(&json!({ "a": 1 })));
+        round.record_invocation(1);
+        round.end_round(Some(&json!({ "a": 1 })));
         round.next(&json!({ "a": 1 }));
         assert_eq!([0, 1, 2].map(|key| round.is_due(&key)), [true, false, false]);
         round.next(&json!({ "a": 2 }));

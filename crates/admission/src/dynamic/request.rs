@@ -8,7 +8,7 @@ use features::Release;
 use serde_json::{Map, Value, json};
 use validation::format::qualified_name;
 
-use super::rules::Target;
+use super::rules::RuleTarget;
 use super::sender::Sender;
 use crate::observer::{Observer, PolicyCheck};
 use api::selector::Selector;
@@ -65,7 +65,7 @@ impl<'a> Request<'a> {
         observer: Option<&'a dyn Observer>,
     ) -> Option<Self> {
         let Attributes { registry, operation, dry_run, .. } = *attributes;
-        let of_collection = stands_for_collection(attributes);
+        let of_collection = emulates_delete_collection(attributes);
 
         Some(Self {
             registry,
@@ -100,7 +100,7 @@ impl<'a> Request<'a> {
     }
 
     /// Takes the name from the object if the request has none, as with `generateName`.
-    pub(super) fn named_after(self, object: &'a Value) -> Self {
+    pub(super) fn with_name_from(self, object: &'a Value) -> Self {
         let name = if self.name.is_empty() { metadata::text(object, "name") } else { self.name };
         Self { name, ..self }
     }
@@ -116,7 +116,7 @@ pub(super) fn sender<'a>(attributes: &Attributes<'a>) -> Option<&'a User> {
 
 /// Whether this is a deletion by a built-in controller whose Kubernetes counterpart uses
 /// `deletecollection`.
-fn stands_for_collection(attributes: &Attributes<'_>) -> bool {
+fn emulates_delete_collection(attributes: &Attributes<'_>) -> bool {
     attributes.operation == Operation::Delete
         && attributes.user.is_none()
         && ControllerUser::current().is_some_and(|user| user.deletes_collections)
@@ -132,8 +132,8 @@ const POLICY_KINDS: [&str; 4] = [
 
 impl Request<'_> {
     /// The attributes that rules match, as if the request were for `resource`.
-    pub(super) fn target<'t>(&'t self, resource: &'t Resource) -> Target<'t> {
-        Target {
+    pub(super) fn target<'t>(&'t self, resource: &'t Resource) -> RuleTarget<'t> {
+        RuleTarget {
             operation: self.operation.name(),
             group: &resource.kind.group,
             version: &resource.kind.version,

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// The request attributes that rules match.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Target<'a> {
+pub(crate) struct RuleTarget<'a> {
     /// `CREATE`, `UPDATE`, `DELETE` or `CONNECT`
     pub(crate) operation: &'static str,
     pub(crate) group: &'a str,
@@ -20,7 +20,7 @@ pub(crate) struct Target<'a> {
     pub(crate) name: &'a str,
 }
 
-impl Target<'_> {
+impl RuleTarget<'_> {
     fn is_cluster_scoped(&self) -> bool {
         self.namespace.is_empty() || self.is_namespace()
     }
@@ -41,11 +41,11 @@ pub(crate) struct Rule {
     resources: Vec<(String, String)>,
     /// Empty for all names.
     names: Vec<String>,
-    scope: Scope,
+    scope: RuleScope,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Scope {
+enum RuleScope {
     All,
     Cluster,
     Namespaced,
@@ -73,32 +73,34 @@ impl Rule {
             resources: texts("resources").into_iter().map(split).collect(),
             names: texts("resourceNames"),
             scope: match rule["scope"].as_str() {
-                Some("Cluster") => Scope::Cluster,
-                Some("Namespaced") => Scope::Namespaced,
-                _ => Scope::All,
+                Some("Cluster") => RuleScope::Cluster,
+                Some("Namespaced") => RuleScope::Namespaced,
+                _ => RuleScope::All,
             },
         }
     }
 
     /// Whether the rule matches a request.
-    pub(crate) fn matches(&self, target: &Target<'_>) -> bool {
-        let names = |list: &[String], wanted: &str| list.iter().any(|each| is(each, wanted));
+    pub(crate) fn matches(&self, target: &RuleTarget<'_>) -> bool {
+        let names =
+            |list: &[String], wanted: &str| list.iter().any(|each| matches_pattern(each, wanted));
         names(&self.operations, target.operation)
             && names(&self.groups, target.group)
             && names(&self.versions, target.version)
             && self.resources.iter().any(|(resource, subresource)| {
-                is(resource, target.resource) && is(subresource, target.subresource)
+                matches_pattern(resource, target.resource)
+                    && matches_pattern(subresource, target.subresource)
             })
             && (self.names.is_empty() || self.names.iter().any(|name| name == target.name))
             && match self.scope {
-                Scope::All => true,
-                Scope::Cluster => target.is_cluster_scoped(),
-                Scope::Namespaced => !target.is_cluster_scoped(),
+                RuleScope::All => true,
+                RuleScope::Cluster => target.is_cluster_scoped(),
+                RuleScope::Namespaced => !target.is_cluster_scoped(),
             }
     }
 }
 
-fn is(pattern: &str, wanted: &str) -> bool {
+fn matches_pattern(pattern: &str, wanted: &str) -> bool {
     pattern == "*" || pattern == wanted
 }
 
@@ -108,10 +110,18 @@ mod tests {
 
     use super::*;
 
-    fn target<'a>(resource: &'a str, subresource: &'a str, namespace: &'a str) -> Target<'a> {
+    fn target<'a>(resource: &'a str, subresource: &'a str, namespace: &'a str) -> RuleTarget<'a> {
         let group = "";
         let version = "v1";
-        Target { operation: "CREATE", group, version, resource, subresource, namespace, name: "a" }
+        RuleTarget {
+            operation: "CREATE",
+            group,
+            version,
+            resource,
+            subresource,
+            namespace,
+            name: "a",
+        }
     }
 
     fn rule(resources: &[&str]) -> Value {

@@ -11,15 +11,15 @@ use super::GROUP;
 
 /// The objects of one resource, each with the value built from it, sorted by name.
 #[derive(Debug)]
-pub(super) struct Stored<T>(Vec<(ObjectEntry, Arc<T>)>);
+pub(super) struct ParsedObjects<T>(Vec<(ObjectEntry, Arc<T>)>);
 
-impl<T> Default for Stored<T> {
+impl<T> Default for ParsedObjects<T> {
     fn default() -> Self {
         Self(Vec::new())
     }
 }
 
-impl<T> Stored<T> {
+impl<T> ParsedObjects<T> {
     /// Builds the list for the currently cached objects, reusing the values of unchanged ones. Sets
     /// `has_dropped` if an earlier object was changed or deleted.
     pub(super) fn reloaded(

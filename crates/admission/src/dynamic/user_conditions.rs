@@ -10,26 +10,26 @@ use expressions::admission::Conditions;
 use serde_json::Value;
 
 use super::cel_inputs::CelInputs;
-use super::lazy::Lazy;
+use super::lazy::LazyCompiled;
 use super::request::{Objects, Request};
 
 const VARIABLES: [&str; 7] =
     ["authorizer", "namespaceObject", "object", "oldObject", "params", "request", "variables"];
 
 #[derive(Debug)]
-pub(super) struct UserConditions(Lazy<Conditions>);
+pub(super) struct UserConditions(LazyCompiled<Conditions>);
 
 impl UserConditions {
     /// Picks the user-only conditions from a webhook or from a policy's spec.
     pub(super) fn of(owner: &Value) -> Self {
         let all = owner.items("matchConditions").iter();
         let list = all.filter(|it| reads_only_user(it.text("expression"))).cloned().collect();
-        Self(Lazy::new(list, |list, release| Conditions::compile_as(list, false, release)))
+        Self(LazyCompiled::new(list, |list, release| Conditions::compile_as(list, false, release)))
     }
 
     /// Whether any of the conditions is false. The webhook or policy is then skipped, whatever its
     /// other conditions yield.
-    pub(super) async fn exclude(
+    pub(super) async fn exclude_user(
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,

@@ -11,19 +11,22 @@ use expressions::admission::{Decision, Outcome, Policy, Subject};
 use expressions::internal::decide_with_ignored;
 use tokio::time::Instant;
 
-use self::audit::{AuditAnnotations, Failure};
-use super::bound::{self, Binding, Bound, Definition, ParamError, Params};
+use self::audit::{AuditAnnotations, AuditedFailure};
+use super::bound::{self, BoundPolicy, ParamError, Params, PolicyBinding, PolicyDefinition};
 use super::cel_inputs::CelInputs;
 use super::request::{Objects, Request};
-use super::stored::Stored;
+use super::stored::ParsedObjects;
 use crate::observer::PolicyCheck;
 
 /// The policies that have a binding, sorted by name.
 #[derive(Debug, Default)]
-pub(crate) struct Policies(Vec<Bound<Policy>>);
+pub(crate) struct ValidatingPolicies(Vec<BoundPolicy<Policy>>);
 
-impl Policies {
-    pub(super) fn bind(policies: &Stored<Definition<Policy>>, bindings: &Stored<Binding>) -> Self {
+impl ValidatingPolicies {
+    pub(super) fn bind(
+        policies: &ParsedObjects<PolicyDefinition<Policy>>,
+        bindings: &ParsedObjects<PolicyBinding>,
+    ) -> Self {
         Self(bound::bind(policies, bindings))
     }
 
@@ -33,7 +36,7 @@ impl Policies {
 }
 
 /// A denial, with its policy and binding.
-struct Denial<'p> {
+struct PolicyDenial<'p> {
     policy: &'p str,
     binding: Option<&'p str>,
     message: String,
@@ -42,7 +45,7 @@ struct Denial<'p> {
 }
 
 /// One evaluation of a policy.
-struct Evaluation {
+struct PolicyEvaluation {
     outcome: Outcome,
     /// The errors that `failurePolicy: Ignore` left out of the outcome.
     ignored: Vec<String>,
@@ -51,10 +54,10 @@ struct Evaluation {
 
 /// The results so far for one request.
 #[derive(Default)]
-struct Verdict<'p> {
+struct PolicyResults<'p> {
     /// The first denial.
-    denial: Option<Denial<'p>>,
-    failures: Vec<Failure>,
+    denial: Option<PolicyDenial<'p>>,
+    failures: Vec<AuditedFailure>,
 }
 
 /// Evaluates all matching policies.
@@ -63,30 +66,30 @@ struct Verdict<'p> {
 ///
 /// The first denial, in the order of policies and bindings.
 pub(crate) async fn check_policies(
-    policies: &Policies,
+    policies: &ValidatingPolicies,
     request: &Request<'_>,
     objects: Objects<'_>,
 ) -> Result<(), Status> {
     if request.is_exempt_from_policies() {
         return Ok(());
     }
-    let mut verdict = Verdict::default();
+    let mut results = PolicyResults::default();
     for bound in &policies.0 {
-        bound.check(request, objects, &mut verdict).await?;
+        bound.check(request, objects, &mut results).await?;
     }
-    audit::annotate_failures(request, &verdict.failures);
-    match &verdict.denial {
+    audit::annotate_failures(request, &results.failures);
+    match &results.denial {
         Some(denial) => Err(denied(denial, request, objects)),
         None => Ok(()),
     }
 }
 
-impl Bound<Policy> {
+impl BoundPolicy<Policy> {
     async fn check<'p>(
         &'p self,
         request: &Request<'_>,
         objects: Objects<'_>,
-        verdict: &mut Verdict<'p>,
+        results: &mut PolicyResults<'p>,
     ) -> Result<(), Status> {
         let Some((resource, bindings)) = self.find(request, objects).await? else { return Ok(()) };
         let policy = self.policy.get(request.registry.features().release()).await;
@@ -112,14 +115,20 @@ impl Bound<Policy> {
             match outcomes {
                 Ok(outcomes) => {
                     for outcome in outcomes {
-                        self.take(binding, request, outcome, verdict, &mut annotations);
+                        self.apply_validation_actions(
+                            binding,
+                            request,
+                            outcome,
+                            results,
+                            &mut annotations,
+                        );
                     }
                 }
                 Err(error) if !self.fails => self.ignore(&error, request),
                 Err(error) => {
                     let of_policy = error.is_policy_error();
                     let whose = if of_policy { "policy" } else { "binding" };
-                    verdict.denial.get_or_insert(Denial {
+                    results.denial.get_or_insert(PolicyDenial {
                         policy: &self.name,
                         binding: (!of_policy).then_some(&binding.name),
                         message: format!("failed to configure {whose}: {error}"),
@@ -138,11 +147,11 @@ impl Bound<Policy> {
         policy: &Policy,
         params: Result<&Params, &ParamError>,
         subject: &Subject<'_>,
-    ) -> Result<Vec<Evaluation>, ParamError> {
+    ) -> Result<Vec<PolicyEvaluation>, ParamError> {
         let evaluate = |subject: &Subject<'_>| {
             let since = Instant::now();
             let (outcome, ignored) = decide_with_ignored(policy, subject);
-            Evaluation { outcome, ignored, took: since.elapsed() }
+            PolicyEvaluation { outcome, ignored, took: since.elapsed() }
         };
         let Params::Found(found) = params.map_err(Clone::clone)? else {
             return Ok(vec![evaluate(subject)]);
@@ -153,15 +162,15 @@ impl Bound<Policy> {
     }
 
     /// Applies the binding's `validationActions` to an outcome.
-    fn take<'p>(
+    fn apply_validation_actions<'p>(
         &'p self,
-        binding: &'p Binding,
+        binding: &'p PolicyBinding,
         request: &Request<'_>,
-        Evaluation { outcome, ignored, took }: Evaluation,
-        verdict: &mut Verdict<'p>,
+        PolicyEvaluation { outcome, ignored, took }: PolicyEvaluation,
+        results: &mut PolicyResults<'p>,
         annotations: &mut AuditAnnotations,
     ) {
-        let denial = |message, reason| Denial {
+        let denial = |message, reason| PolicyDenial {
             policy: &self.name,
             binding: Some(&binding.name),
             message,
@@ -193,7 +202,7 @@ impl Bound<Policy> {
             }
             if binding.has("Audit") {
                 count("audit", &message);
-                verdict.failures.push(Failure {
+                results.failures.push(AuditedFailure {
                     message: message.clone(),
                     policy: self.name.clone(),
                     binding: binding.name.clone(),
@@ -203,7 +212,7 @@ impl Bound<Policy> {
             }
             if binding.has("Deny") {
                 count("deny", &message);
-                verdict.denial.get_or_insert(denial(message, reason));
+                results.denial.get_or_insert(denial(message, reason));
             }
         }
 
@@ -213,7 +222,7 @@ impl Bound<Policy> {
                 // A failed audit annotation denies, regardless of `validationActions`.
                 Err(why) => {
                     count("deny", &why);
-                    verdict.denial.get_or_insert(denial(why, String::new()));
+                    results.denial.get_or_insert(denial(why, String::new()));
                 }
             }
         }
@@ -221,8 +230,8 @@ impl Bound<Policy> {
 }
 
 /// The Status for a denied request.
-fn denied(denial: &Denial<'_>, request: &Request<'_>, objects: Objects<'_>) -> Status {
-    let Denial { policy, binding, message, reason } = denial;
+fn denied(denial: &PolicyDenial<'_>, request: &Request<'_>, objects: Objects<'_>) -> Status {
+    let PolicyDenial { policy, binding, message, reason } = denial;
     let binding = binding.map_or(String::new(), |name| format!(" with binding '{name}'"));
     let message =
         format!("ValidatingAdmissionPolicy '{policy}'{binding} denied request: {message}");

@@ -9,7 +9,7 @@ use api::status::Status;
 use futures_util::future::join_all;
 use registry::resources::Resource;
 
-use super::call::{Call, Position};
+use super::call::{CallPosition, RecordedCall};
 use super::request::{Objects, Request};
 use super::webhook::{AdmissionWebhook, VersionedObjects};
 
@@ -37,7 +37,7 @@ pub(crate) async fn validate(
     // Each version is converted once, and no webhook is called if a conversion fails.
     let mut due: Vec<(usize, _, &Resource, VersionedObjects)> = Vec::with_capacity(matched.len());
     for (index, (webhook, resource)) in matched.iter().enumerate() {
-        if webhook.is_simulated(request) {
+        if webhook.skip_if_simulated(request) {
             continue;
         }
         let versioned = match due.iter().find(|(_, _, other, _)| other.kind == resource.kind) {
@@ -51,8 +51,8 @@ pub(crate) async fn validate(
     for (index, webhook, resource, versioned) in due {
         responses.push(async move {
             super::exemption::check_may_call(webhook)?;
-            let position = Position { is_mutating: false, is_second_round: false, index };
-            let mut call = Call::start(webhook, request, position);
+            let position = CallPosition { is_mutating: false, is_second_round: false, index };
+            let mut call = RecordedCall::start(webhook, request, position);
             webhook.invoke(request, resource, versioned, &mut call).await
         });
     }

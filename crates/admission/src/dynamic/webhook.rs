@@ -7,11 +7,11 @@ use api::status::{Reason, Status};
 use expressions::admission::Conditions;
 use serde_json::Value;
 
-use super::call::{Call, UNAVAILABLE};
+use super::call::{RecordedCall, UNAVAILABLE};
 use super::cel_inputs::CelInputs;
-use super::criteria::{Criteria, Matched};
-use super::exemption::Origin;
-use super::lazy::Lazy;
+use super::criteria::{MatchCriteria, MatchedVersion};
+use super::exemption::RuleOrigin;
+use super::lazy::LazyCompiled;
 use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
 use super::user_conditions::UserConditions;
@@ -34,9 +34,9 @@ pub(crate) struct AdmissionWebhook {
     pub(super) name: String,
     /// The name of its webhook configuration.
     pub(super) configuration: String,
-    origin: Origin,
-    pub(super) criteria: Criteria,
-    conditions: Option<Lazy<Conditions>>,
+    origin: RuleOrigin,
+    pub(super) criteria: MatchCriteria,
+    conditions: Option<LazyCompiled<Conditions>>,
     user_conditions: UserConditions,
     /// An invalid `clientConfig` fails every call.
     webhook: Result<Webhook, ConfigError>,
@@ -63,11 +63,11 @@ impl AdmissionWebhook {
         Self {
             name: webhook["name"].as_str().unwrap_or_default().to_owned(),
             configuration: super::name(configuration).to_owned(),
-            origin: Origin::of(configuration),
-            criteria: Criteria::of_webhook(webhook),
+            origin: RuleOrigin::of(configuration),
+            criteria: MatchCriteria::of_webhook(webhook),
             conditions: Some(&webhook["matchConditions"]).filter(|list| !list[0].is_null()).map(
                 |list| {
-                    Lazy::new(list.clone(), |list, release| {
+                    LazyCompiled::new(list.clone(), |list, release| {
                         Conditions::compile_as(list, false, release)
                     })
                 },
@@ -102,9 +102,9 @@ impl AdmissionWebhook {
         }
         let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
 
-        if matches!(matched, Matched::Missing(_))
-            && (Box::pin(self.user_conditions.exclude(request, objects)).await?
-                || self.is_simulated(request))
+        if matches!(matched, MatchedVersion::Missing(_))
+            && (Box::pin(self.user_conditions.exclude_user(request, objects)).await?
+                || self.skip_if_simulated(request))
         {
             return Ok(None);
         }
@@ -129,8 +129,8 @@ impl AdmissionWebhook {
 
     /// Whether the webhook is skipped because its pods are simulated. If so, adds a warning and an
     /// audit annotation to the request.
-    pub(super) fn is_simulated(&self, request: &Request<'_>) -> bool {
-        let is_simulated = self.accepts(request)
+    pub(super) fn skip_if_simulated(&self, request: &Request<'_>) -> bool {
+        let is_simulated = self.allows_call_for(request)
             && request.registry.catalog.modes.simulates_webhooks
             && self
                 .webhook
@@ -147,7 +147,7 @@ impl AdmissionWebhook {
         is_simulated
     }
 
-    fn accepts(&self, request: &Request<'_>) -> bool {
+    fn allows_call_for(&self, request: &Request<'_>) -> bool {
         self.supports_dry_run || !request.dry_run
     }
 
@@ -161,9 +161,9 @@ impl AdmissionWebhook {
         request: &Request<'_>,
         resource: &Resource,
         objects: VersionedObjects,
-        call: &mut Call<'_>,
+        call: &mut RecordedCall<'_>,
     ) -> Result<Option<Answer>, Status> {
-        if !self.accepts(request) {
+        if !self.allows_call_for(request) {
             call.ending = Some(CallEnding::Internal);
             let why = format!("admission webhook {:?} does not support dry run", self.name);
             return Err(Status::bad_request(why));

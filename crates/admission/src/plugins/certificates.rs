@@ -19,11 +19,11 @@ const MASTERS: &str = "system:masters";
 struct SignerCheck {
     kind: &'static str,
     subresource: &'static str,
-    check: fn(&Attributes<'_>, &May<'_>, &Value) -> Result<(), Status>,
+    check: fn(&Attributes<'_>, &PermissionCheck<'_>, &Value) -> Result<(), Status>,
 }
 
 /// Whether the requesting user has a permission.
-type May<'a> = dyn Fn(&str, ResourceTarget<'_>) -> bool + 'a;
+type PermissionCheck<'a> = dyn Fn(&str, ResourceTarget<'_>) -> bool + 'a;
 
 impl Plugin for SignerCheck {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
@@ -98,7 +98,9 @@ pub(crate) fn subject_restriction() -> Box<dyn Plugin> {
             if request.old.is_some() || object["spec"]["signerName"] != CLIENT_SIGNER {
                 return Ok(());
             }
-            let why = match names_masters(object["spec"]["request"].as_str().unwrap_or_default()) {
+            let why = match requests_masters_group(
+                object["spec"]["request"].as_str().unwrap_or_default(),
+            ) {
                 Ok(false) => return Ok(()),
                 Ok(true) => {
                     format!("use of {CLIENT_SIGNER} signer with {MASTERS} group is not allowed")
@@ -113,7 +115,7 @@ pub(crate) fn subject_restriction() -> Box<dyn Plugin> {
 /// Requires the permission `verb` on the object's signer, or on all signers of its domain.
 fn authorize(
     request: &Attributes<'_>,
-    may: &May<'_>,
+    may: &PermissionCheck<'_>,
     verb: &str,
     object: &Value,
     action: &str,
@@ -132,7 +134,7 @@ fn conditions(status: &Value) -> &[Value] {
 }
 
 /// Whether a CSR (base64 of PEM) requests the group `system:masters`.
-fn names_masters(request: &str) -> Result<bool, String> {
+fn requests_masters_group(request: &str) -> Result<bool, String> {
     Ok(requested_subject(request)?.is_in(MASTERS))
 }
 
@@ -155,10 +157,10 @@ mod tests {
 
     #[test]
     fn system_masters_is_found_in_the_subject() {
-        assert_eq!(names_masters(&request("system:masters")), Ok(true));
-        assert_eq!(names_masters(&request("dev")), Ok(false));
+        assert_eq!(requests_masters_group(&request("system:masters")), Ok(true));
+        assert_eq!(requests_masters_group(&request("dev")), Ok(false));
         for broken in ["", "!", "bm9wZQ=="] {
-            assert!(names_masters(broken).is_err(), "{broken}");
+            assert!(requests_masters_group(broken).is_err(), "{broken}");
         }
     }
 }

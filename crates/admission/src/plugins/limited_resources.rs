@@ -87,7 +87,7 @@ impl LimitedResources {
             return Ok(());
         }
         // kube-apiserver responds with a 500 here, not a 403.
-        let scopes = Vec::from_iter(scopes.into_iter().map(as_go_prints)).join(" ");
+        let scopes = Vec::from_iter(scopes.into_iter().map(format_requirement)).join(" ");
         Err(Status::other(format!("insufficient quota to match these scopes: [{scopes}]")))
     }
 }
@@ -100,7 +100,7 @@ fn scope_terms(quota: &Value) -> Vec<Value> {
     named.chain(spec.member("scopeSelector").items("matchExpressions").iter().cloned()).collect()
 }
 
-fn as_go_prints(term: &Value) -> String {
+fn format_requirement(term: &Value) -> String {
     let values = term.texts("values").join(" ");
     format!("{{{} {} [{values}]}}", term.text("scopeName"), term.text("operator"))
 }

@@ -53,7 +53,7 @@ impl Plugin for NodeRestriction {
             old: request.old.or(stored.as_ref()).unwrap_or(&Value::Null),
         };
 
-        restrict(user, &write, &Cluster { registry, authorizer, user }).map_err(|refusal| {
+        restrict(user, &write, &KubeletLookup { registry, authorizer, user }).map_err(|refusal| {
             match refusal {
                 Refusal::Forbidden(why) => {
                     Status::forbidden(resource.group_resource(), shown_name, &why)
@@ -73,13 +73,13 @@ fn cached(request: &Attributes<'_>) -> Option<Value> {
 }
 
 /// The cached objects and the kubelet's permissions.
-struct Cluster<'a> {
+struct KubeletLookup<'a> {
     registry: &'a Registry,
     authorizer: &'a dyn Authorizer,
     user: &'a User,
 }
 
-impl Lookup for Cluster<'_> {
+impl Lookup for KubeletLookup<'_> {
     fn may(&self, verb: &str, target: ResourceTarget<'_>) -> bool {
         self.authorizer.allows(self.user, verb, target)
     }

@@ -33,8 +33,9 @@ impl Plugin for OwnerPermissions {
             let old = request.old.map(owners).unwrap_or_default();
             let Some(user) = request.user.filter(|_| new != old) else { return Ok(()) };
             let blocking = newly_blocking(new, old);
-            let check =
-                |authorizer: &Deferred<'_>| Check { request, user, authorizer }.change(&blocking);
+            let check = |authorizer: &Deferred<'_>| {
+                OwnerCheck { request, user, authorizer }.change(&blocking)
+            };
             let checked = request.registry.deferred_authorizer().settle(check).await;
             checked.map_err(|denial| request.forbidden(object, &denial.to_string()))
         })
@@ -43,7 +44,7 @@ impl Plugin for OwnerPermissions {
 
 /// Why a change of owners is forbidden, with kube-apiserver's messages.
 #[derive(Debug, thiserror::Error)]
-enum Denial {
+enum OwnerDenial {
     #[error("cannot set an ownerRef on a resource you can't delete: {0}")]
     Delete(String),
     #[error(
@@ -60,14 +61,14 @@ enum Denial {
     UnknownKind { api_version: String, kind: String },
 }
 
-struct Check<'a> {
+struct OwnerCheck<'a> {
     request: &'a Attributes<'a>,
     user: &'a User,
     authorizer: &'a Deferred<'a>,
 }
 
-impl Check<'_> {
-    fn change(&self, blocking: &[&Value]) -> Result<(), Denial> {
+impl OwnerCheck<'_> {
+    fn change(&self, blocking: &[&Value]) -> Result<(), OwnerDenial> {
         let request = self.request;
         // A create needs no `delete` permission, because the user could just as well not have
         // created the object.
@@ -81,7 +82,7 @@ impl Check<'_> {
                 name: request.name,
                 ..ResourceTarget::default()
             };
-            self.may("delete", target).map_err(Denial::Delete)?;
+            self.may("delete", target).map_err(OwnerDenial::Delete)?;
         }
 
         let any_owner = ResourceTarget {
@@ -99,11 +100,13 @@ impl Check<'_> {
         blocking.iter().try_for_each(|owner| self.block(owner))
     }
 
-    fn block(&self, owner: &Value) -> Result<(), Denial> {
+    fn block(&self, owner: &Value) -> Result<(), OwnerDenial> {
         let api_version = owner.text("apiVersion");
         let kind = owner.text("kind");
-        let unknown =
-            || Denial::UnknownKind { api_version: api_version.to_owned(), kind: kind.to_owned() };
+        let unknown = || OwnerDenial::UnknownKind {
+            api_version: api_version.to_owned(),
+            kind: kind.to_owned(),
+        };
         let KindMapping { plural, namespaced } =
             serving::mapping(&self.request.registry.catalog, api_version, kind)
                 .ok_or_else(unknown)?;
@@ -117,7 +120,7 @@ impl Check<'_> {
             name: owner.text("name"),
             ..ResourceTarget::default()
         };
-        self.may("update", target).map_err(Denial::Finalizers)
+        self.may("update", target).map_err(OwnerDenial::Finalizers)
     }
 
     /// The namespace in the request's path, which for an existing Namespace is its own name.

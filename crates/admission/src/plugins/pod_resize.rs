@@ -10,9 +10,9 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 /// A check that receives the resized pod and the stored pod.
-type Check = fn(&Attributes<'_>, &Value, &Value) -> Result<(), Status>;
+type ResizeCheck = fn(&Attributes<'_>, &Value, &Value) -> Result<(), Status>;
 
-pub(crate) struct OnResize(pub(crate) Check);
+pub(crate) struct OnResize(pub(crate) ResizeCheck);
 
 impl Plugin for OnResize {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {

@@ -50,12 +50,12 @@ const RECOUNT_WAIT_MAX: Duration = Duration::from_secs(5);
 /// objects. Clones share the locks.
 #[derive(Debug, Clone)]
 pub struct QuotaLocks {
-    namespaces: Arc<parking_lot::Mutex<Namespaces>>,
+    namespaces: Arc<parking_lot::Mutex<QuotaLockState>>,
     is_recounted: bool,
 }
 
 #[derive(Debug, Default)]
-struct Namespaces {
+struct QuotaLockState {
     locks: BTreeMap<String, Weak<Mutex<()>>>,
     /// The number of locks at which the unused ones are removed.
     sweep_at: usize,
@@ -86,7 +86,7 @@ impl QuotaLocks {
     }
 
     fn lock_of(&self, namespace: &str) -> Arc<Mutex<()>> {
-        let Namespaces { locks, sweep_at, .. } = &mut *self.namespaces.lock();
+        let QuotaLockState { locks, sweep_at, .. } = &mut *self.namespaces.lock();
         if let Some(lock) = locks.get(namespace).and_then(Weak::upgrade) {
             return lock;
         }
@@ -237,7 +237,7 @@ impl Plugin for ResourceQuota {
                 (store.is_shared() && !request.dry_run).then(guard)
             };
             // Another replica may know a quota that this one does not.
-            let uncharged = || guard().map(|guard| Box::new(Uncharged(guard)) as _);
+            let uncharged = || guard().map(|guard| Box::new(BarrierOnly(guard)) as _);
             if cached.is_empty() {
                 return Ok(uncharged());
             }
@@ -305,7 +305,7 @@ impl Plugin for ResourceQuota {
                 return Ok(None);
             }
 
-            let mut charged = Box::new(Charged {
+            let mut charged = Box::new(QuotaCharge {
                 store: guard.clone().map_or_else(|| Arc::clone(store), |it| store.guarded(it)),
                 guard,
                 namespace: namespace.to_owned(),
@@ -339,9 +339,9 @@ impl Plugin for ResourceQuota {
 }
 
 /// A write that no quota is known to limit.
-struct Uncharged(Guard);
+struct BarrierOnly(Guard);
 
-impl Reservation for Uncharged {
+impl Reservation for BarrierOnly {
     fn guard(&self) -> Option<Guard> {
         Some(self.0.clone())
     }
@@ -352,7 +352,7 @@ impl Reservation for Uncharged {
 }
 
 /// The quota charges of one write. Cancelling the reservation refunds them.
-struct Charged {
+struct QuotaCharge {
     store: Arc<ObjectStore>,
     guard: Option<Guard>,
     namespace: String,
@@ -362,7 +362,7 @@ struct Charged {
     lock: OwnedMutexGuard<()>,
 }
 
-impl Reservation for Charged {
+impl Reservation for QuotaCharge {
     fn guard(&self) -> Option<Guard> {
         self.guard.clone()
     }
@@ -375,7 +375,7 @@ impl Reservation for Charged {
         Box::pin(async move {
             for (quota, delta) in &self.charges {
                 let name = quota.object.metadata.name.as_str();
-                let less = |live: &Value| Ok(without(&live["status"]["used"], delta));
+                let less = |live: &Value| Ok(subtract_refund(&live["status"]["used"], delta));
                 let refund = set_used(registry, &self.store, (&self.namespace, name), less);
                 if let Err(status) = without_admission(refund).await
                     && !self.store.is_barred()
@@ -396,7 +396,7 @@ impl Reservation for Charged {
 /// refund, because a recount may already have dropped the charge.
 fn refund_after_outage(store: &Arc<ObjectStore>, quota: &ObjectEntry, delta: &Amounts) {
     let mut status = quota.object.value(&store.resource)["status"].take();
-    status["used"] = without(&status["used"], delta);
+    status["used"] = subtract_refund(&status["used"], delta);
     let quotas = Arc::clone(store);
     let quota = Arc::clone(quota);
     undo::after_outage(store, move || {
@@ -433,7 +433,7 @@ async fn set_used(
 }
 
 /// `used` minus a refund.
-fn without(used: &Value, delta: &Amounts) -> Value {
+fn subtract_refund(used: &Value, delta: &Amounts) -> Value {
     use api::quantity::Quantity;
     let mut used = used.clone();
     for (name, amount) in delta {
@@ -457,7 +457,7 @@ mod tests {
             ("cpu".to_owned(), "500m".parse().unwrap()),
         ]);
         let used = json!({ "pods": "3", "memory": "1Gi" });
-        assert_eq!(without(&used, &delta), json!({ "pods": "2", "memory": "1Gi" }));
+        assert_eq!(subtract_refund(&used, &delta), json!({ "pods": "2", "memory": "1Gi" }));
     }
 
     #[test]

@@ -21,12 +21,12 @@ fn writes(kind: (&str, &str), request: &Attributes<'_>) -> bool {
 }
 
 /// A validating plugin of one kind. `refusal` is given the object, and the stored one or null.
-struct Check {
+struct KindValidator {
     kind: (&'static str, &'static str),
     refusal: fn(&Value, &Value) -> Option<String>,
 }
 
-impl Plugin for Check {
+impl Plugin for KindValidator {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate && writes(self.kind, request)
     }
@@ -47,7 +47,7 @@ pub(crate) fn deny_external_ips() -> Box<dyn Plugin> {
         (!new.is_subset(&old))
             .then(|| "Use of external IPs is denied by admission control".to_owned())
     };
-    Box::new(Check { kind: ("", "Service"), refusal })
+    Box::new(KindValidator { kind: ("", "Service"), refusal })
 }
 
 /// LimitPodHardAntiAffinityTopology: a pod may keep others off its node, but not out of its zone.
@@ -67,7 +67,7 @@ pub(crate) fn limit_anti_affinity() -> Box<dyn Plugin> {
              {HOSTNAME} is allowed"
         ))
     };
-    Box::new(Check { kind: POD, refusal })
+    Box::new(KindValidator { kind: POD, refusal })
 }
 
 /// ExtendedResourceToleration: a pod tolerates the taints named after the devices it requests.

@@ -22,8 +22,8 @@ use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt as _, service_fn};
 
 use super::destination::{Destination, with_authority};
-use super::fallback::Fallback;
-use super::stream::Stream;
+use super::fallback::Http1Fallback;
+use super::stream::EofTolerantStream;
 use super::{Cause, Failure, Proxies};
 use crate::names::SERVICES;
 
@@ -37,13 +37,14 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 /// A socket, or TLS to a proxy.
 type Transport = MaybeHttpsStream<TokioIo<TcpStream>>;
 
-pub(super) type Dialer = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transport>>, Failure>;
+pub(super) type Dialer =
+    BoxCloneSyncService<Uri, EofTolerantStream<MaybeHttpsStream<Transport>>, Failure>;
 
 #[derive(Clone)]
 pub(super) struct Connector {
     pub(super) tls: Arc<ClientConfig>,
     pub(super) proxies: Arc<Proxies>,
-    pub(super) fallback: Arc<Fallback>,
+    pub(super) fallback: Arc<Http1Fallback>,
     http1_tls: Arc<ClientConfig>,
     names: Arc<dyn ResolveServerName + Send + Sync>,
 }
@@ -89,7 +90,7 @@ impl Connector {
             let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
             async {
                 let connected = connecting.await.map_err(|_| Cause::Deadline)?;
-                connected.map(Stream).map_err(|error| Failure::of_connect(&*error))
+                connected.map(EofTolerantStream).map_err(|error| Failure::of_connect(&*error))
             }
         }))
     }

@@ -3,7 +3,7 @@
 use http::Method;
 use validation::text::go_quote;
 
-use super::failure::{Failure, Kind};
+use super::failure::{Failure, FailureKind};
 use crate::x509::ChainError;
 
 /// A request that got no response.
@@ -14,7 +14,7 @@ pub struct Error {
     url: String,
     /// Why the request failed.
     pub cause: Cause,
-    pub(crate) kind: Kind,
+    pub(crate) kind: FailureKind,
 }
 
 impl Error {

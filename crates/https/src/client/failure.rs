@@ -18,11 +18,11 @@ use crate::checked_body::BodyError;
 #[error("{cause}")]
 pub(crate) struct Failure {
     pub(crate) cause: Cause,
-    pub(super) kind: Kind,
+    pub(super) kind: FailureKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum FailureKind {
     /// The server did not process the request: it sent a graceful `GOAWAY` or `REFUSED_STREAM`.
     NotProcessed,
     /// The connection was reset, or has not answered an HTTP/2 ping.
@@ -46,7 +46,8 @@ pub(crate) enum Kind {
 impl Failure {
     /// The first recognized failure in the error's source chain, or else the innermost error.
     pub(super) fn of(error: &(dyn Error + 'static)) -> Self {
-        let innermost = || Self::new(Kind::Unrecognized, sources(error).last().unwrap_or(error));
+        let innermost =
+            || Self::new(FailureKind::Unrecognized, sources(error).last().unwrap_or(error));
         sources(error).find_map(Self::known).unwrap_or_else(innermost)
     }
 
@@ -57,8 +58,10 @@ impl Failure {
         let is_before_handshake = sources(error).any(|source| source.is::<Self>());
         match (&failure.cause, failure.kind) {
             _ if is_before_handshake => failure,
-            (Cause::Closed, _) => Self { kind: Kind::Tls, ..failure },
-            (_, Kind::ConnectionLost) => Self { kind: Kind::HandshakeReset, ..failure },
+            (Cause::Closed, _) => Self { kind: FailureKind::Tls, ..failure },
+            (_, FailureKind::ConnectionLost) => {
+                Self { kind: FailureKind::HandshakeReset, ..failure }
+            }
             _ => failure,
         }
     }
@@ -70,12 +73,14 @@ impl Failure {
         }
         let failure = Self::of(error);
         match failure.kind {
-            Kind::NotProcessed | Kind::ConnectionLost | Kind::OverLimit => failure,
+            FailureKind::NotProcessed | FailureKind::ConnectionLost | FailureKind::OverLimit => {
+                failure
+            }
             kind => Self { cause: Cause::BodyCutOff, kind },
         }
     }
 
-    fn new(kind: Kind, message: impl Display) -> Self {
+    fn new(kind: FailureKind, message: impl Display) -> Self {
         Self { cause: Cause::Other(message.to_string()), kind }
     }
 
@@ -89,11 +94,13 @@ impl Failure {
 
     fn of_socket(error: &io::Error) -> Option<Self> {
         match error.kind() {
-            ConnectionReset => Some(Self::new(Kind::ConnectionLost, "connection reset by peer")),
+            ConnectionReset => {
+                Some(Self::new(FailureKind::ConnectionLost, "connection reset by peer"))
+            }
             UnexpectedEof => Some(Cause::Closed.into()),
             // h2 reports a closed connection as a `BrokenPipe` without an OS error number.
             BrokenPipe if error.raw_os_error().is_none() => Some(Cause::Closed.into()),
-            _ if error.raw_os_error().is_some() => Some(Self::new(Kind::Other, error)),
+            _ if error.raw_os_error().is_some() => Some(Self::new(FailureKind::Other, error)),
             _ => None,
         }
     }
@@ -104,17 +111,19 @@ impl Failure {
                 other.0.downcast_ref().cloned().map(Cause::Certificate).map(Self::from)
             }
             InvalidMessage(InvalidContentType) => Some(Cause::NoTls.into()),
-            InvalidMessage(HandshakePayloadTooLarge) => Some(Self::new(Kind::OverLimit, error)),
-            _ => Some(Self::new(Kind::Tls, error)),
+            InvalidMessage(HandshakePayloadTooLarge) => {
+                Some(Self::new(FailureKind::OverLimit, error))
+            }
+            _ => Some(Self::new(FailureKind::Tls, error)),
         }
     }
 
     fn of_http(error: &hyper::Error) -> Option<Self> {
         // The HTTP/2 keep-alive ping is the only timeout that is configured in hyper.
         if error.is_timeout() {
-            Some(Self::new(Kind::ConnectionLost, "http2: client connection lost"))
+            Some(Self::new(FailureKind::ConnectionLost, "http2: client connection lost"))
         } else if error.is_parse_too_large() {
-            Some(Self::new(Kind::OverLimit, error))
+            Some(Self::new(FailureKind::OverLimit, error))
         } else {
             error.is_incomplete_message().then(|| Cause::Closed.into())
         }
@@ -122,13 +131,15 @@ impl Failure {
 
     fn of_http2(error: &h2::Error) -> Option<Self> {
         let kind = match (error.reason()?, error.is_remote()) {
-            (Reason::NO_ERROR, true) if error.is_go_away() => Kind::NotProcessed,
-            (Reason::REFUSED_STREAM, true) if error.is_reset() => Kind::NotProcessed,
-            (Reason::ENHANCE_YOUR_CALM, false) => Kind::OverLimit,
-            (Reason::PROTOCOL_ERROR, false) if error.is_reset() => Kind::MalformedHttp2,
+            (Reason::NO_ERROR, true) if error.is_go_away() => FailureKind::NotProcessed,
+            (Reason::REFUSED_STREAM, true) if error.is_reset() => FailureKind::NotProcessed,
+            (Reason::ENHANCE_YOUR_CALM, false) => FailureKind::OverLimit,
+            (Reason::PROTOCOL_ERROR, false) if error.is_reset() => FailureKind::MalformedHttp2,
             // The server aborted the response, as a Go server does after a panic.
-            (Reason::NO_ERROR | Reason::INTERNAL_ERROR | Reason::CANCEL, true) => Kind::Other,
-            _ => Kind::Unrecognized,
+            (Reason::NO_ERROR | Reason::INTERNAL_ERROR | Reason::CANCEL, true) => {
+                FailureKind::Other
+            }
+            _ => FailureKind::Unrecognized,
         };
         Some(Self::new(kind, error))
     }
@@ -148,7 +159,7 @@ impl Failure {
 
 impl From<Cause> for Failure {
     fn from(cause: Cause) -> Self {
-        Self { cause, kind: Kind::Other }
+        Self { cause, kind: FailureKind::Other }
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 
-use super::{Cause, Failure, Kind, http2};
+use super::{Cause, Failure, FailureKind, http2};
 
 /// A request extension that marks a request as safe to send twice, such as a webhook review.
 #[derive(Debug, Clone, Copy)]
@@ -19,7 +19,7 @@ pub(super) fn is_repeatable(request: &Request<Bytes>) -> bool {
 }
 
 /// The protocol for one attempt. It is passed to each attempt, because concurrent calls can switch
-/// the shared [`Fallback`] at any time.
+/// the shared [`Http1Fallback`] at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ProtocolChoice {
     Negotiated,
@@ -29,9 +29,9 @@ pub(super) enum ProtocolChoice {
 
 /// Whether a client's calls begin with HTTP/1.1.
 #[derive(Default)]
-pub(super) struct Fallback(AtomicBool);
+pub(super) struct Http1Fallback(AtomicBool);
 
-impl Fallback {
+impl Http1Fallback {
     /// Sends a request. If the outcome calls for another protocol, remembers that for later calls,
     /// and sends the request again if it is repeatable.
     pub(super) async fn send<B, F: Future<Output = Result<Response<B>, Failure>>>(
@@ -75,7 +75,8 @@ fn next_protocol<B>(
     outcome: &Result<Response<B>, Failure>,
 ) -> Option<ProtocolChoice> {
     if protocol == ProtocolChoice::Negotiated {
-        let is_malformed = matches!(outcome, Err(Failure { kind: Kind::MalformedHttp2, .. }));
+        let is_malformed =
+            matches!(outcome, Err(Failure { kind: FailureKind::MalformedHttp2, .. }));
         return is_malformed.then_some(ProtocolChoice::Http1);
     }
 
@@ -86,7 +87,7 @@ fn next_protocol<B>(
         }
         Err(Failure { cause: Cause::Unreachable { .. } | Cause::NoSuchHost(_), .. }) => None,
         // The server sent a TLS alert, as it does if ALPN finds no common protocol.
-        Err(Failure { cause: Cause::Other(_), kind: Kind::Tls }) => {
+        Err(Failure { cause: Cause::Other(_), kind: FailureKind::Tls }) => {
             Some(ProtocolChoice::Negotiated)
         }
         // The server may just have closed an idle connection. Over HTTP/2 it would have announced

@@ -9,7 +9,7 @@ use http::uri::Authority;
 use rustls::ClientConfig;
 
 use super::destination::with_authority;
-use super::{Cause, Failure, Kind};
+use super::{Cause, Failure, FailureKind};
 
 /// The pauses before a request that was not processed is sent again.
 const RETRY_PAUSES_MS: [u64; 7] = [0, 10, 100, 1000, 2000, 4000, 8000];
@@ -29,7 +29,9 @@ pub(super) async fn until_processed<T, F: Future<Output = Result<T, Failure>>>(
     let mut pauses = RETRY_PAUSES_MS.into_iter();
     loop {
         let pause = match send().await {
-            Err(failure) if failure.kind == Kind::NotProcessed => pauses.next().ok_or(failure)?,
+            Err(failure) if failure.kind == FailureKind::NotProcessed => {
+                pauses.next().ok_or(failure)?
+            }
             outcome => return outcome,
         };
         tokio::time::sleep(Duration::from_millis(pause)).await;

@@ -29,17 +29,17 @@ impl Identity {
     #[doc(hidden)]
     pub fn from_files(chain: WatchedFile, key: WatchedFile) -> Result<Self, Error> {
         let last_good = parse_files(&chain, &key)?;
-        let files = Files { chain, key, last_good, read_at: Instant::now() };
-        Ok(Self(Arc::new(Reloading(Mutex::new(files)))))
+        let files = CertificateFiles { chain, key, last_good, read_at: Instant::now() };
+        Ok(Self(Arc::new(ReloadingCertificate(Mutex::new(files)))))
     }
 }
 
 /// Checks the files only when the certificate is needed, so an unused certificate costs nothing.
 #[derive(Debug)]
-struct Reloading(Mutex<Files>);
+struct ReloadingCertificate(Mutex<CertificateFiles>);
 
 #[derive(Debug)]
-struct Files {
+struct CertificateFiles {
     chain: WatchedFile,
     key: WatchedFile,
     /// The last valid pair. It stays in use while only one of the two files has been replaced.
@@ -47,7 +47,7 @@ struct Files {
     read_at: Instant,
 }
 
-impl Files {
+impl CertificateFiles {
     fn refresh(&mut self) {
         let changed = [self.chain.refresh(), self.key.refresh()];
         self.read_at = Instant::now();
@@ -65,7 +65,7 @@ impl Files {
     }
 }
 
-impl ResolvesClientCert for Reloading {
+impl ResolvesClientCert for ReloadingCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let mut files = self.0.lock();
         if files.read_at.elapsed() >= WatchedFile::INTERVAL {

@@ -37,13 +37,13 @@ use tokio::time::Instant;
 use destination::Destination;
 pub use error::{Cause, Error, without_password};
 use failure::Failure;
-pub(crate) use failure::Kind;
+pub(crate) use failure::FailureKind;
 pub use identity::Identity;
 use pool::{Loan, Pool, Pools};
 use proxy::Proxies;
 pub(crate) use proxy::is_loopback;
 pub(crate) use replicas::Addresses;
-use rotation::Rotation;
+use rotation::ReplicaRotation;
 pub use token::Token;
 pub use verifier::{Roots, client_config};
 
@@ -61,7 +61,7 @@ const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Client {
     pools: Arc<Pools>,
     pub(crate) response_bytes_max: usize,
-    rotation: Arc<Rotation>,
+    rotation: Arc<ReplicaRotation>,
     /// The caller's deadline. It is set only on a clone that was made for a single call.
     deadline: Option<Instant>,
 }
@@ -103,7 +103,7 @@ impl Client {
     ) -> Self {
         let connector = connect::connector(tls, name, proxies);
         let pools = Arc::new(Pools::new(connector.clone()));
-        let rotation = Arc::new(Rotation::new(connector));
+        let rotation = Arc::new(ReplicaRotation::new(connector));
         Self { pools, response_bytes_max, rotation, deadline: None }
     }
 

@@ -54,7 +54,7 @@ impl Pools {
         let found = found.map(|at| unused.remove(at));
         let pool = found.unwrap_or_else(|| Pool::new(self.connector.clone(), destination.clone()));
         if !self.connector.offers_http2() {
-            keep(&mut unused, pool.clone());
+            store_unused(&mut unused, pool.clone());
         }
         pool
     }
@@ -67,7 +67,7 @@ impl Pools {
     }
 }
 
-fn keep(unused: &mut Vec<Pool>, pool: Pool) {
+fn store_unused(unused: &mut Vec<Pool>, pool: Pool) {
     if unused.len() == IDLE_CONNECTIONS_MAX {
         unused.remove(0);
     }
@@ -80,7 +80,7 @@ pub struct Loan(Arc<Pools>, Pool);
 
 impl Drop for Loan {
     fn drop(&mut self) {
-        keep(&mut self.0.unused.lock(), self.1.clone());
+        store_unused(&mut self.0.unused.lock(), self.1.clone());
     }
 }
 

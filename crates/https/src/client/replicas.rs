@@ -16,7 +16,7 @@ use hyper_util::client::legacy::{self, ResponseFuture};
 use tokio::time::sleep;
 
 use super::fallback::ProtocolChoice;
-use super::rotation::Call;
+use super::rotation::ReplicaCall;
 use super::{Address, Cause, Client, Destination, Failure, Pool, Pools, fallback};
 
 /// How long a connection attempt may take before the next replica is dialled in parallel. A lost
@@ -28,8 +28,8 @@ const NEXT_ATTEMPT_AFTER: Duration = Duration::from_millis(250);
 pub(crate) struct Addresses(pub(crate) Vec<Address>);
 
 /// A request to one replica. It makes progress only while it is polled.
-struct Attempt {
-    call: Call,
+struct ReplicaAttempt {
+    call: ReplicaCall,
     /// The borrowed pool, and the `Pools` that it is returned to.
     lent: (Pool, Arc<Pools>),
     response: ResponseFuture,
@@ -38,7 +38,7 @@ struct Attempt {
 }
 
 /// The next event among the attempts of a request. The numbers are indexes into the attempts.
-enum Progress {
+enum AttemptEvent {
     Ended(usize, Result<Response<Incoming>, legacy::Error>),
     Connected(usize),
     Slow,
@@ -82,13 +82,13 @@ impl Client {
 
             let has_untried = untried.len() > 0;
             let (call, (pool, pools), outcome) = match progress(&mut attempts, has_untried).await {
-                Progress::Slow => continue,
-                Progress::Ended(position, outcome) => {
-                    let Attempt { call, lent, .. } = attempts.remove(position);
+                AttemptEvent::Slow => continue,
+                AttemptEvent::Ended(position, outcome) => {
+                    let ReplicaAttempt { call, lent, .. } = attempts.remove(position);
                     (call, lent, outcome)
                 }
-                Progress::Connected(position) => {
-                    let Attempt { mut call, lent, response, .. } = attempts.remove(position);
+                AttemptEvent::Connected(position) => {
+                    let ReplicaAttempt { mut call, lent, response, .. } = attempts.remove(position);
                     for overtaken in attempts.drain(..position) {
                         overtaken.call.failed();
                     }
@@ -122,30 +122,30 @@ impl Client {
         mut request: Request<Bytes>,
         address: &Address,
         protocol: ProtocolChoice,
-    ) -> Attempt {
+    ) -> ReplicaAttempt {
         let connection = capture_connection(&mut request);
         let (call, pools) = self.rotation.begin(address, self.time_left());
         let pool = pools.take(&Destination::to_service(&request, Ok(address)));
         let response = pool.request(request, protocol);
-        Attempt { call, lent: (pool, pools), response, connection }
+        ReplicaAttempt { call, lent: (pool, pools), response, connection }
     }
 }
 
 /// Polls the attempts until one connects or ends, or until the next replica should be dialled. Once
 /// an attempt has a connection, the others are not polled again, so they cannot send the request.
-async fn progress(attempts: &mut [Attempt], has_untried: bool) -> Progress {
+async fn progress(attempts: &mut [ReplicaAttempt], has_untried: bool) -> AttemptEvent {
     let mut slow = pin!(sleep(NEXT_ATTEMPT_AFTER));
     poll_fn(|context| {
         for (position, attempt) in attempts.iter_mut().enumerate() {
             if let Poll::Ready(outcome) = Pin::new(&mut attempt.response).poll(context) {
-                return Poll::Ready(Progress::Ended(position, outcome));
+                return Poll::Ready(AttemptEvent::Ended(position, outcome));
             }
             if attempt.connection.connection_metadata().is_some() {
-                return Poll::Ready(Progress::Connected(position));
+                return Poll::Ready(AttemptEvent::Connected(position));
             }
         }
         if has_untried {
-            slow.as_mut().poll(context).map(|()| Progress::Slow)
+            slow.as_mut().poll(context).map(|()| AttemptEvent::Slow)
         } else {
             Poll::Pending
         }

@@ -26,9 +26,9 @@ const AVOIDED_AFTER_TIMEOUT: Duration = Duration::from_secs(2);
 const AVOIDED_AFTER_TIMEOUT_MAX: Duration = Duration::from_secs(16);
 /// If a request is abandoned after waiting this long for its response, the replica's connections
 /// are dropped, because they may be dead.
-const DOUBTFUL_AFTER: Duration = Duration::from_millis(500);
+const DROP_CONNECTIONS_AFTER: Duration = Duration::from_millis(500);
 
-pub(super) struct Rotation {
+pub(super) struct ReplicaRotation {
     connector: Connector,
     turn: AtomicUsize,
     replicas: Mutex<BTreeMap<String, Arc<Mutex<Replica>>>>,
@@ -44,7 +44,7 @@ struct Replica {
     timeouts: u32,
     /// Counts the replica's responses and timeouts. If it changes while a request is running, that
     /// request's own timeout is outdated and is ignored.
-    verdicts: u64,
+    outcome_count: u64,
 }
 
 impl Replica {
@@ -52,8 +52,8 @@ impl Replica {
         let now = Instant::now();
         let in_flight = 0;
         let timeouts = 0;
-        let verdicts = 0;
-        Self { pool: None, last_used: now, in_flight, avoided_until: now, timeouts, verdicts }
+        let outcome_count = 0;
+        Self { pool: None, last_used: now, in_flight, avoided_until: now, timeouts, outcome_count }
     }
 
     /// Whether other replicas are preferred. After a timeout, a replica gets only one request at a
@@ -67,7 +67,7 @@ impl Replica {
     }
 }
 
-impl Rotation {
+impl ReplicaRotation {
     pub(super) fn new(connector: Connector) -> Self {
         Self { connector, turn: AtomicUsize::new(0), replicas: Mutex::default() }
     }
@@ -97,7 +97,7 @@ impl Rotation {
 
     /// Begins a request to a replica. The request counts as timed out if it is dropped without a
     /// response after `timeout`.
-    pub(super) fn begin(&self, address: &Address, timeout: Duration) -> (Call, Arc<Pools>) {
+    pub(super) fn begin(&self, address: &Address, timeout: Duration) -> (ReplicaCall, Arc<Pools>) {
         let mut replicas = self.replicas.lock();
         let replica = replicas.entry(address.0.to_string());
         let replica = replica.or_insert_with(|| Arc::new(Mutex::new(Replica::new())));
@@ -105,9 +105,9 @@ impl Rotation {
         state.in_flight += 1;
         let pool = state.pool.get_or_insert_with(|| Arc::new(Pools::new(self.connector.clone())));
         let pool = Arc::clone(pool);
-        let call = Call {
+        let call = ReplicaCall {
             replica: Arc::clone(replica),
-            verdicts: state.verdicts,
+            outcome_count: state.outcome_count,
             since: Instant::now(),
             timeout,
             is_waiting: false,
@@ -117,17 +117,17 @@ impl Rotation {
 }
 
 /// One request to a replica. It records the outcome in the replica's state, at the latest on drop.
-pub(super) struct Call {
+pub(super) struct ReplicaCall {
     replica: Arc<Mutex<Replica>>,
-    /// The replica's `verdicts` when the request began.
-    verdicts: u64,
+    /// The replica's `outcome_count` when the request began.
+    outcome_count: u64,
     since: Instant,
     timeout: Duration,
     /// Whether the request has been sent, and has neither a response nor an error yet.
     is_waiting: bool,
 }
 
-impl Call {
+impl ReplicaCall {
     pub(super) fn sent(&mut self) {
         self.is_waiting = true;
     }
@@ -137,7 +137,7 @@ impl Call {
         let mut replica = self.replica.lock();
         replica.timeouts = 0;
         replica.avoided_until = Instant::now();
-        replica.verdicts += 1;
+        replica.outcome_count += 1;
     }
 
     /// Records that the request failed, or that a connection to another replica was faster.
@@ -147,13 +147,16 @@ impl Call {
     }
 }
 
-impl Drop for Call {
+impl Drop for ReplicaCall {
     fn drop(&mut self) {
         let mut replica = self.replica.lock();
         let waited = self.since.elapsed();
         replica.in_flight -= 1;
         replica.last_used = Instant::now();
-        if !self.is_waiting || waited < DOUBTFUL_AFTER || replica.verdicts != self.verdicts {
+        if !self.is_waiting
+            || waited < DROP_CONNECTIONS_AFTER
+            || replica.outcome_count != self.outcome_count
+        {
             return;
         }
         replica.pool = None;
@@ -164,7 +167,7 @@ impl Drop for Call {
             let duration = AVOIDED_AFTER_TIMEOUT.saturating_mul(factor);
             replica.avoid(duration.min(AVOIDED_AFTER_TIMEOUT_MAX));
             replica.timeouts = replica.timeouts.saturating_add(1);
-            replica.verdicts += 1;
+            replica.outcome_count += 1;
         }
     }
 }
@@ -179,16 +182,16 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(10);
 
-    struct Service(Rotation, [Address; 3]);
+    struct Service(ReplicaRotation, [Address; 3]);
 
     impl Service {
         fn new() -> Self {
             let tls = client_config(Roots::Unverified, None).unwrap();
             let addresses = [1, 2, 3].map(|port| Address(format!("a:{port}").parse().unwrap()));
-            Self(Rotation::new(connector(tls, None, Proxies::default())), addresses)
+            Self(ReplicaRotation::new(connector(tls, None, Proxies::default())), addresses)
         }
 
-        fn send(&self, replica: usize) -> Call {
+        fn send(&self, replica: usize) -> ReplicaCall {
             let (mut call, _pool) = self.0.begin(&self.1[replica - 1], TIMEOUT);
             call.sent();
             call

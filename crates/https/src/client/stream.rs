@@ -11,9 +11,9 @@ use hyper_util::client::legacy::connect::{Connected, Connection};
 ///
 /// Many servers end a response of unknown length by closing the socket. Go accepts that, but rustls
 /// reports an error. hyper still detects a response that is shorter than it announced.
-pub(super) struct Stream<S>(pub(super) S);
+pub(super) struct EofTolerantStream<S>(pub(super) S);
 
-impl<S: Read + Unpin> Read for Stream<S> {
+impl<S: Read + Unpin> Read for EofTolerantStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -28,7 +28,7 @@ impl<S: Read + Unpin> Read for Stream<S> {
     }
 }
 
-impl<S: Write + Unpin> Write for Stream<S> {
+impl<S: Write + Unpin> Write for EofTolerantStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -46,7 +46,7 @@ impl<S: Write + Unpin> Write for Stream<S> {
     }
 }
 
-impl<S: Connection> Connection for Stream<S> {
+impl<S: Connection> Connection for EofTolerantStream<S> {
     fn connected(&self) -> Connected {
         self.0.connected()
     }

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_syntax_counts() {
+    fn any_well_formed_content_type_is_accepted() {
         for text in ["json", "a/b;", "A/b+c ; d = e", r#"a/b; c="\";"; d="""#, "a/b;c=d;c=d"] {
             assert_eq!(check(text), Ok(()), "{text}");
         }

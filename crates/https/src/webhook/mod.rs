@@ -77,27 +77,27 @@ pub trait Services: Send + Sync {
 /// Why a webhook returned no review.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub struct CallError(Failure);
+pub struct CallError(CallFailure);
 
 impl CallError {
     /// The status code with which a webhook responded, if that is why its call failed.
     #[doc(hidden)]
     pub fn code(&self) -> Option<u16> {
         match self.0 {
-            Failure::Response(_, code) => code,
-            Failure::Call(_) | Failure::Body(_) => None,
+            CallFailure::Response(_, code) => code,
+            CallFailure::Call(_) | CallFailure::Body(_) => None,
         }
     }
 
     /// Whether the call failed because no TCP connection could be made.
     #[doc(hidden)]
     pub fn is_unreachable(&self) -> bool {
-        matches!(&self.0, Failure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
+        matches!(&self.0, CallFailure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
     }
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum CallFailure {
     #[error(transparent)]
     Call(client::Error),
     #[error("unexpected error when reading response body. Please retry. Original error: {0}")]
@@ -166,11 +166,11 @@ impl Webhook {
         let result = response.as_ref().map(|it| it.status().as_u16()).map_err(|it| &it.cause);
         calls::count(self.target.authority(), result);
         let response = response.map_err(|error| match error.cause {
-            Cause::BodyCutOff => CallError(Failure::Body(error.cause)),
-            _ => CallError(Failure::Call(error)),
+            Cause::BodyCutOff => CallError(CallFailure::Body(error.cause)),
+            _ => CallError(CallFailure::Call(error)),
         })?;
         let code = response::error_code(&response);
-        successful_body(response).map_err(|message| CallError(Failure::Response(message, code)))
+        successful_body(response).map_err(|message| CallError(CallFailure::Response(message, code)))
     }
 
     fn url(&self) -> String {
@@ -206,11 +206,11 @@ impl Webhook {
         &self,
         services: &dyn Services,
         request: &mut Request<Bytes>,
-    ) -> Result<Route, String> {
+    ) -> Result<CallRoute, String> {
         if self.target.is_api_server()
             && let Some(server) = services.loopback()
         {
-            return Ok(Route::Loopback(LoopbackCall::new(server)));
+            return Ok(CallRoute::Loopback(LoopbackCall::new(server)));
         }
 
         request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
@@ -229,16 +229,16 @@ impl Webhook {
             }
             Err(why) => return Err(why),
         }
-        Ok(Route::Network(self.client.timing_out_after(self.timeout)))
+        Ok(CallRoute::Network(self.client.timing_out_after(self.timeout)))
     }
 }
 
-enum Route {
+enum CallRoute {
     Network(client::Client),
     Loopback(LoopbackCall),
 }
 
-impl Route {
+impl CallRoute {
     async fn send(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, client::Error> {
         match self {
             Self::Network(client) => client.send(request).await,
@@ -254,7 +254,7 @@ impl Route {
 
 /// Sends a request, and retries it up to `RETRIES_MAX` times while the response has `Retry-After`.
 async fn send_with_retries(
-    route: Route,
+    route: CallRoute,
     mut request: Request<Bytes>,
 ) -> Result<Response<Bytes>, client::Error> {
     request.extensions_mut().insert(Repeatable);

@@ -10,12 +10,12 @@ use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{Request, Response};
 use serde_json::Value;
 
-use super::{Route, content_type, decode, send_with_retries};
-use crate::client::{Client, Error, Kind};
+use super::{CallRoute, content_type, decode, send_with_retries};
+use crate::client::{Client, Error, FailureKind};
 use crate::header_text;
 
 /// A Status with one of these reasons is not retried merely because its code is 500 or 504.
-const LASTING_REASONS: [&str; 15] = [
+const PERMANENT_REASONS: [&str; 15] = [
     "AlreadyExists",
     "BadRequest",
     "Conflict",
@@ -43,7 +43,7 @@ pub async fn send_obeying_retry_after(
     client: Client,
     request: Request<Bytes>,
 ) -> Result<Response<Bytes>, Error> {
-    send_with_retries(Route::Network(client), request).await
+    send_with_retries(CallRoute::Network(client), request).await
 }
 
 /// Whether kube-apiserver tries a TokenReview or SubjectAccessReview again after this outcome.
@@ -51,7 +51,9 @@ pub async fn send_obeying_retry_after(
 pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
     let response = match sent {
         Ok(response) => response,
-        Err(error) => return matches!(error.kind, Kind::ConnectionLost | Kind::HandshakeReset),
+        Err(error) => {
+            return matches!(error.kind, FailureKind::ConnectionLost | FailureKind::HandshakeReset);
+        }
     };
 
     let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());
@@ -83,7 +85,7 @@ fn is_transient_status(status: &Value) -> bool {
     match (status.text("reason"), status.int("code")) {
         ("InternalError" | "Timeout" | "TooManyRequests", _) | (_, Some(429)) => true,
         ("ServerTimeout", _) => details.is_object(),
-        (reason, Some(500 | 504)) if !LASTING_REASONS.contains(&reason) => true,
+        (reason, Some(500 | 504)) if !PERMANENT_REASONS.contains(&reason) => true,
         _ => details.int("retryAfterSeconds").is_some_and(|seconds| seconds > 0),
     }
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use auth::pkix::{AltName, Mailbox, NameConstraints, Subtree, is_domain};
 
-use super::search::Budget;
+use super::search::ComparisonBudget;
 use super::{Certificate, ChainError};
 
 /// Each full block of this many bytes in a name adds one unit to the cost of comparing the name.
@@ -14,7 +14,7 @@ const BYTES_PER_COMPARISON: usize = 256;
 pub(super) fn check(
     ca: &Certificate<'_>,
     below: &[&Certificate<'_>],
-    budget: &mut Budget,
+    budget: &mut ComparisonBudget,
 ) -> Result<(), ChainError> {
     let Some(constraints) = &ca.extensions().name_constraints else { return Ok(()) };
     let subtrees = constraints.permitted.len() + constraints.excluded.len();
@@ -37,12 +37,12 @@ pub(super) fn check(
 /// also match the IPv4 host.
 fn hides_excluded_ipv4(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> bool {
     let AltName::Address(address @ IpAddr::V6(_)) = *name else { return false };
-    let plain = Compared::Address(address.to_canonical());
+    let plain = ComparableName::Address(address.to_canonical());
     constraints.excluded.iter().any(|base| covers(base, &plain, true) == Some(true))
 }
 
 /// A subject alternative name, parsed for comparison with name constraints.
-enum Compared<'a> {
+enum ComparableName<'a> {
     Dns(&'a str),
     Email(Mailbox<'a>),
     UriHost(&'a str),
@@ -52,10 +52,14 @@ enum Compared<'a> {
 /// A name that cannot be compared is rejected, even if no constraint is of its type.
 fn check_name(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> Result<(), String> {
     let (kind, text, compared) = match *name {
-        AltName::Dns(text) => ("DNS name", text, is_domain(text).then_some(Compared::Dns(text))),
-        AltName::Email(text) => ("email address", text, Mailbox::parse(text).map(Compared::Email)),
-        AltName::Uri { text, host } => ("URI", text, host_name(host).map(Compared::UriHost)),
-        AltName::Address(ip) => ("IP address", &*ip.to_string(), Some(Compared::Address(ip))),
+        AltName::Dns(text) => {
+            ("DNS name", text, is_domain(text).then_some(ComparableName::Dns(text)))
+        }
+        AltName::Email(text) => {
+            ("email address", text, Mailbox::parse(text).map(ComparableName::Email))
+        }
+        AltName::Uri { text, host } => ("URI", text, host_name(host).map(ComparableName::UriHost)),
+        AltName::Address(ip) => ("IP address", &*ip.to_string(), Some(ComparableName::Address(ip))),
         _ => return Ok(()),
     };
     let rejected = |why: &str| Err(format!("{kind} {text:?} {why}"));
@@ -82,17 +86,17 @@ fn host_name(host: &str) -> Option<&str> {
 }
 
 /// Whether a subtree covers a name; `None` if it is about names of another type.
-fn covers(base: &Subtree<'_>, name: &Compared<'_>, is_excluded: bool) -> Option<bool> {
+fn covers(base: &Subtree<'_>, name: &ComparableName<'_>, is_excluded: bool) -> Option<bool> {
     Some(match (base, name) {
-        (Subtree::Dns(domain), Compared::Dns(host))
-        | (Subtree::Uri(domain), Compared::UriHost(host))
-        | (Subtree::EmailDomain(domain), Compared::Email(Mailbox { domain: host, .. })) => {
+        (Subtree::Dns(domain), ComparableName::Dns(host))
+        | (Subtree::Uri(domain), ComparableName::UriHost(host))
+        | (Subtree::EmailDomain(domain), ComparableName::Email(Mailbox { domain: host, .. })) => {
             is_in_domain(host, domain) || is_excluded && wildcard_overlaps(host, domain)
         }
-        (Subtree::Mailbox(only), Compared::Email(mailbox)) => {
+        (Subtree::Mailbox(only), ComparableName::Email(mailbox)) => {
             only.local == mailbox.local && only.domain.eq_ignore_ascii_case(mailbox.domain)
         }
-        (Subtree::Network(network, prefix), Compared::Address(address)) => {
+        (Subtree::Network(network, prefix), ComparableName::Address(address)) => {
             let is_same_family =
                 address.to_canonical().is_ipv4() == network.to_canonical().is_ipv4();
             is_in_network(*address, *network, *prefix) && (is_excluded || is_same_family)

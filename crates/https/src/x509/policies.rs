@@ -5,11 +5,14 @@ use std::collections::BTreeSet;
 
 use auth::pkix::ANY_POLICY;
 
-use super::search::Budget;
+use super::search::ComparisonBudget;
 use super::{Certificate, ChainError};
 
 /// Checks a chain that begins with the leaf and lacks its root.
-pub(super) fn check(chain: &[&Certificate<'_>], budget: &mut Budget) -> Result<(), ChainError> {
+pub(super) fn check(
+    chain: &[&Certificate<'_>],
+    budget: &mut ComparisonBudget,
+) -> Result<(), ChainError> {
     // How many more certificates may lack a policy, map policies, and use `anyPolicy`.
     let [mut explicit, mut mapping, mut any] = [u64::MAX; 3];
     let mut valid = BTreeSet::from([ANY_POLICY]);

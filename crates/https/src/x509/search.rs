@@ -15,9 +15,9 @@ const COMPARISONS_MAX: usize = 250_000;
 const LEAF: usize = 0;
 
 /// The number of name and policy comparisons that one verification may still make.
-pub(super) struct Budget(usize);
+pub(super) struct ComparisonBudget(usize);
 
-impl Budget {
+impl ComparisonBudget {
     pub(super) fn spend(&mut self, comparisons: usize) -> Result<(), ChainError> {
         let left = self.0.checked_sub(comparisons);
         self.0 = left.unwrap_or_default();
@@ -33,14 +33,19 @@ pub(super) fn verify<'a>(
     usage: Usage<'_>,
     now: i64,
 ) -> Result<i64, ChainError> {
-    let graph = Graph::new(roots, sent)?;
-    let mut search =
-        Search { graph: &graph, usage, now, steps: 0, budget: Budget(COMPARISONS_MAX) };
+    let graph = SignatureGraph::new(roots, sent)?;
+    let mut search = ChainSearch {
+        graph: &graph,
+        usage,
+        now,
+        steps: 0,
+        budget: ComparisonBudget(COMPARISONS_MAX),
+    };
     search.complete(&[&graph.certificates[LEAF]], LEAF)
 }
 
 /// The candidate certificates, and the verified signatures between them.
-struct Graph<'a> {
+struct SignatureGraph<'a> {
     /// The leaf, then the intermediates and roots that are reachable from it by issuer names.
     certificates: Vec<Certificate<'a>>,
     first_root: usize,
@@ -48,7 +53,7 @@ struct Graph<'a> {
     issuers: Vec<Vec<usize>>,
 }
 
-impl<'a> Graph<'a> {
+impl<'a> SignatureGraph<'a> {
     fn new(roots: &'a CaBundle, mut unrelated: Vec<Certificate<'a>>) -> Result<Self, ChainError> {
         let mut certificates = vec![unrelated.remove(LEAF)];
         let mut names = BTreeSet::new();
@@ -100,15 +105,15 @@ impl<'a> Graph<'a> {
     }
 }
 
-struct Search<'a, 'u> {
-    graph: &'a Graph<'a>,
+struct ChainSearch<'a, 'u> {
+    graph: &'a SignatureGraph<'a>,
     usage: Usage<'u>,
     now: i64,
     steps: usize,
-    budget: Budget,
+    budget: ComparisonBudget,
 }
 
-impl<'a> Search<'a, '_> {
+impl<'a> ChainSearch<'a, '_> {
     /// Tries every issuer of `last`, the end of `chain`: a bundle may hold both a renewed CA and
     /// its expired copy.
     fn complete(&mut self, chain: &[&Certificate<'a>], last: usize) -> Result<i64, ChainError> {

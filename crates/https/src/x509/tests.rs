@@ -189,7 +189,7 @@ fn the_extended_key_usage_of_a_leaf_decides_its_role() {
 
 /// A chain, with the result that Go 1.26's `Certificate.Verify` returned for it at [`NOW`].
 #[derive(serde::Deserialize)]
-struct Recorded {
+struct RecordedChain {
     name: String,
     /// The server's name; `None` for a client certificate.
     host: Option<String>,
@@ -207,7 +207,7 @@ fn der(text: &String) -> CertificateDer<'static> {
     STANDARD.decode(text).unwrap().into()
 }
 
-impl Recorded {
+impl RecordedChain {
     fn verify(&self) -> Result<i64, ChainError> {
         let host = self.host.as_deref().map(|host| ServerName::try_from(host).unwrap());
         let chain: Vec<_> = self.chain.iter().map(der).collect();
@@ -224,7 +224,7 @@ impl Recorded {
 #[test]
 fn chains_are_accepted_and_rejected_as_by_go() {
     for line in include_str!("recorded.jsonl").lines() {
-        let case: Recorded = serde_json::from_str(line).unwrap();
+        let case: RecordedChain = serde_json::from_str(line).unwrap();
         match (case.verify().map_err(|error| error.to_string()), case.error, case.name) {
             (Ok(_), None, _) => {}
             // Go sometimes adds a guess at the reason around the message.
@@ -238,7 +238,7 @@ fn chains_are_accepted_and_rejected_as_by_go() {
 fn odd_chains_get_the_verdict_and_the_subject_that_go_gives_them() {
     let mut wrong = Vec::new();
     for line in include_str!("../../verdicts/chains.jsonl").lines() {
-        let case: Recorded = serde_json::from_str(line).unwrap();
+        let case: RecordedChain = serde_json::from_str(line).unwrap();
         let ours = case.verify().map(|_| {
             let leaf = der(&case.chain[0]);
             let subject = Certificate::parse(&leaf).unwrap().0.subject;
@@ -255,7 +255,7 @@ fn odd_chains_get_the_verdict_and_the_subject_that_go_gives_them() {
 #[test]
 fn a_chain_that_only_go_accepts_is_rejected_as_a_restriction() {
     for line in include_str!("../../verdicts/chains.jsonl").lines() {
-        let case: Recorded = serde_json::from_str(line).unwrap();
+        let case: RecordedChain = serde_json::from_str(line).unwrap();
         // An unreadable CA is reported only for servers, and these are clients' chains.
         let has_readable_roots =
             || case.roots.iter().all(|it| Certificate::parse(&der(it)).is_ok());

@@ -29,13 +29,13 @@ pub(in crate::dynamic) struct ParamKind {
 pub(in crate::dynamic) struct ParamRef {
     /// Empty means the request's namespace.
     namespace: String,
-    selection: Selection,
+    selection: ParamSelection,
     /// Whether `parameterNotFoundAction` is `Allow`.
     allows_none: bool,
 }
 
 #[derive(Debug)]
-enum Selection {
+enum ParamSelection {
     Named(String),
     Selected(Selector),
 }
@@ -113,8 +113,8 @@ impl ParamRef {
     pub(in crate::dynamic) fn of(reference: &Value) -> Option<Self> {
         let text = |field: &str| reference[field].as_str().unwrap_or_default().to_owned();
         let selection = match reference["selector"].is_object() {
-            true => Selection::Selected(Selector::from_json(&reference["selector"])),
-            false => Selection::Named(text("name")),
+            true => ParamSelection::Selected(Selector::from_json(&reference["selector"])),
+            false => ParamSelection::Named(text("name")),
         };
         reference.is_object().then(|| Self {
             namespace: text("namespace"),
@@ -160,10 +160,10 @@ impl ParamKind {
         };
 
         let mut entries = match &reference.selection {
-            Selection::Named(name) => {
+            ParamSelection::Named(name) => {
                 Vec::from_iter(store.cache.peek(&resource.key(namespace, name)))
             }
-            Selection::Selected(_) => store.peek_in(namespace),
+            ParamSelection::Selected(_) => store.peek_in(namespace),
         };
 
         // A conversion webhook may change the labels, so the selector is applied after it has run.
@@ -218,7 +218,7 @@ impl ParamKind {
     }
 }
 
-impl Selection {
+impl ParamSelection {
     /// Applies the label selector, if any, and sorts by name. Damaged objects are kept, because
     /// their labels cannot be read.
     fn apply(&self, entries: &mut Vec<ObjectEntry>) {

@@ -18,7 +18,7 @@ const VALUE_BYTES_MAX: usize = 10 * 1024;
 /// A failed validation under a binding with the `Audit` action.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Failure {
+pub(super) struct AuditedFailure {
     pub(super) message: String,
     pub(super) policy: String,
     pub(super) binding: String,
@@ -27,7 +27,7 @@ pub(super) struct Failure {
 }
 
 /// Records the failures in one annotation.
-pub(super) fn annotate_failures(request: &Request<'_>, failures: &[Failure]) {
+pub(super) fn annotate_failures(request: &Request<'_>, failures: &[AuditedFailure]) {
     if failures.is_empty() {
         return;
     }
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn failures_are_written_as_kube_apiserver_writes_them() {
-        let failure = Failure {
+        let failure = AuditedFailure {
             message: "1 < 2".to_owned(),
             policy: "p".to_owned(),
             binding: "b".to_owned(),
