@@ -249,6 +249,7 @@ impl Request<'_> {
         if !self.has_resource_kind() {
             return Ok(object.clone());
         }
+
         let mut object = object.clone();
         // kube-apiserver converts even within one version, which changes the object if the
         // conversion is lossy.
@@ -261,6 +262,7 @@ impl Request<'_> {
                 None => to.to_served(from.to_stored(object)),
             };
         }
+
         to.drop_empty(&mut object);
         to.set_type_meta(&mut object);
         Ok(object)

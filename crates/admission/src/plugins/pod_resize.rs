@@ -1,4 +1,4 @@
-//! PodResizeValidator and NodeDeclaredFeatureValidator: the node of a pod must be able to resize it.
+//! PodResizeValidator and NodeDeclaredFeatureValidator: a pod's node must be able to resize it.
 
 use api::json::Fields;
 use api::quantity::Quantity;

@@ -64,11 +64,13 @@ fn check_name(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> Result<(
     };
     let rejected = |why: &str| Err(format!("{kind} {text:?} {why}"));
     let Some(compared) = compared else { return rejected("cannot be matched against constraints") };
+
     let permitted = constraints.permitted.iter();
     let mut permitted = permitted.filter_map(|base| covers(base, &compared, false)).peekable();
     if permitted.peek().is_some() && !permitted.any(|is_covered| is_covered) {
         return rejected("is not permitted by any constraint");
     }
+
     match constraints.excluded.iter().find(|base| covers(base, &compared, true) == Some(true)) {
         Some(Subtree::Dns(base) | Subtree::EmailDomain(base) | Subtree::Uri(base)) => {
             rejected(&format!("is excluded by constraint {base:?}"))

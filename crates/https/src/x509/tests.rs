@@ -339,9 +339,11 @@ fn the_search_for_a_chain_is_limited() {
         it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     });
     let chain: Vec<_> = [&leaf].into_iter().chain(&twins).collect();
+
     // Without a trusted root, the peer's keys are never used.
     let verified = verify(&[&ca("ca", None, |_| ())], &chain, Usage::ClientAuth);
     assert_eq!(verified, Err(ChainError::UnknownAuthority));
+
     // Twenty twins exceed the limit on signature checks. Eight stay below it, but exceed the limit
     // on search steps.
     for chain in [&chain[..], &chain[..9]] {
