@@ -96,6 +96,7 @@ impl std::str::FromStr for Quantity {
         if text.is_empty() || fraction.contains('.') {
             return Err(QuantityError::Format);
         }
+
         let scale = Scale::parse(suffix)?;
         let (nanos, surplus) = scale.nanos(whole.trim_start_matches('0'), fraction);
         let nanos = if negative { -nanos } else { nanos };
@@ -139,6 +140,7 @@ impl Scale {
         if whole.is_empty() && fraction.is_empty() {
             return (0, 0);
         }
+
         let digits: String = [whole, fraction].concat();
         let digits = digits.trim_start_matches('0');
         let length = |text: &str| i64::try_from(text.len()).unwrap_or(0);
@@ -147,6 +149,7 @@ impl Scale {
             let (kept, is_cut) = shift(digits, places);
             kept.unwrap_or(i128::MAX).saturating_add(is_cut.into())
         };
+
         match self {
             Self::Binary(bits) => {
                 let nanos = if places >= 0 {
@@ -232,6 +235,7 @@ impl std::fmt::Display for Quantity {
         if self.nanos == 0 {
             return f.write_str("0");
         }
+
         let binary = self.format == Format::Binary
             && self.surplus == 0
             && self.nanos.abs() >= 1024 * NANOS
@@ -243,6 +247,7 @@ impl std::fmt::Display for Quantity {
                 BINARY.iter().rev().find(|(_, bits)| fits(*bits)).copied().unwrap_or(("", 0));
             return write!(f, "{}{suffix}", value >> bits);
         }
+
         let mut digits = self.nanos;
         let mut zeros = u64::from(self.surplus);
         while digits % 1000 == 0 {
@@ -253,6 +258,7 @@ impl std::fmt::Display for Quantity {
             digits /= 10;
             zeros += 1;
         }
+
         let padding = |power: u64| "0".repeat(usize::try_from(zeros - power).unwrap_or(0));
         let power = zeros - zeros % 3;
         if (self.format == Format::Exponent && power != 9) || self.surplus > WRITTEN_SURPLUS_MAX {
@@ -382,6 +388,7 @@ impl Quantity {
         let format = if self.nanos == 0 { other.format } else { self.format };
         let mut surplus = self.surplus.max(other.surplus);
         let mut nanos = self.nanos_with(surplus) + other.nanos_with(surplus);
+
         if nanos.abs() >= 10 * FULL {
             nanos /= 10;
             surplus = surplus.saturating_add(1);

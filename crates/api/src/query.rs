@@ -53,6 +53,7 @@ fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, BadEscape> {
     if !text.as_bytes().iter().any(is_special) {
         return Ok(Cow::Borrowed(text));
     }
+
     let mut bytes = text.bytes();
     let mut decoded = Vec::with_capacity(text.len());
     while let Some(byte) = bytes.next() {

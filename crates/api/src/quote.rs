@@ -73,6 +73,7 @@ pub fn go_float(number: f64) -> String {
         }
         .to_owned();
     }
+
     let scientific = format!("{number:e}");
     let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);

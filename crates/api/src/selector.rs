@@ -68,11 +68,13 @@ impl Selector {
         }
         let labels = selector["matchLabels"].as_object().into_iter().flatten();
         let labels = labels.map(|(key, value)| Requirement::new(key, "In", [text(value)]));
+
         let expressions = selector["matchExpressions"].as_array().into_iter().flatten();
         let expressions = expressions.map(|expression| {
             let values = expression["values"].as_array().into_iter().flatten().map(text);
             Requirement::new(text(&expression["key"]), text(&expression["operator"]), values)
         });
+
         labels.chain(expressions).collect()
     }
 

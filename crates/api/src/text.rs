@@ -136,6 +136,7 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(controls) {
         return text.into();
     }
+
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
         match controls(character) {

@@ -103,6 +103,7 @@ pub fn json(event: &Event) -> String {
         stage_timestamp: event.at.to_string(),
         annotations: &event.annotations,
     };
+
     // Serialization cannot fail: all map keys are strings.
     let mut line = compact(&serde_json::to_string(&written).unwrap_or_default());
     line.push('\n');
@@ -134,14 +135,17 @@ pub fn legacy(event: &Event) -> String {
     let user = facts.user.as_deref().filter(|user| !user.name.is_empty());
     let name = user.map_or("<none>", |user| &user.name);
     let groups = user.filter(|user| !user.groups.is_empty()).map(quoted_groups);
+
     let (acting, acting_groups) = match event.impersonated.as_deref() {
         None => ("<self>", None),
         Some(user) => (user.name.as_str(), (!user.groups.is_empty()).then(|| quoted_groups(user))),
     };
+
     let namespace = event.object_ref.as_ref().map(|object| object.namespace.as_str());
     let namespace = namespace.filter(|namespace| !namespace.is_empty()).unwrap_or("<none>");
     let code = event.outcome.as_ref().map(|outcome| outcome.code.to_string());
     let source = facts.source_ips.first().map_or("<unknown>".to_owned(), ToString::to_string);
+
     format!(
         "{} AUDIT: id={} stage={} ip={} method={} user={} groups={} as={} asgroups={} \
          user-agent={} namespace={} uri={} response=\"{}\"\n",
@@ -215,6 +219,7 @@ mod tests {
             user_agent: "curl/8".to_owned(),
             received: "2026-11-30T05:27:51.5Z".parse().unwrap(),
         };
+
         Event {
             level: Level::RequestResponse,
             stage: Stage::ResponseComplete,

@@ -13,6 +13,7 @@ pub fn source_addresses(forwarded_for: &str, real_ip: &str, peer: IpAddr) -> Vec
     {
         addresses.push(real);
     }
+
     let peer = peer.to_canonical();
     if addresses.last() != Some(&peer) {
         addresses.push(peer);

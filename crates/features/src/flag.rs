@@ -139,9 +139,11 @@ impl Release {
         if matches!(selector, "" | "latest" | "latest-on-disk") {
             return Ok(Self::all().collect());
         }
+
         let version = selector.trim_start_matches(['<', '>', '=', '~']);
         let operator = &selector[..selector.len() - version.len()];
         let wanted = major_and_minor(version.trim_end_matches('!'))?;
+
         let matches = |release: &Self| match (1, release.0.into()).cmp(&wanted) {
             Ordering::Less => operator.starts_with('<'),
             Ordering::Equal => !matches!(operator, "<" | ">"),
@@ -188,6 +190,7 @@ impl Features {
     ) -> Result<Self, FlagError> {
         let mut features = Self::of(release);
         let mut locked = Vec::new();
+
         for (name, value) in settings(values)? {
             let known = Gate::named(name).and_then(|gate| Some((gate, gate.spec_in(release)?)));
             let (gate, spec) = known.ok_or_else(|| FlagError::UnknownGate(name.to_owned()))?;
@@ -197,9 +200,11 @@ impl Features {
             features.named.set(gate, true);
             features.enabled.set(gate, value);
         }
+
         if !locked.is_empty() {
             return Err(FlagError::Locked(locked));
         }
+
         for &gate in Gate::ALL {
             let all = match gate.spec_in(release).map(|spec| spec.stage) {
                 Some(Stage::Alpha) => Gate::AllAlpha,
@@ -230,6 +235,7 @@ fn settings<'a>(
             value: value.to_owned(),
             cause: cause.to_string(),
         })?;
+
         let gate = without_component(name, ':')?;
         if *prefixed.get_or_insert(gate != name) != (gate != name) {
             return Err(FlagError::MixedPrefixes);

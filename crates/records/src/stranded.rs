@@ -32,6 +32,7 @@ impl Scope {
         if is_recent || crds.as_ref().is_some_and(Vec::is_empty) {
             return None;
         }
+
         // Only later releases amend the note. If it was created with `since`, as by an import into
         // etcd, its revision does not tell which objects are older.
         let amended = stored.filter(|stored| since.is_some() && stored.modified > stored.created);
@@ -47,6 +48,7 @@ impl Scope {
         {
             return None;
         }
+
         let crd = api::json::parse(&stored.value)?;
         let spec = crd.member("spec");
         let api_version = |version: &Value| format!("{group}/{}", version.text("name"));
@@ -143,6 +145,7 @@ pub fn findings(entries: &[KeyValue]) -> Vec<String> {
         Vec::from_iter(entries.iter().filter(|entry| entry.key.as_str().starts_with(prefix)))
     };
     let is_encrypted = |entry: &&KeyValue| entry.value.starts_with(ENCRYPTED.as_bytes());
+
     let crds = below(CRDS);
     let mut lines = Vec::new();
     let mut has_encrypted = crds.iter().any(is_encrypted);
@@ -153,6 +156,7 @@ pub fn findings(entries: &[KeyValue]) -> Vec<String> {
         let names = Vec::from_iter(objects.into_iter().filter_map(|stored| crd.describe(stored)));
         lines.extend((!names.is_empty()).then(|| crd.remedy(&names)));
     }
+
     if has_encrypted {
         let line = "encrypted custom resources are not checked for removed versions; a start logs those that it cannot migrate";
         lines.push(line.to_owned());

@@ -49,9 +49,11 @@ impl Container {
                 Ok(())
             })?;
         }
+
         let Some(package) = package else {
             return Err(syn::Error::new(ident.span(), "missing #[k8s(package = \"io.k8s.…\")]"));
         };
+
         Ok(Self {
             openapi_name: format!("{package}.{name}"),
             name,
@@ -93,6 +95,7 @@ fn union(meta: &ParseNestedMeta<'_>) -> syn::Result<TokenStream> {
         }
         Ok(())
     })?;
+
     let Some(discriminator) = discriminator else {
         return Err(meta.error("a union names its discriminator"));
     };
@@ -144,6 +147,7 @@ impl FieldAttributes {
             tags: Vec::new(),
             value_type: None,
         };
+
         for attribute in field.attrs.iter().filter(|attribute| attribute.path().is_ident("k8s")) {
             attribute.parse_nested_meta(|meta| parsed.read(&meta))?;
         }
@@ -217,6 +221,7 @@ impl FieldAttributes {
             Some(literal) => quote!(::std::option::Option::Some(::api::schema::literal(#literal))),
             None => quote!(::std::option::Option::None),
         };
+
         quote! {
             ::api::schema::Field::described(::api::schema::FieldParts {
                 name: #name,

@@ -40,14 +40,17 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     let Fields::Named(fields) = &data.fields else {
         return Err(syn::Error::new(input.span(), "Schema describes structs with named fields"));
     };
+
     let container = Container::parse(&input.ident, &input.attrs)?;
     let fields = fields
         .named
         .iter()
         .map(|field| FieldAttributes::parse(field, &container))
         .collect::<syn::Result<Vec<_>>>()?;
+
     let tagged: Vec<_> = fields.iter().map(FieldAttributes::tagged).collect();
     validate::check(&container.openapi_name, input.ident.span(), &container.tags, &tagged)?;
+
     let fields = fields.iter().map(FieldAttributes::tokens);
     let fields = match &container.added_fields {
         None => quote!(::std::vec![#(#fields),*]),

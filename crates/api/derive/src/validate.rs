@@ -144,6 +144,7 @@ fn tag_tokens(tag: &Tag) -> TokenStream {
             quote!(Tag(::std::boxed::Box::new(#tag)))
         }
     };
+
     quote! {
         ::api::schema::tag::Tag {
             name: ::std::string::String::from(#name),
@@ -187,12 +188,14 @@ pub(crate) fn check(
         definition: Definition::Struct(Vec::new()),
         constants: Vec::new(),
     }];
+
     let mut model_fields = Vec::with_capacity(fields.len());
     for field in fields {
         model_fields.push(model_field(field, &mut types));
     }
     types[0].definition = Definition::Struct(model_fields);
     let model = Model { types };
+
     let field_named = |name: &str| fields.iter().find(|field| field.name == name);
     // Accept any function name: only the validation engine has the functions.
     if let Err(error) = validation_tags::check(&model, &|_| true) {
@@ -203,6 +206,7 @@ pub(crate) fn check(
         let span = tag_span.or(field_span).unwrap_or(span);
         return Err(syn::Error::new(span, error.text));
     }
+
     let findings = validation_tags::lint(&model, PackageLevel::of(package));
     match findings.into_iter().next() {
         None => Ok(()),
@@ -256,6 +260,7 @@ fn model_type(field_type: &Type, types: &mut Vec<NamedType<Tag>>) -> model::Type
             .collect(),
         PathArguments::None | PathArguments::Parenthesized(_) => Vec::new(),
     };
+
     let name = segment.ident.to_string();
     match (name.as_str(), inner.pop(), inner.pop()) {
         ("Option", Some(many @ (model::Type::List(_) | model::Type::Map(..))), _) => many,

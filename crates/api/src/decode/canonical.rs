@@ -108,6 +108,7 @@ impl<'s> Reader<'s> {
                 expected: type_def.qualified_name().to_string(),
             });
         }
+
         let members = match tree {
             Tree::Object(members) => members,
             Tree::Null => return Ok(type_def.zero()),
@@ -116,6 +117,7 @@ impl<'s> Reader<'s> {
                 return Ok(Value::Null);
             }
         };
+
         // Each value with its field's position. Of duplicates the last wins.
         let mut read: Vec<(usize, String, Value)> = Vec::with_capacity(members.len());
         let mut others = Map::new();
@@ -149,6 +151,7 @@ impl<'s> Reader<'s> {
                 None => self.note("unknown", &name),
             }
         }
+
         let mut members = canonical_members(type_def, read);
         if has_zero_deletion_time {
             // Go writes a zero time as `null`, but validation counts it as set. Pruning drops it.
@@ -266,9 +269,11 @@ impl<'s> Reader<'s> {
             }
             _ => None,
         };
+
         if let Some(read) = read {
             return Ok(read);
         }
+
         let mismatch = self.mismatch(tree, go_names::of_shape(shape));
         if matches!(shape, Shape::Time | Shape::MicroTime | Shape::IntOrString) {
             return Err(mismatch);
@@ -335,6 +340,7 @@ impl<'s> Reader<'s> {
                 Step::Key(_) | Step::Item(_) => declared = declared.and_then(go_names::item),
             }
         }
+
         let place = match owner {
             Some(owner) => format!("struct field {}{place}", owner.name),
             None => "value".to_owned(),
@@ -376,6 +382,7 @@ fn canonical_members(type_def: &TypeDef, read: Vec<(usize, String, Value)>) -> M
                 .insert(field.name.clone(), if is_null { Value::Null } else { field.shape.zero() });
         }
     };
+
     let mut members = Map::with_capacity(read.len());
     let mut next = 0;
     for (index, name, value) in read {

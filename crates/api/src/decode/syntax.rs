@@ -291,6 +291,7 @@ mod tests {
         ] {
             assert_eq!(error(text.as_bytes()).as_deref(), Some(expected), "{text}");
         }
+
         assert_eq!(
             error(b"\x81").unwrap(),
             r"invalid character '\u0081' looking for beginning of value"

@@ -41,6 +41,7 @@ pub fn parse_json(text: &[u8]) -> Result<Tree, SyntaxError> {
         Ok(text) => serde_json::from_str(text),
         Err(_) => serde_json::from_slice(text),
     };
+
     let parsed = match parsed {
         Ok(tree) => return Ok(tree),
         Err(error) => match syntax::mended(text) {

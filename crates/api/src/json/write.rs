@@ -66,6 +66,7 @@ pub fn push_object<'v>(
         out.push(':');
         push_field(out, name, field);
     };
+
     if order == Order::Kept || fields.clone().is_sorted_by_key(|(name, _)| name) {
         fields.enumerate().for_each(push);
     } else {
@@ -81,6 +82,7 @@ pub fn push_string(out: &mut String, mut text: &str) {
     // With room for escapes and what follows, so that a long string is not moved again.
     out.reserve(text.len() + text.len() / 8);
     out.push('"');
+
     while let Some(at) = MAY_BE_ESCAPED.find(text.as_bytes()) {
         out.push_str(&text[..at]);
         let mut rest = text[at..].chars();
@@ -101,6 +103,7 @@ pub fn push_string(out: &mut String, mut text: &str) {
         }
         text = rest.as_str();
     }
+
     out.push_str(text);
     out.push('"');
 }

@@ -32,6 +32,7 @@ impl TypeDef {
                 field.apply_default(present);
             }
         }
+
         let present = object.len();
         for field in &self.fields {
             if let Some(default) = &field.default
@@ -40,6 +41,7 @@ impl TypeDef {
                 object.insert(field.name.clone(), default.clone());
             }
         }
+
         if object.len() > present {
             self.order(object);
         }
@@ -91,6 +93,7 @@ impl TypeDef {
             in_order &= last <= position;
             last = position;
         }
+
         if !in_order {
             self.order(object);
         }

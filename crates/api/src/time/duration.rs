@@ -30,6 +30,7 @@ pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
     if rest == "0" {
         return Ok(0);
     }
+
     let mut total = 0_u64;
     loop {
         let whole = take_while(&mut rest, |each| each.is_ascii_digit());
@@ -42,6 +43,7 @@ pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
             return Err(invalid());
         }
         let whole = whole.bytes().try_fold(0, push_digit).ok_or_else(invalid)?;
+
         let unit: u64 = match take_while(&mut rest, |each| !each.is_ascii_digit() && each != '.') {
             "ns" => 1,
             "us" | "µs" | "μs" => 1_000,
@@ -52,10 +54,12 @@ pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
             "" => return Err(DurationError::MissingUnit(text.to_owned())),
             unit => return Err(DurationError::UnknownUnit(unit.to_owned(), text.to_owned())),
         };
+
         let sum = whole.checked_mul(unit).and_then(|nanos| {
             nanos.checked_add(fraction_nanos(fraction, unit))?.checked_add(total)
         });
         total = sum.filter(|sum| *sum <= MAGNITUDE_MAX).ok_or_else(invalid)?;
+
         if rest.is_empty() {
             let sign = if text.starts_with('-') { -1 } else { 1 };
             return i64::try_from(sign * i128::from(total)).map_err(|_| invalid());

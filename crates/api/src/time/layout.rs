@@ -101,6 +101,7 @@ impl<'t> Reader<'t> {
             self.rest = rest;
             return Ok(0);
         }
+
         let unreadable = || self.unreadable("Z07:00");
         let zone = self.rest.get(..6).ok_or_else(unreadable)?;
         let two = |at: usize| {
@@ -112,6 +113,7 @@ impl<'t> Reader<'t> {
             ([b'-', _, _, b':', ..], Some(hours), Some(minutes)) => (-1, hours, minutes),
             _ => return Err(unreadable()),
         };
+
         self.rest = &self.rest[6..];
         self.in_range(hours, 0..25, "time zone offset hour")?;
         self.in_range(minutes, 0..61, "time zone offset minute")?;
@@ -124,13 +126,16 @@ fn parse(text: &str, fraction: Fraction) -> Result<UtcTime, String> {
         Fraction::Free => "2006-01-02T15:04:05Z07:00",
         Fraction::Micros => "2006-01-02T15:04:05.000000Z07:00",
     };
+
     let mut reader = Reader { whole: text, rest: text, layout };
+
     let year = reader.number(4, "2006")?;
     reader.literal("-")?;
     let month = reader.number(2, "01")?;
     let month = reader.in_range(month, 1..13, "month")?;
     reader.literal("-")?;
     let day = reader.number(2, "02")?;
+
     reader.literal("T")?;
     let hour = reader.hour()?;
     let hour = reader.in_range(hour, 0..24, "hour")?;
@@ -140,11 +145,13 @@ fn parse(text: &str, fraction: Fraction) -> Result<UtcTime, String> {
     reader.literal(":")?;
     let second = reader.number(2, "05")?;
     let second = reader.in_range(second, 0..60, "second")?;
+
     let nanos = reader.fraction(fraction)?;
     let offset = reader.zone()?;
     if !reader.rest.is_empty() {
         return Err(format!("parsing time {}: extra text: {}", quote(text), quote(reader.rest)));
     }
+
     let year = i16::try_from(year).unwrap_or(0);
     let date = i8::try_from(day).ok().and_then(|day| Date::new(year, month, day).ok());
     let date = date.ok_or_else(|| reader.out_of_range("day"))?;

@@ -124,16 +124,19 @@ impl PolicyRule {
         check_paths(&self.non_resource_urls, &urls, errors);
         check_resources(&self.resources, &path.child("resources"), errors);
         let omitted = stages(&self.omit_stages, &path.child("omitStages"), errors);
+
         let plan = Plan {
             level,
             omitted: whole.omitted.union(omitted),
             omits_managed_fields: self.omit_managed_fields.unwrap_or(whole.omits_managed_fields),
         };
+
         let of_resources = !self.resources.is_empty() || !self.namespaces.is_empty();
         if of_resources && !self.non_resource_urls.is_empty() {
             let why = "rules cannot apply to both regular resources and non-resource URLs";
             errors.push(Error::invalid(&urls, bad_value(&self.non_resource_urls), why));
         }
+
         let target = if of_resources {
             let resources = self.resources.into_iter().map(|of| rule::GroupResources {
                 group: of.group,
@@ -146,6 +149,7 @@ impl PolicyRule {
         } else {
             Target::Paths(self.non_resource_urls)
         };
+
         let Self { users, user_groups, verbs, .. } = self;
         Rule { plan, users, user_groups, verbs, target }
     }
@@ -259,6 +263,7 @@ mod tests {
             let found = check(serde_json::json!({ "rules": [rule] })).unwrap_err();
             assert_eq!(found, error);
         }
+
         let group = serde_json::json!({ "level": "None", "resources": [{ "group": "a/v1" }] });
         let found = check(serde_json::json!({ "rules": [group] })).unwrap_err();
         assert!(

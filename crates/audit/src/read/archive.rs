@@ -35,6 +35,7 @@ pub fn files(
     if !(head.get(TAR_OFFSET..) == Some(TAR) && head.contains(&0)) {
         return each(None, &mut input);
     }
+
     let allowance = Allowance::new("a tar header", TAR_HEADER_BYTES_MAX);
     for entry in tar::Archive::new(allowance.reader(input, None)).entries()? {
         let mut entry = entry?;

@@ -70,6 +70,7 @@ impl<R: Read> Read for Allowed<'_, R> {
                 "{what} has more delimiters than the limit of {DELIMITERS_MAX}"
             ));
         }
+
         let count = self.input.by_ref().take(bytes.get()).read(buffer)?;
         bytes.set(bytes.get() - count as u64);
         if let Some(delimiter) = self.delimiter {

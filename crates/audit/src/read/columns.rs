@@ -44,6 +44,7 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
         .iter()
         .filter_map(|(name, cell)| Some((name.0.strip_prefix(prefix).and_then(field)?, *cell)));
     bounds::check_trees(cells.clone().map(|(_, cell)| cell.get()))?;
+
     for ((field, rest), cell) in cells {
         let Some(value) = value(cell, rest.is_empty() && OBJECTS.contains(&field))? else {
             continue;
@@ -61,6 +62,7 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
             }
         }
     }
+
     // A query that leaves these out would lose the 429s, or send all requests to `catch-all`.
     let event = Value::Object(event);
     let is_flat = members.iter().any(|(name, _)| name.0.ends_with("user.username"));
@@ -70,6 +72,7 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
     if is_flat && !members.iter().any(|(name, _)| name.0.contains("user.groups")) {
         return Err(RecordError::Missing("user.groups"));
     }
+
     Ok(event.to_string())
 }
 

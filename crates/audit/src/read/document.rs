@@ -37,6 +37,7 @@ pub(super) fn read(
     sink: &mut dyn Sink,
 ) -> io::Result<()> {
     let mut reader = Reader { sink, allowance, held: (0, 0), records: 0, server: None };
+
     let mut json =
         serde_json::Deserializer::from_reader(BufReader::new(allowance.reader(input, None)));
     while json.end().is_err() {
@@ -97,6 +98,7 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
         let mut fields = Fields::new();
         let mut has_list = false;
         let outer = self.held;
+
         while let Some(name) = object.next_key::<String>()? {
             if LISTS.contains(&name.as_str()) {
                 let stream = fields.get("logStream");
@@ -114,6 +116,7 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
                 fields.insert(name, value);
             }
         }
+
         self.held = outer;
         match has_list {
             true => {

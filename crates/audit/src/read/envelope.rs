@@ -110,6 +110,7 @@ impl Search<'_> {
         if let Ok(event) = serde_json::from_str::<Event<'_>>(rest) {
             return event.send(search.server, sink);
         }
+
         loop {
             let json = <&RawValue>::deserialize(&mut serde_json::Deserializer::from_str(rest))?;
             let found = search.value(json.get(), sink);
@@ -144,6 +145,7 @@ impl Search<'_> {
             let row: Vec<_> = cells.into_iter().map(|cell| (cell.field, cell.value)).collect();
             return self.object(&row, sink);
         }
+
         // A row such as Loki's, of a time and a line.
         if !first.starts_with(['{', '[']) && !has_mark(first) {
             if !has_mark(json) {
@@ -152,6 +154,7 @@ impl Search<'_> {
             let mut marked = elements.iter().filter(|element| has_mark(element.get()));
             return marked.try_for_each(|element| self.value(element.get(), sink));
         }
+
         for element in elements {
             self.report(self.value(element.get(), sink), element.get(), sink);
         }
@@ -161,9 +164,11 @@ impl Search<'_> {
     fn object(self, members: &[Member<'_>], sink: &mut dyn Sink) -> Found {
         let get = |name: &str| members.iter().find(|(key, _)| key.0 == name).map(|it| it.1.get());
         report_partial(get, self.position, sink);
+
         if members.iter().any(|(name, _)| name.0.starts_with(gke::PAYLOAD)) {
             return gke::read(members, sink);
         }
+
         let server = server::of_members(members);
         let search = Search { server: server.as_deref().or(self.server), ..self };
         if let Some(prefix) = members.iter().find_map(|(name, _)| columns::prefix(&name.0)) {
@@ -173,12 +178,14 @@ impl Search<'_> {
                 serde_json::from_str::<Event<'_>>(&event)?.send(search.server, sink)
             });
         }
+
         let columns = get("columns").or(get("fields")).filter(|it| it.len() <= TREE_BYTES_MAX);
         if let Some(Ok(columns)) = columns.map(serde_json::from_str)
             && let Some(rows) = get("rows").or(get("values"))
         {
             return search.table(columns, rows, sink);
         }
+
         // The last page of a result, and the end of Splunk's.
         let is_end = LISTS.into_iter().any(|list| get(list) == Some("[]"))
             || (get("lastrow").is_some() && get("result").is_none());

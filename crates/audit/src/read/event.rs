@@ -72,6 +72,7 @@ impl Event<'_> {
         let Annotations { decision, queue_wait, fault } = self.annotations.unwrap_or_default();
         let code = status.code.map_or("0", |code| code.get().trim_matches('"'));
         let wait = queue_wait.and_then(|wait| api::time::parse_go_duration(&wait.0).ok());
+
         let record = Record {
             server: self.host.as_ref().map(|host| &*host.0).or(server),
             id: &self.audit_id.0,

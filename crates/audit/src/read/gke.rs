@@ -30,6 +30,7 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
     bounds::check_trees(members.iter().map(|(_, value)| value.get()))?;
     let fields = members.iter().map(|(name, it)| Ok((&*name.0, try_parse(it.get())?)));
     let entry = Entry(fields.collect::<Result<_, RecordError>>()?);
+
     let service = entry.text(&[PAYLOAD, "serviceName"]);
     let method = entry.text(&[PAYLOAD, "methodName"]);
     if method.is_empty() {
@@ -40,6 +41,7 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
         sink.foreign();
         return Ok(());
     }
+
     let method = method.strip_prefix("io.k8s.").unwrap_or(&method);
     let verb = method.rsplit('.').next().unwrap_or_default();
     // A watch has a second entry, for its end.
@@ -47,12 +49,14 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
     if verb == "watch" && is("last") && !is("first") {
         return Ok(());
     }
+
     // Maps gRPC status codes. The others do not matter to flow control.
     let code = match entry.text(&[PAYLOAD, "status", "code"]).as_str() {
         "8" => 429,
         "16" => 401,
         _ => 200,
     };
+
     let operation = Some(entry.text(&["operation", "id"])).filter(|id| !id.is_empty());
     let record = Record {
         server: None,
@@ -72,6 +76,7 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
         received: time::micros(&entry.text(&["timestamp"]), "timestamp")?,
         stage_time: None,
     };
+
     let agent = entry.text(&[PAYLOAD, "requestMetadata", "callerSuppliedUserAgent"]);
     sink.record_with_agent(&record, &agent)
 }

@@ -180,6 +180,7 @@ fn read_lines(
     let allowance = Allowance::new("a record", limit);
     let mut line = Vec::new();
     let mut is_first = true;
+
     while !sink.is_full() {
         line.clear();
         *number += 1;
@@ -187,12 +188,14 @@ fn read_lines(
         if length == 0 {
             break;
         }
+
         let unmarked = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line);
         let text = unmarked.trim_ascii();
         let is_cut = length == limit;
         if text.is_empty() {
             continue;
         }
+
         // Up to the first line with JSON, any may open another format.
         if is_first && *number <= TITLE_LINES_MAX {
             if opens_document(text, is_cut) {
@@ -207,9 +210,11 @@ fn read_lines(
                 return header.read(unmarked.chain(input), &allowance, *number, sink);
             }
         }
+
         if TEXT_ROWS.iter().any(|row| text.starts_with(row)) && !text.contains(&b'{') {
             continue;
         }
+
         let position = Position::Line(*number);
         if is_cut {
             sink.unreadable(position, RecordError::TooLong, text);

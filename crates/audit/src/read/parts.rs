@@ -97,10 +97,12 @@ impl Json {
             return None;
         }
         let long = self.open.iter().position(|it| it.finished().len() > limit / 8)?;
+
         let lead = &self.text[..self.open[long].latest - ",".len()];
         self.is_foreign = !envelope::has_mark(lead);
         let mut part = (!self.is_foreign).then(|| lead.to_owned())?;
         part.extend(self.open[..=long].iter().rev().map(|it| it.closer));
+
         for depth in 0..=long {
             let finished = self.open[depth].finished();
             self.open[depth].latest -= finished.len();

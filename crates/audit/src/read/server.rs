@@ -64,6 +64,7 @@ pub(super) fn of_lead(lead: &str) -> Option<&str> {
             labels.find_map(|it| it.strip_prefix(name)?.strip_prefix("=\"")?.split('"').next())
         });
     }
+
     lead.split_whitespace().find_map(|word| {
         if word.parse::<IpAddr>().is_ok() {
             return Some(word);

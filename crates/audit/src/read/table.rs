@@ -33,6 +33,7 @@ impl Header {
         if line.len() > HEADER_BYTES_MAX {
             return None;
         }
+
         let has_events = |name: &String| {
             LINES.iter().any(|known| known.eq_ignore_ascii_case(name))
                 || columns::prefix(name).is_some()
@@ -57,6 +58,7 @@ impl Header {
         let input = allowance.reader(input, Some(self.delimiter));
         let mut reader = reader(self.delimiter, input);
         let mut row = ByteRecord::new();
+
         while !sink.is_full() && reader.read_byte_record(&mut row).map_err(io_error)? {
             allowance.renew(0);
             // Joined exports repeat the header, and Markdown has a rule below it.

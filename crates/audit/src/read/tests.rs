@@ -104,6 +104,7 @@ fn one_response_may_be_longer_than_the_limit() {
                 json!({"columns": columns, "rows": vec![[&*host, EVENT]; size]})
             })
             .collect();
+
         for response in [
             json!({"status": "success", "data": {"result": streams, "stats": {"a": [1.5, -1, null]}}}),
             json!({"tables": tables, "cached": false}),

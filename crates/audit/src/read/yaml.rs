@@ -38,9 +38,11 @@ pub(super) fn read(
     parser.set_encoding(Encoding::Utf8);
     // The parser needs the last line to end.
     parser.set_input(BufReader::new(allowance.reader(input, None).chain(&b"\n"[..])));
+
     // The record so far, and its first line.
     let mut json = Json::default();
     let mut line = 0;
+
     let problem = loop {
         // The parser panics on a tag that a comma follows.
         let Ok(parsed) = catch_unwind(AssertUnwindSafe(|| parser.parse())) else {
@@ -56,6 +58,7 @@ pub(super) fn read(
                 }
             }
         };
+
         if json.depth() == 0 {
             line = event.start_mark.line;
         }
@@ -86,12 +89,14 @@ pub(super) fn read(
             EventData::Alias { .. } => break "aliases are not read; export as JSON",
             _ => continue,
         }
+
         let record = json.take().or_else(|| json.take_part(allowance.limit()));
         if let Some(record) = record.filter(|record| !matches!(&**record, "" | "null")) {
             envelope::read(&record, None, Position::Line(first_line + line), sink);
         }
         allowance.renew(json.bytes());
     };
+
     let error = RecordError::Invalid("YAML", problem.to_owned());
     sink.unreadable(Position::Line(first_line + line), error, b"");
     Ok(())

@@ -45,6 +45,7 @@ pub fn markdown() -> String {
             info.error,
         );
     }
+
     page.push_str("\n## Formats\n\n| format | the string is |\n| --- | --- |\n");
     let formats = Format::ALL.map(|format| (format.name(), format.meaning()));
     for (name, meaning) in formats.into_iter().chain(LATER_FORMATS) {

@@ -45,10 +45,12 @@ pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
             }));
         };
         found(None, named.rules.iter().flat_map(|tag| check_chain(tag, level)).collect());
+
         let Definition::Struct(fields) = &named.definition else { continue };
         for field in fields {
             let mut texts: Vec<String> =
                 field.rules.iter().flat_map(|tag| check_chain(tag, level)).collect();
+
             let kind = model.kind(&field.value_type);
             let asks = |tag: &Tag| {
                 tag.chain()
@@ -63,6 +65,7 @@ pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
                         .to_owned(),
                 );
             }
+
             found(Some(&field.name), texts);
         }
     }
@@ -106,6 +109,7 @@ fn check_chain(tag: &Tag, PackageLevel(level): PackageLevel) -> Vec<String> {
     let mut texts = Vec::new();
     let misplaced = tag.chain().skip(1).filter(|tag| matches!(tag.name.as_str(), "alpha" | "beta"));
     texts.extend(misplaced.map(|tag| format!("tag \"k8s:{}\" can't be used in between", tag.name)));
+
     let mut chain = tag.chain().peekable();
     let mut needed = level;
     match tag.name.as_str() {
@@ -122,6 +126,7 @@ fn check_chain(tag: &Tag, PackageLevel(level): PackageLevel) -> Vec<String> {
     if chain.peek().is_some_and(|tag| matches!(tag.name.as_str(), "ifEnabled" | "ifDisabled")) {
         needed = needed.min(Stability::Beta);
     }
+
     let unsettled = chain.filter_map(|tag| info(&tag.name)).filter(|info| info.stability < needed);
     texts.extend(unsettled.map(|info| {
         let name = info.name;

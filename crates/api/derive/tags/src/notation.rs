@@ -22,6 +22,7 @@ impl Type {
             let (length, item) = rest.split_once(']')?;
             return Some(Self::Array(length.parse().ok()?, inner(item)?));
         }
+
         Some(match text {
             "" => return None,
             "string" => Self::String,

@@ -30,10 +30,12 @@ impl Reader<'_> {
         if prefix.is_empty() || !self.skip(":") {
             return Err(ParseError::Prefix);
         }
+
         let name = self.word();
         if name.is_empty() {
             return Err(ParseError::Name);
         }
+
         let name = if prefix == "k8s" { name } else { format!("{prefix}:{name}") };
         let arguments = if self.skip("(") { self.arguments()? } else { Vec::new() };
         let payload = if self.skip("=") { self.payload()? } else { Payload::None };

@@ -27,6 +27,7 @@ impl Reader<'_> {
         if info.arguments == Arguments::One && self.tag.arguments.is_empty() {
             return Err(RuleError::MissingArgument);
         }
+
         let got = match (&self.tag.payload, info.payload) {
             (Payload::None, PayloadKind::None) => return Ok(()),
             (Payload::None, PayloadKind::Any) => return Err(RuleError::MissingPayload("string")),

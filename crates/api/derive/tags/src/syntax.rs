@@ -116,11 +116,13 @@ impl fmt::Display for Argument {
 impl fmt::Display for Tag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "+{}", self.full_name())?;
+
         if let [first, rest @ ..] = &self.arguments[..] {
             write!(f, "({first}")?;
             rest.iter().try_for_each(|argument| write!(f, ", {argument}"))?;
             f.write_str(")")?;
         }
+
         match &self.payload {
             Payload::None => Ok(()),
             Payload::Literal(literal) => write!(f, "={literal}"),

@@ -74,6 +74,7 @@ impl<'s> Reader<'s> {
         let may_skip = |from: usize, to: usize| {
             from <= to && !type_def.fields[from..to].iter().any(is_always_written)
         };
+
         let mut fields = type_def.cursor();
         let mut next = 0;
         let mut is_canonical = true;
@@ -89,6 +90,7 @@ impl<'s> Reader<'s> {
             is_canonical &= may_skip(next, index) && !counts_as_absent(field, member);
             next = index + 1;
         }
+
         Ok(is_canonical && may_skip(next, type_def.fields.len()))
     }
 }

@@ -62,6 +62,7 @@ pub(super) fn check(
     scope: Scope,
 ) -> Result<(), String> {
     let Kind::List(item) = model.kind(value_type) else { return Ok(()) };
+
     let identity = Identity::of(rules);
     if identity.is_map() && identity.keys.is_empty() {
         return Err("found listType=map or unique=map without listMapKey".to_owned());
@@ -69,12 +70,14 @@ pub(super) fn check(
     if !identity.is_map() && !identity.keys.is_empty() {
         return Err("found listMapKey without listType=map or unique=map".to_owned());
     }
+
     let custom = rules.iter().any(|rule| matches!(rule.without_level(), Rule::CustomUnique));
     if identity.list_type.is_none() && (identity.unique.is_some() || custom) {
         return Err("listType must be specified - use listType=atomic, listType=set, or \
                     listType=map"
             .to_owned());
     }
+
     // A field of a named list type may inherit the identity from that type.
     let elsewhere = scope == Scope::Field && matches!(value_type, Type::Named(_));
     for rule in rules {
@@ -115,6 +118,7 @@ fn check_item(
             "number of arguments ({given}) does not match number of listMapKey fields ({wanted})"
         ));
     }
+
     for (name, value) in keys {
         if !identity.keys.contains(name) {
             return Err(format!("{name:?} is not a listMapKey"));
@@ -128,6 +132,7 @@ fn check_item(
             (Kind::Bool, value) => matches!(value, Literal::Bool(_)),
             _ => true,
         };
+
         if !fits {
             let field = match kind {
                 Kind::String => "string",

@@ -92,16 +92,19 @@ impl Checker<'_> {
         let rules = site
             .rules(&named.rules)
             .map_err(|(tag, text)| error(Some(tag), format!("{}: {text}", named.name)))?;
+
         let late = |text| {
             let name = &named.name;
             error(None, format!("deferred validation callback failed for type {name}: {text}"))
         };
         lists::check(self.model, &itself, &rules, Scope::Type).map_err(late)?;
+
         let constants = named.constants.iter();
         let constants = constants.map(|constant| site.constant(constant));
         let constants: Vec<Constant<Rule>> = constants
             .collect::<Result<_, _>>()
             .map_err(|text| error(None, format!("{}: {text}", named.name)))?;
+
         let definition = match &named.definition {
             Definition::Struct(fields) => {
                 Definition::Struct(self.fields(type_index, &named.name, fields)?)
@@ -124,6 +127,7 @@ impl Checker<'_> {
                 |tag, text| CheckError { type_index, field: Some(field.name.clone()), tag, text };
             let path = format!("{type_name}.{}", field.name);
             shapes::check(self.model, &path, field).map_err(|text| error(None, text))?;
+
             let site = Site {
                 model: self.model,
                 has_function: self.has_function,
@@ -138,12 +142,14 @@ impl Checker<'_> {
             let Field { name, value_type, default, omitted_when_unset, .. } = field.clone();
             checked.push(Field { name, value_type, rules, default, omitted_when_unset });
         }
+
         structs::check_discriminators(&checked).map_err(|(field, tag, text)| CheckError {
             type_index,
             text: format!("field {type_name}.{field}: {text}"),
             field: Some(field),
             tag: Some(tag),
         })?;
+
         for field in &checked {
             let late = |text: String| CheckError {
                 type_index,

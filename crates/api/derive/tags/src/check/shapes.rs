@@ -8,6 +8,7 @@ pub(super) fn check(model: &Model<Tag>, path: &str, field: &Field<Tag>) -> Resul
     if let Some(reason) = unsupported(model, value_type) {
         return Err(format!("field {path} ({}): {reason}", model.describe(value_type)));
     }
+
     let opaque = |tag: &Tag| tag.chain().any(|tag| tag.name == "opaqueType");
     if let Type::Opaque(name) = value_type
         && name.contains('.')
@@ -19,6 +20,7 @@ pub(super) fn check(model: &Model<Tag>, path: &str, field: &Field<Tag>) -> Resul
              validation"
         ));
     }
+
     if let Kind::Map(_, value) = model.kind(value_type)
         && matches!(model.kind(value), Kind::List(_))
         && !field.rules.is_empty()
@@ -32,6 +34,7 @@ fn unsupported(model: &Model<Tag>, value_type: &Type) -> Option<&'static str> {
     if matches!(value_type, Type::Array(..)) {
         return Some("fixed-size arrays are not supported");
     }
+
     match model.kind(value_type) {
         Kind::Pointer(target) => match model.kind(target) {
             Kind::Pointer(_) => Some("pointers to pointers are not supported"),

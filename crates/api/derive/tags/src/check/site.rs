@@ -54,11 +54,13 @@ impl<'a> Site<'a> {
             None if tag.is_custom() => CUSTOM_SCOPES,
             None => return Err(prefixed(RuleError::Unknown.to_string())),
         };
+
         if !scopes.contains(&self.scope) {
             let name = tag.full_name();
             let scope = self.scope.plural();
             return Err(format!("tag \"{name}\" cannot be specified on {scope}"));
         }
+
         self.applies(tag).map_err(prefixed)?;
         let mut inner = |payload: &Tag| {
             self.payload_site(tag).and_then(|site| site.rule(payload)).map_err(RuleError::Other)
@@ -133,6 +135,7 @@ impl<'a> Site<'a> {
             }
             _ => return Ok(()),
         };
+
         Err(format!("can only be used on {wants} ({})", self.describe()))
     }
 
@@ -279,6 +282,7 @@ impl<'a> Site<'a> {
             (Literal::Int(_), kind) => ("int", matches!(kind, Kind::Int(_) | Kind::Float)),
             (Literal::Bool(_), kind) => ("bool", matches!(kind, Kind::Bool)),
         };
+
         if fits {
             return Ok(());
         }
@@ -311,6 +315,7 @@ impl<'a> Site<'a> {
             }
             _ => return Ok(()),
         };
+
         if (self.has_function)(&name) {
             return Ok(());
         }

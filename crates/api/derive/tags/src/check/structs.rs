@@ -34,6 +34,7 @@ pub(super) fn check_modes(
             matches!(rule.without_level(),
                 Rule::ModeDiscriminator { modality: named } if named == modality)
         };
+
         let discriminator = fields.iter().find(|field| field.rules.iter().any(is_discriminator));
         let Some(discriminator) = discriminator else {
             return Err(match modality.as_str() {
@@ -41,6 +42,7 @@ pub(super) fn check_modes(
                 named => format!("missing discriminator for group {named:?}"),
             });
         };
+
         if matches!(model.kind(&discriminator.value_type), Kind::Bool)
             && !["true", "false"].contains(&mode.as_str())
         {

@@ -15,6 +15,7 @@ fn model(source: &str) -> Model<Tag> {
         .filter_map(|line| line.split(' ').next())
         .collect();
     let named = |name: &str| names.iter().position(|known| *known == name).map(TypeId);
+
     let mut types: Vec<NamedType<Tag>> = Vec::new();
     let mut tags: Vec<Tag> = Vec::new();
     for line in source.lines().map(str::trim) {
@@ -22,6 +23,7 @@ fn model(source: &str) -> Model<Tag> {
             tags.push(tag.parse().unwrap());
             continue;
         }
+
         let mut rest = line;
         if let Some(declaration) = line.strip_prefix("type ") {
             let (name, definition) = declaration.split_once(' ').unwrap();
@@ -37,12 +39,14 @@ fn model(source: &str) -> Model<Tag> {
             });
             rest = body.trim();
         }
+
         let mut parts = rest.split('`');
         let (Some(declared), Some(json)) = (parts.next(), parts.next()) else { continue };
         let (_, notation) = declared.trim().split_once(' ').unwrap();
         let Definition::Struct(fields) = &mut types.last_mut().unwrap().definition else {
             panic!("a field outside of a struct")
         };
+
         fields.push(Field {
             name: json.trim_start_matches("json:\"").trim_end_matches('"').to_owned(),
             value_type: Type::from_notation(notation, &named).unwrap(),
@@ -51,6 +55,7 @@ fn model(source: &str) -> Model<Tag> {
             omitted_when_unset: false,
         });
     }
+
     Model { types }
 }
 
