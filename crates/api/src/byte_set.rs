@@ -1,6 +1,6 @@
 //! Searches long strings for a set of bytes.
 
-/// Whether each byte is in the set.
+/// A set of bytes, as a lookup table indexed by the byte.
 pub(crate) struct ByteSet(pub(crate) [bool; 256]);
 
 impl ByteSet {
@@ -9,7 +9,8 @@ impl ByteSet {
     pub(crate) fn find(&self, text: &[u8]) -> Option<usize> {
         let has = |byte: &u8| self.0[usize::from(*byte)];
         let mut rest = text;
-        // One branch for eight bytes. It is spelt out, because low optimisation levels unroll no loop.
+        // Test eight bytes with one branch. This is unrolled by hand, because low optimisation
+        // levels do not unroll loops.
         while let [a, b, c, d, e, f, g, h, later @ ..] = rest
             && !(has(a) | has(b) | has(c) | has(d) | has(e) | has(f) | has(g) | has(h))
         {

@@ -1,4 +1,5 @@
-//! The grammar of field selectors. Authorization and lists must read one alike, so both use this.
+//! Parses field selectors. Authorization and list requests share this parser, because they must
+//! interpret a selector in the same way.
 
 pub(crate) mod matching;
 
@@ -8,17 +9,17 @@ pub(crate) mod matching;
 pub struct Term {
     /// The field's path.
     pub field: String,
-    /// Whether the operator is `=` or `==`, and not `!=`.
+    /// True for the operators `=` and `==`, false for `!=`.
     pub equal: bool,
     /// The value, unescaped.
     pub value: String,
 }
 
-/// The terms of a selector, sorted as kube-apiserver sorts them.
+/// Parses a selector into its terms, sorted as kube-apiserver sorts them.
 ///
 /// # Errors
 ///
-/// kube-apiserver's message.
+/// kube-apiserver's message for an invalid selector.
 pub fn parse(selector: &str) -> Result<Vec<Term>, String> {
     let mut parts = split_terms(selector);
     parts.sort_unstable();
@@ -46,7 +47,7 @@ fn split_terms(selector: &str) -> Vec<&str> {
     terms
 }
 
-/// Splits at the first operator: field, whether `=`, value.
+/// Splits a term at its first operator into `(field, is_equality, value)`.
 fn split_term(term: &str) -> Option<(&str, bool, &str)> {
     term.char_indices().find_map(|(at, _)| {
         let rest = &term[at..];

@@ -53,17 +53,17 @@ pub trait Fields {
     fn sorted(&self, name: &str) -> Vec<(&String, &Value)>;
     /// Whether the field is present and not `null`. It may be empty.
     fn has(&self, name: &str) -> bool;
-    /// Whether the field is absent, or an empty string, list or map.
+    /// Whether the field is absent, `null`, or an empty string, list or map.
     fn is_blank(&self, name: &str) -> bool;
     /// Sets a field. Does nothing unless `self` is an object.
     fn set(&mut self, name: &str, value: impl Into<Value>);
-    /// Sets a field that is absent or `""`.
+    /// Sets a field if it is absent, `null` or `""`.
     fn set_default(&mut self, name: &str, value: impl Into<Value>);
-    /// Sets a field that is absent; for fields where `""` is a value of its own.
+    /// Sets a field if it is absent or `null`. Use it for fields in which `""` is a real value.
     fn set_absent(&mut self, name: &str, value: impl Into<Value>);
     /// Removes a field and returns it. The other fields keep their order.
     fn take_member(&mut self, name: &str) -> Option<Value>;
-    /// The field, set to an empty object first if it is absent.
+    /// Returns the field, after setting it to an empty object if it is absent or `null`.
     fn ensure(&mut self, name: &str) -> &mut Value;
     /// The field, unless it is absent or `null`.
     fn present_mut(&mut self, name: &str) -> Option<&mut Value>;
@@ -232,8 +232,8 @@ pub fn min_size(value: &Value) -> usize {
     }
 }
 
-/// Whether two values are equal with their fields in the same order. Unlike `==` it hashes no name,
-/// so it is a quick first test for the parts of an object that a write has only copied.
+/// Whether two values are equal and have their fields in the same order. Unlike `==`, it hashes no
+/// field names, so it is a fast first check for the parts of an object that a write only copied.
 #[must_use]
 pub fn is_copy(left: &Value, right: &Value) -> bool {
     match (left, right) {

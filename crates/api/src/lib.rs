@@ -1,11 +1,12 @@
-//! The types on the wire and the table that describes them. No tasks, no clock, and no I/O
-//! but [`text::read`].
+//! The wire types of the API, and the `TypeDef` tables that describe them. This crate starts no
+//! tasks, and its only I/O is [`text::read`].
 //!
-//! [`schema::TypeDef`] is the hub: strict decoding, defaulting, validation, patching, apply,
-//! OpenAPI, protobuf and `kubectl explain` all read the same table. Built-in kinds get theirs from
-//! `#[derive(Schema)]`; others from recorded tables or from a CRD.
+//! Strict decoding, defaulting, validation, patching, server-side apply, OpenAPI, protobuf and
+//! `kubectl explain` all read a type's [`schema::TypeDef`]. The types in this crate get theirs from
+//! `#[derive(Schema)]`. Other types get theirs from the recorded tables in `openapi`, or from a
+//! CRD.
 
-// The derive names this crate by its public path, also from within.
+// The derive generates paths that start with `::api`, which must also resolve inside this crate.
 extern crate self as api;
 
 mod byte_set;

@@ -25,15 +25,15 @@ const DECIMAL: [(&str, u32); 10] = [
     ("E", 27),
 ];
 
-/// How many significant digits a quantity keeps.
+/// The number of significant digits that a quantity keeps.
 const DIGITS_MAX: u32 = 37;
-/// The smallest number with that many digits.
+/// The smallest number with `DIGITS_MAX` digits.
 const FULL: i128 = 10_i128.pow(DIGITS_MAX - 1);
-/// A quantity with a larger `surplus` is written with an exponent, whatever its format.
+/// A quantity with more `surplus` zeros than this is written with an exponent, whatever its format.
 const WRITTEN_SURPLUS_MAX: u32 = 64;
-/// With a larger `surplus`, the written exponent might not fit 32 bits.
+/// With more `surplus` zeros than this, the written exponent might not fit in 32 bits.
 const SURPLUS_MAX: u32 = 2_000_000_000;
-/// This many digits always fit the 64 bits in which Kubernetes stores most quantities.
+/// The most digits that always fit in the `int64` in which Kubernetes stores most quantities.
 const SHORT_DIGITS_MAX: usize = 18;
 
 /// A quantity: its value, and the suffix format it was written in.
@@ -52,11 +52,13 @@ const SHORT_DIGITS_MAX: usize = 18;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quantity {
     nanos: i128,
-    /// The number of zeros that follow `nanos`. It is 0 unless `nanos` has [`DIGITS_MAX`] digits.
+    /// The value is `nanos` times ten to this power. It is 0 unless `nanos` has [`DIGITS_MAX`]
+    /// digits.
     surplus: u32,
     format: Format,
-    /// The power of ten by which Kubernetes multiplies the 64-bit integer that it holds: -3 for `1000m`.
-    /// `None` if it holds a big decimal instead. It is 0 unless the quantity comes from [`spelled`].
+    /// Kubernetes stores most quantities as an `int64` times a power of ten. This is that power,
+    /// such as -3 for `1000m`, or `None` if Kubernetes uses a big decimal. Only the parser in
+    /// [`spelled`] sets it; other constructors use `Some(0)`.
     exponent: Option<i32>,
 }
 
@@ -134,7 +136,8 @@ impl Scale {
         }
     }
 
-    /// The value in nano-units, rounded up, and its surplus. A binary one is capped at 64 bits.
+    /// Returns `Quantity::nanos`, rounded up, and `Quantity::surplus` for a number with this
+    /// suffix. With a binary suffix, the value is capped at `i64::MAX` units.
     fn nanos(self, whole: &str, fraction: &str) -> (i128, u32) {
         let fraction = fraction.trim_end_matches('0');
         if whole.is_empty() && fraction.is_empty() {
@@ -168,7 +171,7 @@ impl Scale {
     }
 }
 
-/// A number of any length, doubled so many times.
+/// Multiplies a decimal number of any length by two to the power of `times`.
 fn doubled(digits: &str, times: u32) -> String {
     let mut carry = 0_u128;
     let mut low_digits = Vec::with_capacity(digits.len());
@@ -180,7 +183,8 @@ fn doubled(digits: &str, times: u32) -> String {
     carry.to_string().chars().chain(low_digits.into_iter().rev()).collect()
 }
 
-/// The digits with the decimal point moved (`None` on overflow), and whether something was cut off.
+/// Multiplies `digits` by ten to the power of `places`. Returns the integer part (`None` on
+/// overflow), and whether a non-zero fraction was cut off.
 fn shift(digits: &str, places: i64) -> (Option<i128>, bool) {
     let count = u32::try_from(places.unsigned_abs()).unwrap_or(u32::MAX);
     if places >= 0 {
@@ -194,8 +198,8 @@ fn shift(digits: &str, places: i64) -> (Option<i128>, bool) {
     )
 }
 
-/// Whether Kubernetes returns a valid quantity as it was written, such as `+1` or `1E3`. It does if
-/// its fast parser takes the digits and suffix to be canonical already.
+/// Whether Kubernetes returns a valid quantity exactly as it was written, such as `+1` or `1E3`.
+/// That happens when its fast parser considers the digits and suffix to be canonical already.
 pub(crate) fn keeps_spelling(text: &str) -> bool {
     let rest = text.trim_start_matches(['+', '-']).trim_start_matches('0');
     let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
@@ -277,7 +281,7 @@ impl PartialOrd for Quantity {
     }
 }
 
-/// A number without its last digits. One that is not zero stays so.
+/// Drops the last `count` digits of a number. A non-zero number becomes at least 1 or -1, never 0.
 fn without_digits(number: i128, count: u32) -> i128 {
     match 10_i128.checked_pow(count) {
         Some(1) => number,
@@ -317,13 +321,13 @@ impl Quantity {
         (self.nanos, self.surplus) == (other.nanos, other.surplus)
     }
 
-    /// Whether it is a whole number.
+    /// Whether the quantity is a whole number.
     #[must_use]
     pub fn is_whole(self) -> bool {
         self.nanos % without_digits(NANOS, self.surplus) == 0
     }
 
-    /// Rounded away from zero to thousandths.
+    /// Rounds away from zero to thousandths.
     #[must_use]
     pub fn rounded_to_millis(self) -> Self {
         self.rounded_to(NANOS / 1000)
@@ -341,11 +345,12 @@ impl Quantity {
         Self { nanos: (self.nanos / nanos + up).saturating_mul(nanos), ..self }
     }
 
-    /// Whether it is an integer multiple of `unit`; false if `unit` is zero.
+    /// Whether the quantity is an integer multiple of `unit`; false if `unit` is zero.
     #[must_use]
     pub fn is_multiple_of(self, unit: Self) -> bool {
         let Some(zeros) = self.surplus.checked_sub(unit.surplus) else { return self.nanos == 0 };
-        // The unit has fewer factors than bits, so further zeros change nothing.
+        // `unit.nanos` has fewer than 128 factors of 2 or 5, so zeros beyond 128 cannot change
+        // whether it divides the number.
         let with_zeros =
             |rest| (0..zeros.min(i128::BITS)).fold(rest, |rest: i128, _| rest * 10 % unit.nanos);
         self.nanos.checked_rem(unit.nanos).map(with_zeros) == Some(0)
@@ -369,7 +374,7 @@ impl Quantity {
         self.nanos as f64 / NANOS as f64 * 10_f64.powf(self.surplus.into())
     }
 
-    /// The difference; the format is that of the first.
+    /// The difference; the format is that of `self`.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
         Self { format: self.format, ..self.plus(Self { nanos: -other.nanos, ..other }) }
@@ -400,12 +405,12 @@ impl Quantity {
         Self { nanos, surplus, format, exponent: self.exponent_with(other) }
     }
 
-    /// `nanos` for a surplus that is at least this quantity's.
+    /// `nanos`, rescaled to the given `surplus`, which must be at least `self.surplus`.
     fn nanos_with(self, surplus: u32) -> i128 {
         without_digits(self.nanos, surplus - self.surplus)
     }
 
-    /// Whether parsing `text` into this quantity has rounded no more than Kubernetes does.
+    /// Whether this quantity, parsed from `text`, kept all the digits that Kubernetes keeps.
     pub(crate) fn is_exact_for(self, text: &str) -> bool {
         let significant_digits = || {
             let number = text.split(char::is_alphabetic).next().unwrap_or_default();
@@ -415,7 +420,7 @@ impl Quantity {
             || (self.surplus <= SURPLUS_MAX && significant_digits() <= DIGITS_MAX as usize)
     }
 
-    /// The exponent of a sum or a difference.
+    /// The `exponent` of the sum or difference of two quantities.
     fn exponent_with(self, other: Self) -> Option<i32> {
         let own = self.exponent?;
         let others = other.exponent?;

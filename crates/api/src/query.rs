@@ -6,7 +6,7 @@ pub(crate) mod parameters;
 
 use std::borrow::Cow;
 
-/// A `%` that two hexadecimal digits do not follow.
+/// A `%` that is not followed by two hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a percent sign is not followed by two hexadecimal digits")]
 pub struct BadEscape;
@@ -26,8 +26,8 @@ pub fn decode_path(text: &str) -> Result<Cow<'_, str>, BadEscape> {
     decode(text, Plus::Itself)
 }
 
-/// The parameters of a query string in their order. As in kube-apiserver, pairs that contain a `;`
-/// or a bad escape are dropped, and the others kept.
+/// The parameters of a query string, in order. As in kube-apiserver, a pair that contains a `;` or
+/// a bad escape is silently dropped.
 pub fn pairs(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
     query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')).filter_map(|pair| {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));

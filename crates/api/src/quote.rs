@@ -45,7 +45,8 @@ pub fn is_printable(character: char) -> bool {
     !escaped || is_mark(character)
 }
 
-/// Combining marks, which are printable though they only show on another character.
+/// Whether a character is in one of the common ranges of combining marks. Go prints combining
+/// marks, but Rust's `escape_debug` escapes them.
 fn is_mark(character: char) -> bool {
     matches!(character,
         '\u{300}'..='\u{36f}' | '\u{483}'..='\u{489}' | '\u{591}'..='\u{5bd}' | '\u{610}'..='\u{61a}'

@@ -1,11 +1,12 @@
-//! Where an object has raw JSON, whose bytes are kept as they were sent.
+//! Describes the fields that hold raw JSON, whose bytes are kept exactly as the client sent them.
 
 /// A field of a kind that holds raw JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RawMember {
-    /// The field names that lead to it; [`EACH`] matches every item of a list.
+    /// The field names from the object's root to this field; [`EACH`] matches every item of a list.
     pub path: &'static [&'static str],
-    /// The path of the immutable field that is or contains it, such as `status.allocation`.
+    /// If this field is immutable or lies inside an immutable field, the path of that field, such
+    /// as `status.allocation`.
     pub immutable: Option<&'static str>,
 }
 

@@ -1,8 +1,8 @@
-//! Label selectors and what they match.
+//! Label selectors, and matching labels against them.
 //!
-//! What an absent selector means depends on the field that holds it: a webhook's `objectSelector`
-//! then matches everything, the `selector` of a `PodDisruptionBudget` nothing. Callers that need
-//! the second meaning check for `null` themselves.
+//! The meaning of an absent selector depends on the field: a webhook's absent `objectSelector`
+//! matches everything, but a `PodDisruptionBudget`'s absent `selector` matches nothing. Here `null`
+//! matches everything, so callers that need the other meaning must check for `null` themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,9 +51,9 @@ pub enum Condition {
     In(BTreeSet<String>),
     /// The label is absent or has none of these values.
     NotIn(BTreeSet<String>),
-    /// The label is a greater integer. Only the text form has this operator.
+    /// The label is an integer above this bound. Only selector strings have this operator.
     GreaterThan(i64),
-    /// The label is a smaller integer. Only the text form has this operator.
+    /// The label is an integer below this bound. Only selector strings have this operator.
     LessThan(i64),
     /// An unknown operator. It matches nothing, since Kubernetes fails to convert such a selector.
     Unknown,
@@ -84,7 +84,7 @@ impl Selector {
         self.0.is_empty()
     }
 
-    /// The labels that must have one value, with that value.
+    /// The key and value of each requirement that allows exactly one value.
     pub fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().filter_map(|Requirement { key, condition }| match condition {
             Condition::In(values) if values.len() == 1 => Some((&**key, &**values.first()?)),

@@ -28,7 +28,7 @@ pub enum Reason {
     ServiceUnavailable,
 }
 
-/// A Status. Everything that can go wrong in a handler becomes one, at one edge.
+/// A Kubernetes `Status`. A handler converts each of its errors to one, which becomes the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
@@ -54,14 +54,15 @@ pub struct Status {
     pub code: u16,
 }
 
-/// A reason that a webhook made up. It is boxed to keep every `Result` with a Status small.
+/// A non-standard reason, such as one from a webhook. `Status` boxes it, to keep every
+/// `Result<_, Status>` small.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 struct OtherReason(String);
 
 /// The metadata of a Status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct ListMeta {
-    /// A token with which the list may be continued inconsistently.
+    /// A continue token with which the client can resume an expired list, giving up consistency.
     #[serde(rename = "continue", skip_serializing_if = "String::is_empty")]
     pub continue_token: String,
 }
@@ -85,7 +86,7 @@ pub struct Details {
     /// The individual causes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<Cause>,
-    /// After how many seconds to try again; 0 is not written.
+    /// The seconds that the client should wait before it retries. 0 is not serialized.
     #[serde(skip_serializing_if = "is_zero_seconds")]
     pub retry_after_seconds: u32,
 }
@@ -115,7 +116,8 @@ fn is_zero_seconds(seconds: &u32) -> bool {
     *seconds == 0
 }
 
-/// A group and resource in plural, as errors name them: `flowschemas.flowcontrol.apiserver.k8s.io`.
+/// An API group and a plural resource name, displayed as in errors:
+/// `flowschemas.flowcontrol.apiserver.k8s.io`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupResource<'a> {
     /// The API group; empty for the core group.
@@ -151,7 +153,7 @@ impl GroupResource<'_> {
 
 /// One constructor for each form of failure.
 impl Status {
-    /// A failure with that code, reason and message and no details.
+    /// A failure with the given code, reason and message, and no details.
     #[must_use]
     pub fn failure(code: u16, reason: Option<Reason>, message: impl Into<String>) -> Self {
         Self {
@@ -167,7 +169,7 @@ impl Status {
         }
     }
 
-    /// A failure with a reason from another server, such as a webhook. It may be empty or unknown.
+    /// A failure from another server, such as a webhook. `reason` may be empty or non-standard.
     #[must_use]
     pub fn relayed(code: u16, reason: &str, message: impl Into<String>) -> Self {
         let known = Reason::deserialize(serde_json::Value::from(reason)).ok();
@@ -176,7 +178,7 @@ impl Status {
         Self { other_reason, ..Self::failure(code, known, message) }
     }
 
-    /// A success about an object; it has no code.
+    /// A `Success` Status for an operation on an object. It has no `code`.
     #[must_use]
     pub fn success(details: Details) -> Self {
         Self {
@@ -193,13 +195,13 @@ impl Status {
         self
     }
 
-    /// 400
+    /// 400 with reason `BadRequest`.
     #[must_use]
     pub fn bad_request(message: impl Into<String>) -> Self {
         Self::failure(400, Some(Reason::BadRequest), message)
     }
 
-    /// 401
+    /// 401 with reason `Unauthorized`.
     #[must_use]
     pub fn unauthorized() -> Self {
         Self::failure(401, Some(Reason::Unauthorized), "Unauthorized")
@@ -217,14 +219,14 @@ impl Status {
         Self::failure(403, Some(Reason::Forbidden), message).with_details(resource.details(name))
     }
 
-    /// 404 for an object.
+    /// 404 for an object that does not exist.
     #[must_use]
     pub fn not_found(resource: GroupResource<'_>, name: &str) -> Self {
         let message = format!("{resource} {} not found", go_quote(name));
         Self::failure(404, Some(Reason::NotFound), message).with_details(resource.details(name))
     }
 
-    /// 404 for a path inside a known group.
+    /// 404 for an unknown path inside a known API group.
     #[must_use]
     pub fn unknown_resource() -> Self {
         Self::failure(
@@ -235,7 +237,7 @@ impl Status {
         .with_details(Details::default())
     }
 
-    /// 405
+    /// 405 for an HTTP method that the resource does not allow.
     #[must_use]
     pub fn method_not_allowed() -> Self {
         Self::failure(
@@ -246,7 +248,7 @@ impl Status {
         .with_details(Details::default())
     }
 
-    /// 405 for a verb that a custom resource does not have.
+    /// 405 for a verb that a resource does not support.
     #[must_use]
     pub fn not_supported(resource: GroupResource<'_>, verb: &str) -> Self {
         let message = format!("{verb} is not supported on resources of kind \"{resource}\"");
@@ -262,7 +264,7 @@ impl Status {
             .with_details(resource.details(name))
     }
 
-    /// 409 for generated names that were all taken.
+    /// 409 for a `generateName` whose generated names were all taken.
     #[must_use]
     pub fn generate_name_conflict(resource: GroupResource<'_>, name: &str) -> Self {
         let message = format!(
@@ -285,13 +287,13 @@ impl Status {
         .with_details(resource.details(name))
     }
 
-    /// 410
+    /// 410 with reason `Expired`, as for a `resourceVersion` that is too old.
     #[must_use]
     pub fn expired(message: impl Into<String>) -> Self {
         Self::failure(410, Some(Reason::Expired), message)
     }
 
-    /// 413
+    /// 413 with reason `RequestEntityTooLarge`.
     #[must_use]
     pub fn request_entity_too_large(why: &str) -> Self {
         Self::failure(
@@ -301,7 +303,7 @@ impl Status {
         )
     }
 
-    /// 415 or 406 about media types.
+    /// 415 for an unsupported `Content-Type`, or 406 for an unsupported `Accept` header.
     #[must_use]
     pub fn media_type(code: u16, reason: Reason, message: impl Into<String>) -> Self {
         Self::failure(code, Some(reason), message)
@@ -323,7 +325,7 @@ impl Status {
         .with_details(Details { causes, ..kind.details(name) })
     }
 
-    /// 422 without a cause, as for patches that do not apply.
+    /// 422 without causes, as for a patch that cannot be applied.
     #[must_use]
     pub fn unprocessable() -> Self {
         Self::failure(
@@ -348,13 +350,13 @@ impl Status {
         Self::failure(500, None, message)
     }
 
-    /// 503
+    /// 503 with reason `ServiceUnavailable`.
     #[must_use]
     pub fn service_unavailable(message: impl Into<String>) -> Self {
         Self::failure(503, Some(Reason::ServiceUnavailable), message)
     }
 
-    /// 504
+    /// 504 with reason `Timeout`.
     #[must_use]
     pub fn timeout(why: &str) -> Self {
         Self::failure(504, Some(Reason::Timeout), format!("Timeout: {why}"))
@@ -376,7 +378,7 @@ impl Status {
             })
     }
 
-    /// Seconds for the `Retry-After` header, if the client shall try again.
+    /// The seconds for the `Retry-After` header, if the client should retry.
     #[must_use]
     pub fn retry_after_seconds(&self) -> Option<u32> {
         self.details.as_ref().map(|details| details.retry_after_seconds).filter(|&s| s > 0)

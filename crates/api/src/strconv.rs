@@ -2,11 +2,11 @@
 
 use crate::quote::go_quote;
 
-/// `true`, `false` and their short forms.
+/// Parses a boolean like `strconv.ParseBool`, which also accepts forms such as `1`, `t` and `TRUE`.
 ///
 /// # Errors
 ///
-/// Go's message.
+/// Go's error message, if the text is not a boolean.
 pub fn parse_bool(text: &str) -> Result<bool, String> {
     match text {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
@@ -15,20 +15,20 @@ pub fn parse_bool(text: &str) -> Result<bool, String> {
     }
 }
 
-/// Parses a signed number of 64 bits.
+/// Parses a signed 64-bit integer.
 ///
 /// # Errors
 ///
-/// Go's message.
+/// Go's error message, if the text is not an integer or is out of range.
 pub fn parse_int(text: &str) -> Result<i64, String> {
     text.parse::<i64>().map_err(|error| number_error("ParseInt", text, &error))
 }
 
-/// Parses an unsigned number of 64 bits.
+/// Parses an unsigned 64-bit integer. As in Go, a leading `+` is invalid.
 ///
 /// # Errors
 ///
-/// Go's message.
+/// Go's error message, if the text is not an unsigned integer or is out of range.
 pub fn parse_uint(text: &str) -> Result<u64, String> {
     let parsed = if text.starts_with('+') { "+".parse::<u64>() } else { text.parse::<u64>() };
     parsed.map_err(|error| number_error("ParseUint", text, &error))

@@ -1,7 +1,7 @@
 //! Decodes text files, and escapes text for safe printing.
 //!
-//! Every file that the server or a command reads becomes a string here, so that byte order marks
-//! and UTF-16 mean the same everywhere.
+//! The server and the commands decode their text files here, so that byte order marks and UTF-16
+//! are handled in the same way everywhere.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -10,7 +10,7 @@ use std::path::Path;
 
 use crate::quote::go_quote;
 
-/// The largest file of certificates, keys, tokens or configuration.
+/// The size limit for a file of certificates, keys, tokens or configuration.
 pub const FILE_BYTES_MAX: u64 = 64 << 20;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -20,18 +20,18 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 #[error("line {line}: invalid {encoding}: save the file as UTF-8")]
 #[non_exhaustive]
 pub struct EncodingError {
-    /// The line of the first bad byte, from 1.
+    /// The line of the first invalid byte, counted from 1.
     pub line: usize,
-    /// The encoding that the first bytes announce.
+    /// The encoding that was detected from the file's first bytes.
     pub encoding: &'static str,
 }
 
-/// The text without its byte order mark. UTF-16 and UTF-32 are known by that mark, or by the zero
-/// bytes of the first character.
+/// Decodes UTF-8, UTF-16 or UTF-32, and removes the byte order mark. UTF-16 and UTF-32 are detected
+/// by that mark, or by the zero bytes of the first character.
 ///
 /// # Errors
 ///
-/// [`EncodingError`]
+/// [`EncodingError`] if the bytes are invalid in the detected encoding.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
     match transcode(bytes) {
         (text, None) => Ok(text),
@@ -39,7 +39,8 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
     }
 }
 
-/// Like [`decode`], with U+FFFD for invalid bytes. For formats that skip surrounding text.
+/// Like [`decode`], but replaces invalid bytes with U+FFFD. Use it for formats that ignore the text
+/// around their content.
 #[must_use]
 pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
     transcode(bytes).0
@@ -76,7 +77,8 @@ fn utf_32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> (String, Option<EncodingErr
     collect(units.iter().copied().map(unit).map(char::from_u32), rest, "UTF-32")
 }
 
-/// `rest` is what was left of an incomplete last character.
+/// Collects decoded characters, with U+FFFD for each invalid one, and returns the first error.
+/// `rest` holds the bytes of an incomplete last code unit, which counts as invalid.
 fn collect(
     characters: impl Iterator<Item = Option<char>>,
     rest: &[u8],
@@ -93,17 +95,17 @@ fn collect(
     (text, error)
 }
 
-/// The text with LF for CRLF and CR.
+/// Replaces CRLF and CR line endings with LF.
 #[must_use]
 pub fn with_line_feeds(text: Cow<'_, str>) -> Cow<'_, str> {
     if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n").into() } else { text }
 }
 
-/// The bytes of a file of at most [`FILE_BYTES_MAX`].
+/// Reads a file of at most [`FILE_BYTES_MAX`] bytes.
 ///
 /// # Errors
 ///
-/// Those of the file system, or that the file is larger.
+/// The file cannot be read, or is too large.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
@@ -114,18 +116,19 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The text of a file, with LF at the ends of its lines.
+/// Reads and decodes a text file, and converts its line endings to LF.
 ///
 /// # Errors
 ///
-/// Those of [`read_bytes`] and [`decode`].
+/// The errors of [`read_bytes`] and [`decode`].
 pub fn read(path: &Path) -> io::Result<String> {
     let bytes = read_bytes(path)?;
     let text = decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
     Ok(with_line_feeds(text).into_owned())
 }
 
-/// The text on one line, with Go's escapes for whatever would control a terminal.
+/// Makes text safe to print on one line: line breaks, control characters and bidirectional
+/// overrides get Go's escapes.
 #[must_use]
 pub fn printable(text: &str) -> Cow<'_, str> {
     let controls = |character: char| {
@@ -139,9 +142,10 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
-        match controls(character) {
-            true => escaped.push_str(go_quote(&character.to_string()).trim_matches('"')),
-            false => escaped.push(character),
+        if controls(character) {
+            escaped.push_str(go_quote(&character.to_string()).trim_matches('"'));
+        } else {
+            escaped.push(character);
         }
     }
     escaped.into()

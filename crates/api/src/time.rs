@@ -37,7 +37,7 @@ impl Timestamp {
         UtcTime::from_system_time(time).map(Self::from_utc).unwrap_or_default()
     }
 
-    /// Seconds since the Unix epoch.
+    /// Converts seconds since the Unix epoch; `None` beyond the year 9999.
     #[must_use]
     pub fn from_unix_seconds(seconds: i64) -> Option<Self> {
         UtcTime::from_unix(SignedDuration::from_secs(seconds)).map(Self)
@@ -118,13 +118,13 @@ pub trait Clock: Send + Sync + 'static {
     /// The current wall time; it may jump in either direction.
     fn now(&self) -> std::time::SystemTime;
 
-    /// The current second.
+    /// The current wall time, truncated to whole seconds.
     fn timestamp(&self) -> Timestamp {
         Timestamp::from_system_time(self.now())
     }
 }
 
-/// The machine's own clock.
+/// The operating system's wall clock.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SystemClock;
 

@@ -1,4 +1,4 @@
-//! Deprecated items, which are kept for programs that were written against a release.
+//! Deprecated items, kept so that programs written against an earlier release still compile.
 
 use serde_json::json;
 

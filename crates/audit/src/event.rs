@@ -128,7 +128,7 @@ impl ObjectRef {
 /// The `responseStatus` of an event.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Outcome {
-    /// A Status without kind and version.
+    /// The logged Status, without `kind` and `apiVersion`.
     pub(crate) status: Value,
     /// The HTTP status code.
     pub code: u16,
@@ -180,7 +180,7 @@ pub struct Event {
     pub facts: Arc<Facts>,
     /// The impersonated user, if any.
     pub impersonated: Option<Arc<User>>,
-    /// The verb of constrained impersonation that allowed it.
+    /// The constrained impersonation verb that authorized the impersonation, if any.
     pub impersonation_constraint: Option<&'static str>,
     /// The object that the request refers to.
     pub object_ref: Option<ObjectRef>,

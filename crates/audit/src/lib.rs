@@ -1,8 +1,8 @@
 //! Kubernetes audit policies, events and log formats.
 //!
-//! [`policy`] decides the level at which a request is logged, [`Event`] is its record at one stage,
-//! and [`line`](mod@line) formats that. [`read`](mod@read) parses audit logs. The crate opens no
-//! files and reads no clock.
+//! [`policy`] decides the level at which a request is logged. An [`Event`] records the request at
+//! one stage, and [`line`](mod@line) formats events. [`read`](mod@read) parses audit logs. The
+//! crate opens no files and reads no clock.
 
 mod compact;
 mod compat;

@@ -176,7 +176,7 @@ fn nanoseconds(time: &str) -> String {
     format!("{digits}Z")
 }
 
-/// An event that is too large even without its objects.
+/// The error for an event that is too large even without its request and response bodies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TooLarge;
 

@@ -8,10 +8,11 @@ const NAME: &str = "managedFields";
 
 type Members<'t> = BTreeMap<String, &'t RawValue>;
 
-/// Removes the managed fields from the JSON of an object, list or Table. `None` if the input does
-/// not mention them or is no JSON object.
+/// Removes managedFields from the JSON of an object, list or Table. Returns `None` if the text does
+/// not contain `"managedFields"`, or is not a JSON object.
 ///
-/// Only the metadata is parsed, because a list as a `Value` would take many times its size.
+/// Only the metadata is parsed into a `Value`, because a whole list would take many times the
+/// memory of its text.
 pub(crate) fn without_managed_fields(text: &str) -> Option<String> {
     if !text.contains("\"managedFields\"") {
         return None;
@@ -38,14 +39,14 @@ fn members(object: &str) -> Option<Members<'_>> {
     serde_json::from_str(object).ok()
 }
 
-/// The objects in the array of that name.
+/// The objects in the array field `name`.
 fn items<'t>(object: &Members<'t>, name: &str) -> impl Iterator<Item = Members<'t>> + use<'t> {
     let array: Option<Vec<&'t RawValue>> =
         object.get(name).copied().and_then(|array| serde_json::from_str(array.get()).ok());
     array.into_iter().flatten().filter_map(|item| members(item.get()))
 }
 
-/// `None` if the metadata has no managed fields.
+/// The JSON of the metadata without managedFields; `None` if it has none.
 fn stripped(metadata: &str) -> Option<String> {
     let mut value = api::json::parse(metadata.as_bytes())?;
     value.as_object_mut()?.shift_remove(NAME)?;

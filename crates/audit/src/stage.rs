@@ -17,7 +17,7 @@ impl Level {
     /// All levels, in ascending order.
     pub const ALL: [Self; 4] = [Self::None, Self::Metadata, Self::Request, Self::RequestResponse];
 
-    /// Its name in policies and events.
+    /// The level's name in policies and events.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -51,7 +51,7 @@ impl Stage {
     pub const ALL: [Self; 4] =
         [Self::RequestReceived, Self::ResponseStarted, Self::ResponseComplete, Self::Panic];
 
-    /// Its name in policies and events.
+    /// The stage's name in policies and events.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

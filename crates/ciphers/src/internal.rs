@@ -1,4 +1,5 @@
-//! The ciphers of local keys. Each value is a random nonce or IV, then the ciphertext.
+//! The `aescbc`, `aesgcm` and `secretbox` providers, whose keys are in the encryption
+//! configuration. An encrypted value is a random nonce or IV, followed by the ciphertext.
 
 use aws_lc_rs::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::cipher::{
@@ -34,7 +35,8 @@ impl Cipher {
         })
     }
 
-    /// AES-GCM also authenticates `place`, the storage key, so the value cannot be moved.
+    /// Encrypts a value. AES-GCM also authenticates `place`, the storage key, so that the value
+    /// cannot be moved to another key.
     pub fn encrypt(&self, place: &str, plain: &[u8]) -> Option<Vec<u8>> {
         let mut text = plain.to_vec();
         match self {

@@ -1,6 +1,8 @@
-//! How the workspace's tests wait, and how they [`skip()`]. It is not part of the promised API.
+//! Helpers with which the workspace's tests wait and [`skip()`]. They are not part of the stable
+//! API.
 //!
-//! A test names what it waits for, and gives one closure that reads a value and one that judges it:
+//! A test names what it waits for, and passes one closure that reads a value and one that checks
+//! it:
 //!
 //! ```ignore
 //! let (_, pod) = wait_for("a running pod")
@@ -20,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 pub use crate::skip::{skip, skip_without};
 
-/// Generous, so that a busy machine fails no test. Only a failing test waits this long.
+/// Generous, so that tests do not fail on a busy machine. Only a failing test waits this long.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -40,7 +42,8 @@ pub struct Wait<'a> {
 }
 
 impl<'a> Wait<'a> {
-    /// Sets the time limit. Use it only if a timeout of the server would also produce the value.
+    /// Sets the time limit. Use it only if the value would also appear after one of the server's
+    /// own timeouts, so that the test must show that it appears sooner.
     pub fn within(self, limit: Duration) -> Self {
         Self { limit, ..self }
     }
@@ -54,7 +57,7 @@ impl<'a> Wait<'a> {
     ///
     /// # Panics
     ///
-    /// With the last value, when the time limit has passed.
+    /// If the time limit passes. The message includes the last value read.
     #[expect(clippy::disallowed_methods, reason = "a blocking test runs in real time")]
     pub fn until<T: Debug>(
         self,
@@ -79,7 +82,7 @@ impl<'a> Wait<'a> {
     ///
     /// # Panics
     ///
-    /// With the last value, when the time limit has passed.
+    /// If the time limit passes. The message includes the last value read.
     pub async fn until_async<T: Debug>(
         self,
         mut read: impl AsyncFnMut() -> T,
@@ -92,7 +95,7 @@ impl<'a> Wait<'a> {
                 return value;
             }
             last = Some(value);
-            // `timeout_at` lets a `read` through that is ready at once, even after the deadline.
+            // `timeout_at` does not fail a `read` that is ready at once, even after the deadline.
             if Instant::now() >= deadline {
                 break;
             }

@@ -1,18 +1,19 @@
 //! Reports a test, or a part of one, that cannot run on this machine.
 //!
-//! Rust's test harness counts such a test as passed. `.ci/run` names and counts the lines
-//! `skipped: TEST: REASON` instead.
+//! Rust's test harness counts such a test as passed. So the test prints `skipped: TEST: REASON`,
+//! and `.ci/run` lists and counts these lines.
 
 use std::io::Write as _;
 use std::panic::Location;
 
-/// Reports that the calling test leaves something out. Call it on the test's own thread, which has
-/// the test's name.
+/// Reports that the calling test is skipped, in whole or in part. Call it on the test's own thread,
+/// because the thread's name is used as the test's name.
 #[track_caller]
 pub fn skip(reason: &str) {
     let caller = Location::caller().to_string();
     let line = line(std::thread::current().name().unwrap_or(&caller), reason);
-    // The harness would hide the output of `eprintln!`. One write is not mixed with other tests' output.
+    // The harness would capture `eprintln!`. A single write is not interleaved with the output of
+    // other tests.
     drop(std::io::stderr().write_all(line.as_bytes()));
 }
 
@@ -32,7 +33,7 @@ fn is_on_path(program: &str) -> bool {
     std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
 }
 
-/// It begins with a newline, because the harness may be in the middle of a line.
+/// The line to print. It begins with a newline, because the harness may be in the middle of a line.
 fn line(test: &str, reason: &str) -> String {
     format!("\nskipped: {test}: {}\n", reason.trim().replace('\n', " "))
 }
@@ -48,7 +49,7 @@ mod tests {
         assert_eq!(line("a::b", "no mount:\nrefused\n"), "\nskipped: a::b: no mount: refused\n");
     }
 
-    /// Runs itself again without a `PATH`.
+    /// The test runs itself in a child process whose `PATH` has no `sh`.
     #[test]
     fn a_passing_test_shows_its_name_and_the_missing_program() {
         if skip_without("sh") {

@@ -1,4 +1,4 @@
-//! The columns of the table of fields, and look-ups in it.
+//! The row type of the table of fields (`table::fields`), and lookups in that table.
 
 use crate::table::fields::{ENUM_VALUES, FIELDS};
 use crate::{Features, Gate, Release};
@@ -40,32 +40,34 @@ impl FieldHistory {
         Self { since, ..self }
     }
 
-    /// The last minor version that has the field.
+    /// Sets the last minor version that has the field.
     pub(crate) const fn until(self, until: u8) -> Self {
         Self { until, ..self }
     }
 
-    /// The gates that must all be on.
+    /// Sets the feature gates that the field needs. All of them must be on.
     pub(crate) const fn gated(self, gates: &'static [Gate]) -> Self {
         Self { gates, ..self }
     }
 
-    /// Earlier releases keep the field although its gate is off.
+    /// Sets the first minor version that drops the field when its gate is off. Earlier ones keep
+    /// it.
     pub(crate) const fn dropped_since(self, dropped_since: u8) -> Self {
         Self { dropped_since, ..self }
     }
 
-    /// Later releases keep the field without its gate.
+    /// Sets the last minor version that drops the field when its gate is off. Later ones keep it.
     pub(crate) const fn dropped_until(self, dropped_until: u8) -> Self {
         Self { dropped_until, ..self }
     }
 
-    /// Other kinds, which embed the type, keep the field although its gate is off.
+    /// Sets the only kind that drops the field when its gate is off. Other kinds that embed the
+    /// type keep it.
     pub(crate) const fn dropped_in(self, kind: &'static str) -> Self {
         Self { dropped_in: Some(kind), ..self }
     }
 
-    /// All rows.
+    /// All rows of the table of fields, sorted by name.
     #[must_use]
     pub fn all() -> &'static [Self] {
         FIELDS
@@ -96,7 +98,7 @@ impl FieldHistory {
         self.gates
     }
 
-    /// The disabled gate for which the field is dropped from objects of a kind, if any.
+    /// The disabled gate that causes the field to be dropped from objects of `kind`, if any.
     #[must_use]
     pub fn dropped_by(&self, features: &Features, kind: &str) -> Option<Gate> {
         let drops = (self.dropped_since..=self.dropped_until).contains(&features.release.0)

@@ -44,7 +44,8 @@ pub enum FlagError {
     WouldRestrict(Gate, bool),
 }
 
-/// What to do about a version or selector that is newer than every release.
+/// The advice to append to the error if a version or selector asks for something newer than the
+/// latest release; otherwise empty.
 fn remedy(selector: &str) -> String {
     let latest = Release::LATEST;
     match major_and_minor(selector.trim_matches(['>', '=', '~', '!'])) {
@@ -96,11 +97,12 @@ pub(crate) fn major_and_minor(version: &str) -> Result<(u32, u32), FlagError> {
 }
 
 impl Release {
-    /// Parses the server's `--emulated-version`: `1.34` or `kube=1.34`. `None` if it has no value.
+    /// Parses the server's `--emulated-version`: `1.34` or `kube=1.34`. `None` if the flag has no
+    /// value.
     ///
     /// # Errors
     ///
-    /// If the values are not one supported minor version.
+    /// If a value is not a supported minor version, or there is more than one.
     pub fn from_flag<'a>(
         values: impl IntoIterator<Item = &'a str>,
     ) -> Result<Option<Self>, FlagError> {
@@ -122,7 +124,7 @@ impl Release {
     ///
     /// # Errors
     ///
-    /// If it is no version, or its release is not supported.
+    /// If the text is not a version, or its release is not supported.
     pub fn containing(version: &str) -> Result<Self, FlagError> {
         let version = without_component(version.trim(), '=')?;
         let (major, minor) = major_and_minor(version)?;
@@ -130,11 +132,12 @@ impl Release {
         found.ok_or_else(|| FlagError::UnsupportedVersion(format!("{major}.{minor}")))
     }
 
-    /// The releases that a selector of setup-envtest matches, oldest first: `latest`, `1.34.x!`, `~1.34.1` or `<1.36`.
+    /// The releases that a setup-envtest version selector matches, oldest first. Examples are
+    /// `latest`, `1.34.x!`, `~1.34.1` and `<1.36`.
     ///
     /// # Errors
     ///
-    /// If it is malformed, or matches none.
+    /// If the selector is malformed, or matches no release.
     pub fn selected_by(selector: &str) -> Result<Vec<Self>, FlagError> {
         if matches!(selector, "" | "latest" | "latest-on-disk") {
             return Ok(Self::all().collect());
@@ -157,11 +160,12 @@ impl Release {
         }
     }
 
-    /// Parses versions and inclusive ranges, such as `1.33,1.35..1.37`, into distinct releases, oldest first.
+    /// Parses versions and inclusive ranges, such as `1.33,1.35..1.37`, into distinct releases,
+    /// oldest first.
     ///
     /// # Errors
     ///
-    /// As [`Self::containing`], or if a range is empty.
+    /// If [`Self::containing`] rejects a version, or a range is empty.
     pub fn list<'a>(values: impl IntoIterator<Item = &'a str>) -> Result<Vec<Self>, FlagError> {
         let mut ranges = Vec::new();
         for item in values.into_iter().flat_map(|value| value.split(',')) {
@@ -219,7 +223,7 @@ impl Features {
     }
 }
 
-/// The last value that is given for each name.
+/// Parses the `name=bool` items of `--feature-gates`. If a name is repeated, its last value wins.
 fn settings<'a>(
     values: impl IntoIterator<Item = &'a str>,
 ) -> Result<BTreeMap<&'a str, bool>, FlagError> {

@@ -1,20 +1,23 @@
-//! The columns of the table of gates, and look-ups in it.
+//! The row type of the table of feature gates (`table::gates`), and lookups in that table.
 
 use std::fmt;
 
 use crate::table::gates::ROWS;
 use crate::{Gate, Release};
 
-/// What setting a gate does here.
+/// What setting a feature gate does in this server.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Support {
-    /// It changes this server's behaviour.
+    /// This server implements the gate.
     Acts,
-    /// It changes kube-apiserver's behaviour only.
+    /// The gate changes kube-apiserver's behaviour, but this server does not implement it, or
+    /// implements only a part.
     Missing,
-    /// Like `Missing`, and with this value it restricts access or changes what is stored.
+    /// Like `Missing`, but with this value the gate would restrict access or change what is stored,
+    /// so `--feature-gates` may not set it to that value.
     Restricts(bool),
-    /// It is another component's, changes nothing that clients see, or is locked in every release.
+    /// The gate is for another component, changes nothing that clients see, or is locked in every
+    /// release.
     Other,
 }
 
@@ -37,7 +40,7 @@ impl Stage {
     }
 }
 
-/// A gate in one release.
+/// The state of a feature gate in one release.
 #[derive(Clone, Copy)]
 pub(crate) struct Spec {
     pub(crate) stage: Stage,
@@ -48,12 +51,13 @@ pub(crate) struct Spec {
 pub(crate) struct Row {
     pub(crate) name: &'static str,
     pub(crate) support: Support,
-    /// The gate from each minor version on; `None` once it is removed.
+    /// Each minor version in which the gate's state changes, with the new state. `None` means
+    /// removed.
     pub(crate) history: &'static [(u8, Option<Spec>)],
 }
 
 impl Gate {
-    /// Looks up a gate of any release.
+    /// Looks up a gate by name, among the gates of all releases.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.binary_search_by_key(&name, |gate| gate.name()).ok().map(|index| Self::ALL[index])
@@ -75,7 +79,7 @@ impl Gate {
         ROWS[self as usize].support
     }
 
-    /// `None` if the release does not know the gate.
+    /// The gate's state in a release; `None` if the release does not have the gate.
     pub(crate) fn spec_in(self, release: Release) -> Option<Spec> {
         ROWS[self as usize].history.iter().rfind(|(since, _)| *since <= release.0)?.1
     }
@@ -86,13 +90,15 @@ impl Gate {
         while let [(since, Some(spec)), later @ ..] = history
             && *since <= release.0
         {
-            (history, default) = (later, spec.default);
+            history = later;
+            default = spec.default;
         }
         default
     }
 }
 
-/// Sorts at compile time, where the standard library can neither sort nor compare strings.
+/// Sorts gates by name. It is a handwritten insertion sort, because the standard library cannot
+/// sort or compare strings in a `const fn`.
 pub(crate) const fn by_name<const N: usize>(mut gates: [Gate; N]) -> [Gate; N] {
     let mut next = 1;
     while next < N {

@@ -9,7 +9,8 @@ use crate::{Features, Gate, Release};
 /// A group, a version and a plural.
 pub type ResourceName = (&'static str, &'static str, &'static str);
 
-/// The further versions of this server's resources that kube-apiserver can serve in a release.
+/// The versions of this server's resources that kube-apiserver can serve in a release, but that
+/// this server does not implement.
 pub fn missing_versions(release: Release) -> impl Iterator<Item = ResourceName> {
     let rows = MISSING_VERSIONS.iter().filter(move |(.., minors)| minors.contains(&release.0));
     rows.flat_map(|&(group, version, plurals, _)| {
@@ -17,16 +18,18 @@ pub fn missing_versions(release: Release) -> impl Iterator<Item = ResourceName> 
     })
 }
 
-/// The versions of resources that Kubernetes adds after a release.
+/// The resource versions that Kubernetes adds after `release`.
 pub fn later_versions(release: Release) -> impl Iterator<Item = ResourceName> {
-    // No rule sees admission policies, and the rows of flow control are this project's own.
+    // Admission policies are left out because no admission rule can match them. The old flow
+    // control versions are left out because they are this project's addition, not Kubernetes'.
     let rows = RESOURCES.iter().filter(move |row| {
         row.since > release.0 && ![ADMISSION, FLOW_CONTROL].contains(&row.group)
     });
     rows.flat_map(|row| row.resources.iter().map(move |plural| (row.group, row.version, *plural)))
 }
 
-/// The pairs with which kube-apiserver refuses to start: a gate that is on, and one that it needs but is off.
+/// The unmet dependencies that make kube-apiserver refuse to start. Each pair is an enabled gate
+/// and a disabled gate that it needs.
 pub fn unmet_dependencies(features: Features) -> impl Iterator<Item = (Gate, Gate)> {
     let pairs =
         NEEDED_BY.iter().flat_map(|(needed, gates)| gates.iter().map(|gate| (*gate, *needed)));
@@ -35,7 +38,8 @@ pub fn unmet_dependencies(features: Features) -> impl Iterator<Item = (Gate, Gat
     })
 }
 
-/// Applies a value of `--min-compatibility-version` to the gates that `--feature-gates` has not set.
+/// Applies `--min-compatibility-version` to the defaults of gates that `--feature-gates` has not
+/// set.
 #[must_use]
 pub fn with_compatibility(mut features: Features, value: &str) -> Features {
     let Ok(version) = without_component(value.trim(), '=').and_then(major_and_minor) else {
@@ -50,7 +54,8 @@ pub fn with_compatibility(mut features: Features, value: &str) -> Features {
     features
 }
 
-/// What a gate of [`Features::without_effect`] still does, as the end of a sentence about it.
+/// Describes the effect that a gate from [`Features::without_effect`] has in this server. The text
+/// completes a sentence that starts with the gate's name.
 #[must_use]
 pub fn remaining_effect(gate: Gate) -> &'static str {
     match gate {

@@ -1,8 +1,8 @@
 //! The differences between Kubernetes releases, and their feature gates.
 //!
-//! The module `table` holds the facts. [`Features`] is built once from the flags and handed down.
-//! A [`Release`] has no order outside this crate, so other code asks for a [`Gate`] or a [`Change`]
-//! by name.
+//! The module `table` holds the data. [`Features`] is built once from the flags and passed to the
+//! code that needs it. A [`Release`] cannot be ordered outside this crate, so other code asks for a
+//! named [`Gate`] or [`Change`] instead of comparing versions.
 
 mod field;
 mod flag;
@@ -24,12 +24,13 @@ pub use table::gates::Gate;
 
 use gate::{GateSet, Support};
 
-/// A release, and the feature gates that are on. The default is that of [`Release::default`].
+/// A Kubernetes release, and the feature gates that are on. The default is [`Release::default`]
+/// with its default gates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Features {
     release: Release,
     enabled: GateSet,
-    /// The gates that `--feature-gates` names.
+    /// The gates that `--feature-gates` sets explicitly.
     named: GateSet,
 }
 
@@ -58,26 +59,28 @@ impl Features {
         self.release
     }
 
-    /// Whether a gate is on. One that a later release adds is off; a removed one keeps its last default.
+    /// Whether a gate is on. A gate that a later release adds is off, and a removed gate keeps its
+    /// last default.
     #[must_use]
     pub fn on(&self, gate: Gate) -> bool {
         self.enabled.contains(gate)
     }
 
-    /// Whether the release has a change.
+    /// Whether the release includes a change.
     #[must_use]
     pub fn has(&self, change: Change) -> bool {
         self.release.has(change)
     }
 
-    /// Whether the gate or change that a data file names applies; `None` for an unknown name.
+    /// Whether the gate called `name` is on, or the release includes the change called `name`.
+    /// `None` for an unknown name. Data files refer to gates and changes by name.
     #[must_use]
     pub fn by_name(&self, name: &str) -> Option<bool> {
         let gate = Gate::named(name).map(|gate| self.on(gate));
         gate.or_else(|| Change::named(name).map(|change| self.has(change)))
     }
 
-    /// Switches a gate, even if it is locked.
+    /// Turns a gate on or off, even if it is locked.
     #[must_use]
     pub fn with(mut self, gate: Gate, on: bool) -> Self {
         self.enabled.set(gate, on);
@@ -90,7 +93,8 @@ impl Features {
         Self { release, ..self }
     }
 
-    /// Whether the gate of some field differs from its default, so that stored objects may lack defaults.
+    /// Whether any gate that guards a field differs from its default. Stored objects may then have
+    /// been written with a different set of fields and defaults.
     #[must_use]
     pub fn changes_fields(&self) -> bool {
         let mut gates = FieldHistory::all().iter().flat_map(FieldHistory::gates);
@@ -110,11 +114,12 @@ impl Features {
         })
     }
 
-    /// The gates that the flags set and that have no effect here, unlike in kube-apiserver.
+    /// The gates that the flags set, and that affect kube-apiserver but are not implemented here.
     ///
     /// # Errors
     ///
-    /// If one of them is named with a value that would restrict access or change what is stored.
+    /// If `--feature-gates` sets such a gate to a value that would restrict access or change what
+    /// is stored.
     pub fn without_effect(&self) -> Result<Vec<Gate>, FlagError> {
         let mut found = Vec::new();
         for &gate in Gate::ALL {

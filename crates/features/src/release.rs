@@ -8,7 +8,8 @@ use crate::table::RELEASES;
 
 /// A minor version of Kubernetes that can be served. It is displayed as `1.34`.
 ///
-/// Releases cannot be ordered, so that every difference between them has a row in the table:
+/// Releases cannot be compared with `<` or `>`. That forces every difference between them to be a
+/// named row in this crate's tables:
 ///
 /// ```compile_fail,E0369
 /// let _ = features::Release::LATEST > features::Release::LATEST;
@@ -24,7 +25,8 @@ impl Default for Release {
 
 impl Release {
     pub(crate) const OLDEST: Self = Self(RELEASES[0].0);
-    /// Released programs that name no release rely on this one, so it stays when a later one is added.
+    /// Programs written against earlier versions of this library rely on this default, so it does
+    /// not change when a newer Kubernetes release is added.
     pub(crate) const DEFAULT: Self = Self(37);
     /// The newest release, which need not be [`Self::default`].
     pub const LATEST: Self = Self(RELEASES[RELEASES.len() - 1].0);
@@ -39,13 +41,14 @@ impl Release {
         Self::all().skip(self.index() + 1)
     }
 
-    /// Whether this release has a change.
+    /// Whether this release includes a change.
     #[must_use]
     pub fn has(self, change: Change) -> bool {
         self.0 >= change.since()
     }
 
-    /// Whether this release is not older than a version that data names, such as a validation tag's `1.36`.
+    /// Whether this release is `version` or newer. It is meant for versions that come from data,
+    /// such as the `1.36` in a validation tag.
     #[must_use]
     pub fn includes(self, version: &str) -> bool {
         version
@@ -54,7 +57,8 @@ impl Release {
             .is_some_and(|minor: u8| minor <= self.0)
     }
 
-    /// Limits a minor version, such as a Pod Security Standard's, to this release's.
+    /// Caps a minor version, such as that of a Pod Security Standard, at this release's minor
+    /// version.
     #[must_use]
     pub fn cap(self, minor: u64) -> u64 {
         minor.min(self.0.into())
@@ -91,7 +95,7 @@ pub struct PerRelease<T> {
 }
 
 impl<T> PerRelease<T> {
-    /// Values that `build` makes.
+    /// Creates an empty cache. `build` makes the value for a release on first use.
     #[must_use]
     pub const fn new(build: fn(Release) -> T) -> Self {
         Self { values: [const { OnceLock::new() }; RELEASES.len()], build }

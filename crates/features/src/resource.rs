@@ -1,4 +1,4 @@
-//! The columns of the table of resources, and look-ups in it.
+//! The row type of the table of resources (`table::resources`), and lookups in that table.
 
 use crate::table::resources::RESOURCES;
 use crate::{Features, Gate, Release};
@@ -7,13 +7,13 @@ use crate::{Features, Gate, Release};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Availability {
-    /// Unless `--runtime-config` disables it.
+    /// Served unless `--runtime-config` disables it.
     ByDefault,
-    /// If `--runtime-config` enables it.
+    /// Served only if `--runtime-config` enables it.
     OnRequest,
-    /// Not while this gate is off.
+    /// Not served, because this feature gate is off.
     Gated(Gate),
-    /// Not in this release.
+    /// Not served, because this release does not have it.
     Absent,
 }
 
@@ -25,14 +25,14 @@ pub struct ResourceHistory {
     pub group: &'static str,
     /// The API version.
     pub version: &'static str,
-    /// The plurals; a subresource follows its resource after a slash.
+    /// The plural resource names. A subresource is written as `resource/subresource`.
     pub resources: &'static [&'static str],
     /// Whether this is a beta version with the same fields as `v1`.
     pub is_alias: bool,
-    /// Whether its deprecation warning recommends `v1`.
+    /// Whether the version's deprecation warning recommends `v1`.
     pub names_successor: bool,
     pub(crate) since: u8,
-    /// The releases that deprecate and remove it.
+    /// The releases that deprecate and remove the version.
     retired: Option<(&'static str, &'static str)>,
     pub(crate) gate: Option<Gate>,
 }

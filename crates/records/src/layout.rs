@@ -1,8 +1,8 @@
-//! Keys, prefixes and fields of the store.
+//! Keys, prefixes and field names in the store, which both the server and the commands use.
 
-/// The key of the installation record.
+/// The key of the installation record, in which the server keeps facts about the store itself.
 pub const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
-/// The field of the installation record that says since when Events expire.
+/// The field of the installation record that holds the time from which Events expire.
 pub const EVENTS_EXPIRE_SINCE: &str = "eventsExpireSince";
 /// The field of the installation record that lists the Kubernetes releases that used the store.
 pub const RELEASES: &str = "releases";

@@ -1,4 +1,4 @@
-//! What a server leaves on disk and a command reads later.
+//! The formats of data that a server writes to disk and that a command reads later.
 
 pub mod layout;
 pub mod stranded;

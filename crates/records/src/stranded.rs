@@ -1,4 +1,5 @@
-//! Finds the custom resources that an early release left in a version which their CRD no longer has.
+//! Finds and migrates stranded custom resources. An object is stranded if it is stored in a version
+//! that its CRD no longer has, which early releases of this server allowed.
 
 use api::json::Fields as _;
 use bytes::Bytes;
@@ -15,9 +16,10 @@ pub const UNMIGRATED: &str = "unmigrated";
 /// The part of a store that is still to be migrated.
 #[derive(Debug)]
 pub struct Scope {
-    /// Objects from this revision on were written by a release that does not serve removed versions.
+    /// Objects modified at or after this revision cannot be stranded, because the release that
+    /// wrote them does not serve removed versions. `None` if the revision is unknown.
     end: Option<Revision>,
-    /// `None` for all CRDs.
+    /// The names of the CRDs that are still to be migrated; `None` means all CRDs.
     crds: Option<Vec<String>>,
 }
 
@@ -25,7 +27,8 @@ impl Scope {
     /// Reads the installation record; `None` if nothing is to be migrated.
     pub fn of(stored: Option<&KeyValue>) -> Option<Self> {
         let note = stored.and_then(|stored| api::json::parse(&stored.value)).unwrap_or_default();
-        // A store is recent if it had both fields from its creation. Early releases write neither.
+        // A store needs no migration if its record had both fields from its creation, because early
+        // releases write neither.
         let since = note.int(EVENTS_EXPIRE_SINCE);
         let is_recent = note.has(RELEASES) && since.is_some() && since == note.int("unixSeconds");
         let crds = note.has(UNMIGRATED).then(|| note.texts(UNMIGRATED));
@@ -33,13 +36,14 @@ impl Scope {
             return None;
         }
 
-        // Only later releases amend the note. If it was created with `since`, as by an import into
-        // etcd, its revision does not tell which objects are older.
+        // Only later releases update the installation record, so older objects have a lower
+        // revision. That does not hold if the record was created with `since` already set, as by an
+        // import into etcd.
         let amended = stored.filter(|stored| since.is_some() && stored.modified > stored.created);
         Some(Self { end: amended.map(|stored| stored.modified), crds })
     }
 
-    /// A stored CRD, if it is in scope.
+    /// Parses a stored CRD, if its objects are still to be migrated.
     pub fn crd(&self, stored: &KeyValue) -> Option<Crd> {
         let name = stored.key.as_str().strip_prefix(CRDS)?.to_owned();
         let (plural, group) = name.split_once('.')?;
@@ -64,7 +68,8 @@ impl Scope {
     }
 }
 
-/// A CRD can have the name of a built-in resource, whose objects are not its own.
+/// Whether a built-in resource has this name. A CRD can have the same name, but the objects under
+/// that key prefix are not custom resources.
 fn is_built_in(group: &str, plural: &str) -> bool {
     let versions = recorded::group_versions().iter().filter(|it| it.group_version().group == group);
     versions.flat_map(|version| version.resources_in(Release::LATEST)).any(|it| it.plural == plural)
@@ -73,7 +78,7 @@ fn is_built_in(group: &str, plural: &str) -> bool {
 /// A CRD whose objects may be stranded.
 #[derive(Debug)]
 pub struct Crd {
-    /// Such as `widgets.example.com`.
+    /// The CRD's name, such as `widgets.example.com`.
     pub name: String,
     /// The prefix of its objects' keys.
     pub prefix: String,
@@ -101,16 +106,17 @@ impl Crd {
         api::json::parse(stored).filter(|object| self.lacks_version_of(object))
     }
 
-    /// A stranded object in the storage version. Nothing is pruned or defaulted: reads do that.
+    /// Rewrites a stranded object in the storage version; `None` if it is not stranded. Nothing is
+    /// pruned or defaulted, because reads do that.
     pub fn migrated(&self, stored: &[u8]) -> Option<Bytes> {
         let mut object = self.stranded(stored)?;
         object.set("apiVersion", &*self.storage);
         if let Some(Value::Array(managers)) = object.pointer_mut("/metadata/managedFields") {
-            // A manager in a removed version would make every apply fail.
+            // A managedFields entry in a removed version would make every server-side apply fail.
             for manager in managers.iter_mut().filter(|it| self.lacks_version_of(it)) {
                 manager.set("apiVersion", &*self.storage);
             }
-            // One that wrote through several versions has an entry for each.
+            // A manager that wrote through several versions has an entry for each, so merge them.
             *managers = patch::internal::join_updates(std::mem::take(managers));
         }
         // Copied, so that the store does not retain the buffer's spare capacity.
@@ -137,7 +143,8 @@ impl Crd {
     }
 }
 
-/// The lines of `storage check` about objects that a start cannot migrate.
+/// The lines that `storage check` prints about objects that the server cannot migrate when it
+/// starts.
 pub fn findings(entries: &[KeyValue]) -> Vec<String> {
     let note = entries.iter().find(|entry| entry.key.as_str() == INSTALLATION_KEY);
     let Some(scope) = Scope::of(note) else { return Vec::new() };
@@ -154,7 +161,9 @@ pub fn findings(entries: &[KeyValue]) -> Vec<String> {
         let objects = below(&crd.prefix);
         has_encrypted |= objects.iter().any(is_encrypted);
         let names = Vec::from_iter(objects.into_iter().filter_map(|stored| crd.describe(stored)));
-        lines.extend((!names.is_empty()).then(|| crd.remedy(&names)));
+        if !names.is_empty() {
+            lines.push(crd.remedy(&names));
+        }
     }
 
     if has_encrypted {

@@ -1,4 +1,5 @@
-//! The lines of `--record-writes`. They hold names and no content.
+//! The line format of the files that `--record-writes` produces. They hold the names of objects,
+//! but not their content.
 
 #![expect(missing_docs, reason = "most fields are named as in Kubernetes")]
 
@@ -6,22 +7,23 @@ use registry::objects::Object;
 use registry::resources::Resource;
 use serde::{Deserialize, Serialize};
 
-/// The extension of a record's file.
+/// The file name extension of a recording.
 pub const EXTENSION: &str = "jsonl";
 
-/// The longest name that Kubernetes validates. Those in an owner reference may be longer.
+/// The longest valid object name. Names in owner references are not limited, so they are clipped to
+/// this length.
 const NAME_CHARACTERS_MAX: usize = 253;
 
-/// Milliseconds since the record began.
+/// Milliseconds since the recording began.
 pub type Millis = u64;
 
-/// One line.
+/// One line of a recording.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "fact", rename_all = "camelCase")]
 pub enum Fact {
     Write(Write),
     Held(Held),
-    /// The record ends early, because it has reached a bound.
+    /// The recording ends early, because it reached its size limit or its queue overflowed.
     Truncated,
 }
 
@@ -29,11 +31,11 @@ pub enum Fact {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Write {
-    /// When it arrived.
+    /// When the request arrived.
     pub at: Millis,
     pub outcome: Outcome,
     pub object: Names,
-    /// The object had a deletionTimestamp before.
+    /// Whether the object had a `deletionTimestamp` before the write.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub terminating: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -46,14 +48,14 @@ pub struct Write {
 pub enum Outcome {
     Created,
     Changed,
-    /// The object may still wait for its finalizers.
+    /// The object was deleted, though it may still be waiting for its finalizers.
     Deleted,
 }
 
-/// A change that `--watch-lag` has held from at least one open watch.
+/// A change that `--watch-lag` has delayed for at least one open watch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// When it was committed.
+    /// When the change was committed.
     pub at: Millis,
     pub until: Millis,
     pub event: Change,
@@ -69,19 +71,19 @@ pub enum Change {
     Deleted,
 }
 
-/// What identifies an object.
+/// The names that identify an object and its owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Names {
-    /// Such as `pods` or `pools.example.com`.
+    /// The resource with its group, such as `pods` or `pools.example.com`.
     pub resource: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub namespace: String,
     pub name: String,
     pub uid: String,
-    /// Its controller, or else its first owner.
+    /// The object's controller, or else its first owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// Only of an object without an owner.
+    /// The object's `generateName`. It is recorded only for an object without an owner.
     #[serde(default, rename = "generateName", skip_serializing_if = "String::is_empty")]
     pub generate_name: String,
 }
@@ -89,7 +91,7 @@ pub struct Names {
 /// An owner reference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
-    /// Such as `Pod` or `Pool.example.com`.
+    /// The kind with its group, such as `Pod` or `Pool.example.com`.
     pub kind: String,
     pub name: String,
     pub uid: String,
@@ -122,7 +124,7 @@ impl Names {
     }
 }
 
-/// Bounds the length of a name.
+/// Truncates a name to 253 characters.
 pub fn clipped(name: &str) -> String {
     name.chars().take(NAME_CHARACTERS_MAX).collect()
 }

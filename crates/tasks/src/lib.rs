@@ -8,7 +8,8 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 pub use self::ticks::{next_tick, tick_after};
 
-/// Runs `work` on this thread. If it is long, the thread's other tasks move to another one.
+/// Runs `work` on this thread. If `is_long` is set and the runtime is multi-threaded, the thread's
+/// other tasks first move to another thread, so that `work` does not block them.
 pub fn run_blocking<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     let threads = || Handle::try_current().map(|handle| handle.runtime_flavor());
     match is_long.then(threads) {
@@ -17,7 +18,7 @@ pub fn run_blocking<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Delays a background step, if a test has asked for that. See [`tuning`].
+/// Sometimes delays a background step, if `APISERVER_TEST_SEED` is set. See [`tuning`].
 pub async fn delay_in_tests() {
     if let Some(delay) = tuning::next_delay() {
         tokio::time::sleep(delay).await;

@@ -8,17 +8,17 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 static FIRST_TICK: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// The first tick after `time`. Ticks are `period` apart, and the same in the whole process.
+/// The first tick after `time`. Ticks are `period` apart, and aligned across the whole process.
 #[must_use]
 pub fn tick_after(time: Instant, period: Duration) -> Instant {
-    // A paused clock of a test may be behind the first tick.
+    // The difference is signed, because a test's paused clock may be earlier than the first tick.
     let nanos = |later: Instant, earlier| later.duration_since(earlier).as_nanos().cast_signed();
     let since_first = nanos(time, *FIRST_TICK) - nanos(*FIRST_TICK, time);
     let since_last = since_first.checked_rem_euclid(period.as_nanos().cast_signed());
     time + period - Duration::from_nanos_u128(since_last.unwrap_or(0).cast_unsigned())
 }
 
-/// Sleeps until the next tick, so for `period` at most.
+/// Sleeps until the next tick, which is at most `period` away.
 pub fn next_tick(period: Duration) -> Sleep {
     sleep_until(tick_after(Instant::now(), period))
 }

@@ -1,7 +1,8 @@
 //! Lets tests with small data run the code that is meant for large data.
 //!
-//! A debug build reads `APISERVER_TEST_SEED`. With `smallest`, each [`Tunable`] has its smallest value. Any
-//! other text chooses the values, and delays background steps. A release build ignores the variable.
+//! A debug build reads `APISERVER_TEST_SEED`. With `smallest`, each [`Tunable`] has its smallest
+//! value. Any other text seeds a random choice of the values, and random delays of background
+//! steps. A release build ignores the variable.
 //!
 //! This crate is only for the other crates of the workspace, and may change in any commit.
 
@@ -10,7 +11,8 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Far less than a request waits for a changed rule, so that a delay causes no 429.
+/// Much shorter than the time that a request waits for changed RBAC, admission or APF objects to
+/// take effect, so that a delay causes no 429.
 const DELAY_MILLISECONDS_MAX: u64 = 200;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +57,7 @@ impl Tunable {
         Self { usual, smallest: 1, identity: mix(hash(declared.file()), declared.line() as u64) }
     }
 
-    /// Sets another smallest value than 1.
+    /// Sets the smallest value, which is otherwise 1.
     #[must_use]
     pub const fn at_least(self, smallest: usize) -> Self {
         assert!(smallest <= self.usual);
@@ -78,7 +80,8 @@ impl Tunable {
         }
     }
 
-    /// Some constants keep their usual value, because one rare path can bypass another.
+    /// The value for a seed. A random seed leaves some constants at their usual value, because the
+    /// code path that one small value selects can bypass the path of another.
     fn with(self, seed: Seed) -> usize {
         let Seed::Random(seed) = seed else { return self.smallest };
         let random = mix(seed, self.identity);
@@ -93,8 +96,8 @@ impl Tunable {
     }
 }
 
-/// How long the next background step must be delayed. With small data, a step such as filling a cache
-/// would otherwise end before any request can meet it.
+/// How long to delay the next background step, if at all. With small data, a step such as filling a
+/// cache would otherwise finish before any request could overlap with it.
 #[inline]
 #[must_use]
 pub fn next_delay() -> Option<Duration> {
@@ -109,7 +112,7 @@ fn delay(seed: u64, step: u64) -> Option<Duration> {
     is_delayed.then(|| Duration::from_millis(random / 4 % DELAY_MILLISECONDS_MAX))
 }
 
-/// The standard library's hashers cannot be called in a constant.
+/// A simple string hash, because the standard library's hashers cannot be called in a `const fn`.
 const fn hash(text: &str) -> u64 {
     let mut rest = text.as_bytes();
     let mut hash = 0;

@@ -14,7 +14,7 @@ pub(crate) struct Container {
     pub(crate) atomic: bool,
     pub(crate) unions: Vec<TokenStream>,
     pub(crate) tags: Vec<SpannedTag>,
-    /// Another struct, whose fields follow those of this one in the table.
+    /// Another struct, whose fields are appended to this struct's `TypeDef`.
     pub(crate) added_fields: Option<syn::Path>,
     camel_case: bool,
 }
@@ -67,7 +67,7 @@ impl Container {
     }
 }
 
-/// Whether the JSON names of fields are in camel case; else they are as in Rust.
+/// Whether serde renames the fields to camel case. Otherwise their JSON names are the Rust names.
 fn is_camel_case(ident: &Ident, attributes: &[Attribute]) -> syn::Result<bool> {
     match serde_value(attributes, "rename_all")?.as_deref() {
         None => Ok(false),
@@ -271,7 +271,7 @@ fn string(meta: &ParseNestedMeta<'_>) -> syn::Result<String> {
     Ok(meta.value()?.parse::<LitStr>()?.value())
 }
 
-/// The text of the doc comments, lines joined, paragraphs kept.
+/// The text of the doc comments, with the lines of each paragraph joined into one.
 fn description(attributes: &[Attribute]) -> String {
     let lines: Vec<String> = attributes
         .iter()

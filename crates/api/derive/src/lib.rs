@@ -14,16 +14,20 @@ use syn::{Data, DeriveInput, Fields, parse_macro_input, spanned::Spanned};
 
 use attributes::{Container, FieldAttributes};
 
-/// Describes a struct to everything that handles objects. See `api::schema`.
+/// Derives the struct's `TypeDef`, which decoding, validation, patches and OpenAPI read. See
+/// `api::schema`.
 ///
 /// On the struct: `package = "io.k8s.api.x.v1"` (required), `name = "X"`, `atomic`,
 /// `union(discriminator = "type", member = "Value", …)`, and `added_fields = Other`, which appends
-/// the fields of another `Schema` struct to the table. That is how a type gains a field on the wire
-/// while its Rust struct stays as it was released.
-/// On a field: `number = N`, `required`, `default = LITERAL`, one of `optional`, `omit_zero`,
-/// `always`, `nullable` where the type's own rule is not right, `list_type = "atomic|set|map"`,
-/// `list_map_key = "name"`, `patch_merge`, `patch_merge_key = "name"`, `values("A", "B")`,
-/// `openapi = "io.k8s.…"` for a JSON value with a type name of its own.
+/// the fields of another `Schema` struct to the `TypeDef`. With `added_fields`, a type gains a
+/// field on the wire without a breaking change to its Rust struct.
+///
+/// On a field: `number = N` (the protobuf field number), `required`, `default = LITERAL`, one of
+/// `optional`, `omit_zero`, `always` and `nullable` to override the `Presence` of the field's type,
+/// `list_type = "atomic|set"`, `list_map_key = "name"` for a list of type `map`, `patch_merge`,
+/// `patch_merge_key = "name"`, `values("A", "B")`, and `openapi = "io.k8s.…"` for a JSON value with
+/// a type name of its own.
+///
 /// On both: `validate(tag, tag(argument: value) = payload, …)` with validation tags as
 /// `docs/reference/validation-tags.md` lists them. On a field of a named string type:
 /// `value_type(tag, …, constants("A", "B"))` with the tags and constants of that type.

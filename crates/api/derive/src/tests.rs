@@ -1,4 +1,4 @@
-//! Wrong tags do not compile, and the error points at the cause.
+//! Tests that invalid tags are compile errors, and that each error points at its cause.
 
 use std::fs;
 use std::path::Path;

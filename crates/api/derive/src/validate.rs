@@ -1,8 +1,8 @@
 //! Reading and checking the tags in `validate(…)` and `value_type(…)`.
 //!
-//! The grammar is that of kube-apiserver's comments without the plus signs and prefixes:
-//! `name(argument: value) = payload`. The table of tags decides where a tag is allowed. Checks that
-//! depend on other structs run when the rules are first used.
+//! The grammar is that of Kubernetes' `+k8s:` comment tags, without the prefix:
+//! `name(argument: value) = payload`. The tag table in `validation_tags` says where a tag is
+//! allowed. Checks that depend on other structs run later, when the rules are first used.
 
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
@@ -197,7 +197,7 @@ pub(crate) fn check(
     let model = Model { types };
 
     let field_named = |name: &str| fields.iter().find(|field| field.name == name);
-    // Accept any function name: only the validation engine has the functions.
+    // Accept any custom function name: only the validation engine knows which ones exist.
     if let Err(error) = validation_tags::check(&model, &|_| true) {
         let field = error.field.as_deref().and_then(field_named);
         let tags = field.map_or(type_tags, |field| field.tags);
@@ -245,7 +245,8 @@ fn model_field(field: &TaggedField<'_>, types: &mut Vec<NamedType<Tag>>) -> mode
     }
 }
 
-/// Infers the model type from the Rust type's name. Other types are left to the engine.
+/// Infers the model type from the Rust type's name. An unrecognised type becomes
+/// `Definition::Unknown`, and the validation engine checks its tags at run time.
 fn model_type(field_type: &Type, types: &mut Vec<NamedType<Tag>>) -> model::Type {
     let Type::Path(path) = field_type else { return unknown("", types) };
     let Some(segment) = path.path.segments.last() else { return unknown("", types) };

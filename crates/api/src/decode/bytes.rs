@@ -16,7 +16,7 @@ static NO_DIGITS: ByteSet = {
     ByteSet(table)
 };
 
-/// Ignores trailing bits after the last byte.
+/// A base64 decoder that ignores the unused bits of the last digit.
 const LENIENT: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new()
@@ -35,7 +35,8 @@ pub fn canonical(text: &str) -> Result<String, usize> {
 
 /// Like [`canonical`], but reuses the string.
 pub(super) fn into_canonical(mut text: String) -> Result<String, usize> {
-    // A group of four digits has only one form, so usually only the padded end is left to decode.
+    // A complete group of four digits is already canonical, so usually only the padded last group
+    // needs decoding.
     let digits = NO_DIGITS.find(text.as_bytes()).unwrap_or(text.len());
     let start = digits - digits % 4;
     let mut rest = text.split_off(start).into_bytes();
@@ -59,7 +60,8 @@ const fn is_digit(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/')
 }
 
-/// The offset of the first error. Input is groups of four; the last may end with one or two `=`.
+/// The offset of the first error, if any. Valid input consists of groups of four digits, and the
+/// last group may end with one or two `=`.
 fn wrong_at(text: &[u8]) -> Option<usize> {
     let mut in_group = 0;
     for (at, &byte) in text.iter().enumerate() {

@@ -1,5 +1,5 @@
-//! Reading a tree by a schema: types are checked, unknown and duplicate fields are noted and
-//! dropped, and what is left is put into canonical form.
+//! Decodes a `Tree` according to a `TypeDef`. It checks types, reports unknown and duplicate
+//! fields, drops the unknown ones, and puts the rest into canonical form.
 
 pub(crate) mod in_place;
 pub(crate) mod zero_time;
@@ -14,24 +14,24 @@ use crate::time::{MicroTime, Timestamp};
 /// The maximum number of strict decoding problems to collect. Types are still checked after that.
 const PROBLEMS_MAX: usize = 100;
 
-/// How many structs a document may have. `{}` takes three bytes, and kilobytes with its zero values
-/// and defaults. A valid request of 3 MiB has fewer.
+/// The maximum number of structs in a document. It limits memory: `{}` takes three bytes in a list,
+/// but kilobytes once zero values and defaults are filled in. A valid request of 3 MiB has fewer.
 const STRUCTS_MAX: usize = 250_000;
 
 /// An object in canonical form, and the problems that strict decoding rejects.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decoded {
     /// The object: known fields only, in schema order, zero values treated as the schema says.
-    /// Empty lists are still there; [`TypeDef::prune`] drops those that are not written.
+    /// Empty lists are kept; [`TypeDef::prune`] drops them from fields that omit empty values.
     pub value: Value,
-    /// `unknown field "…"` and `duplicate field "…"`, in document order, each once.
+    /// The `unknown field "…"` and `duplicate field "…"` messages, in document order, each once.
     pub problems: Vec<String>,
 }
 
 /// A value of the wrong type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Mismatch {
-    /// It is of another JSON type.
+    /// The value has the wrong JSON type, or a number does not fit its Go type.
     #[error("json: cannot unmarshal {found} into Go {place} of type {expected}")]
     Type {
         /// The actual JSON type or value.
@@ -52,7 +52,7 @@ pub enum Mismatch {
     Bytes(usize),
 }
 
-/// Reads a document as an object of that type.
+/// Decodes a parsed document as an object of type `type_def`.
 ///
 /// # Errors
 ///
@@ -63,7 +63,8 @@ pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
     reader.finish(value)
 }
 
-/// Brings a value into canonical form; what the schema does not know or does not write is dropped.
+/// Puts a value into canonical form, and drops unknown fields and the empty values that the schema
+/// omits.
 ///
 /// # Errors
 ///
@@ -84,8 +85,8 @@ enum Step<'s> {
     Item(usize),
 }
 
-/// Decodes a tree. As in kube-apiserver, it continues after a wrong JSON type and reports the first
-/// at the end, but stops at once at an invalid time, quantity or int-or-string.
+/// Decodes a tree. As in kube-apiserver, decoding continues after a wrong JSON type, and the first
+/// such error is reported at the end. An invalid time, quantity or int-or-string stops it at once.
 #[derive(Default)]
 struct Reader<'s> {
     problems: Vec<String>,
@@ -118,7 +119,7 @@ impl<'s> Reader<'s> {
             }
         };
 
-        // Each value with its field's position. Of duplicates the last wins.
+        // Each value with its field's index, sorted by that index. The last duplicate wins.
         let mut read: Vec<(usize, String, Value)> = Vec::with_capacity(members.len());
         let mut others = Map::new();
         let mut has_zero_deletion_time = false;
@@ -154,7 +155,8 @@ impl<'s> Reader<'s> {
 
         let mut members = canonical_members(type_def, read);
         if has_zero_deletion_time {
-            // Go writes a zero time as `null`, but validation counts it as set. Pruning drops it.
+            // Go writes a zero time as `null`, but validation counts it as set. Keep the `null` for
+            // validation; pruning drops it afterwards.
             members.insert(DELETION_TIME.to_owned(), Value::Null);
         }
         if type_def.open {
@@ -322,7 +324,7 @@ impl<'s> Reader<'s> {
         mismatch_at(place, found, declared.map_or(of_shape, str::to_owned))
     }
 
-    /// The current path as Go's errors show it, and the Go type declared there.
+    /// The current path as Go's errors show it, and the Go type declared at that path, if known.
     fn place(&self) -> (String, Option<&'static str>) {
         let mut place = String::new();
         let mut owner = None;
@@ -357,7 +359,7 @@ fn mismatch_at(place: String, found: &Tree, expected: String) -> Mismatch {
     Mismatch::Type { found, place, expected }
 }
 
-/// Whether a Go type is numeric. Only then does a mismatch show the number's value.
+/// Whether a Go type is numeric. Go's error shows the rejected number only for such a type.
 fn is_number(go_type: &str) -> bool {
     matches!(go_type, "int32" | "int64" | "float64" | "uint8")
 }
@@ -366,7 +368,7 @@ fn is_number(go_type: &str) -> bool {
 fn quantity(text: &str) -> Result<Value, QuantityError> {
     let text = text.trim();
     let amount: Quantity = text.parse()?;
-    // Respelling an amount with too many digits would store a rounded value.
+    // Keep an amount with too many digits as written: formatting it again would round it.
     if keeps_spelling(text) || !amount.is_exact_for(text) {
         return Ok(text.into());
     }
@@ -406,13 +408,14 @@ fn is_always_written(field: &Field) -> bool {
 fn counts_as_absent(field: &Field, value: &Value) -> bool {
     match value {
         Value::Null => true,
-        // Some rules, and managedFields, tell an empty list or map from an absent one.
+        // Some validation rules, and managedFields, distinguish an empty list or map from an absent
+        // one.
         Value::Array(_) | Value::Object(_) => false,
         scalar => field.presence == Presence::OmitZero && is_empty(&field.shape, scalar),
     }
 }
 
-/// Whether a value is not written where its field omits zero values.
+/// Whether a value is empty, so that a field with `Presence::OmitZero` leaves it out.
 pub(crate) fn is_empty(shape: &Shape, value: &Value) -> bool {
     match value {
         Value::Array(items) => items.is_empty(),
@@ -428,7 +431,7 @@ fn whole<N: TryFrom<i64>>(number: &Number) -> Option<Value> {
 }
 
 impl TypeDef {
-    /// The name with its package's last part: `v1.FlowSchema`.
+    /// The type's name with the last segment of its package, such as `v1.FlowSchema`.
     pub(super) fn qualified_name(&self) -> String {
         let package = self.openapi_name.rsplit('.').nth(1).unwrap_or_default();
         format!("{package}.{}", self.name)

@@ -7,14 +7,14 @@ use serde::Deserialize;
 
 use crate::schema::{Shape, TypeDef};
 
-/// The Go names of one struct that its `TypeDef` does not have.
+/// The Go type names that a struct's `TypeDef` lacks. One line of `go-names.jsonl`.
 #[derive(Deserialize, Default)]
 struct Names {
     name: &'static str,
-    /// Fields of named types, or of types whose parts are named.
+    /// The Go type of each field whose type is a named type or contains one.
     #[serde(default)]
     types: BTreeMap<&'static str, &'static str>,
-    /// Fields of embedded structs, and those structs.
+    /// For each field that comes from an embedded struct, the path of embedded structs to it.
     #[serde(default)]
     within: BTreeMap<&'static str, &'static str>,
 }
@@ -29,7 +29,8 @@ fn names(owner: &TypeDef) -> Option<&'static Names> {
     NAMES.get(owner.openapi_name.as_str())
 }
 
-/// The structs that a field is embedded with, if any.
+/// The embedded structs that a field comes from, such as `RuleWithOperations.Rule`, if any. Go's
+/// errors include them in the field's path.
 pub(super) fn within(owner: &TypeDef, field: &str) -> Option<&'static str> {
     names(owner)?.within.get(field).copied()
 }
@@ -47,7 +48,7 @@ pub(super) fn item(declared: &'static str) -> Option<&'static str> {
     }
 }
 
-/// The name of a shape whose type has no name of its own.
+/// The Go type that a decode error names for a shape, if the field declares no named type.
 pub(super) fn of_shape(shape: &Shape) -> String {
     match shape {
         // Times and int-or-strings are named by the type that they are decoded from.

@@ -14,11 +14,11 @@ pub use canonical::{Decoded, Mismatch, decode, decode_value};
 pub use go_names::declared as declared_name;
 pub use tree::{SyntaxError, Tree, kind_of, parse_json};
 
-/// Reads `null` as an empty list, as the wire format writes some empty lists.
+/// Deserializes `null` as an empty list, because Go writes a nil slice as `null`.
 ///
 /// # Errors
 ///
-/// Those of the items.
+/// The value is neither `null` nor a list of valid items.
 pub fn null_as_empty<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,

@@ -1,15 +1,15 @@
-//! JSON syntax errors with kube-apiserver's messages, which clients know. This code runs only after
-//! the normal parser has failed.
+//! Reports JSON syntax errors with the messages of Go's decoder, as kube-apiserver does. This code
+//! runs only after `serde_json` has failed.
 
 /// kube-apiserver's message for invalid JSON.
 ///
-/// `None` if the only faults are those that [`mended`] repairs, or too deep nesting.
+/// `None` if the only faults are too deep nesting, or faults that [`mended`] repairs.
 pub(super) fn error(text: &[u8]) -> Option<String> {
     Scanner { text, at: 0, open: Vec::new() }.document().err()
 }
 
-/// The text with U+FFFD in place of each byte that is not UTF-8 and of each half of a surrogate
-/// pair that stands alone, which is how kube-apiserver reads them; `None` if there are none.
+/// Replaces invalid UTF-8 bytes and escaped lone surrogates with U+FFFD, as kube-apiserver does.
+/// Returns `None` if there is nothing to replace.
 pub(super) fn mended(text: &[u8]) -> Option<String> {
     let mut whole = String::with_capacity(text.len());
     for chunk in text.utf8_chunks() {
@@ -42,10 +42,12 @@ fn paired_surrogates(text: &str) -> String {
     out + rest
 }
 
-/// The code unit of an escape such as `\u00e9` at the start of a text.
+/// The UTF-16 code unit of an escape such as `\u00e9` at the start of `text`.
 fn unit(text: &str) -> Option<u16> {
     let digits = text.strip_prefix("\\u")?.get(..4)?;
-    digits.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some(())?;
+    if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
     u16::from_str_radix(digits, 16).ok()
 }
 

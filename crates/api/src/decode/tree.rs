@@ -1,4 +1,4 @@
-//! A parsed document in which nothing is lost: duplicate keys and their order are kept.
+//! A parsed JSON document that keeps duplicate keys and the order of keys.
 
 use std::fmt;
 
@@ -29,8 +29,8 @@ pub enum Tree {
 #[error("{0}")]
 pub struct SyntaxError(String);
 
-/// Parses JSON text. Nesting deeper than 127 levels is an error. Bytes that are not UTF-8 and halves
-/// of surrogate pairs read as U+FFFD, in kube-apiserver too.
+/// Parses JSON text. Nesting deeper than 127 levels is an error. As in kube-apiserver, invalid
+/// UTF-8 bytes and lone surrogates are read as U+FFFD.
 ///
 /// # Errors
 ///
@@ -79,7 +79,7 @@ impl Tree {
         }
     }
 
-    /// The last field of that name, if it is a string.
+    /// The value of the last field called `name`, if it is a string.
     #[must_use]
     pub fn text_member(&self, name: &str) -> Option<&str> {
         match self.member(name)? {
@@ -88,14 +88,14 @@ impl Tree {
         }
     }
 
-    /// The last field of that name.
+    /// The value of the last field called `name`.
     #[must_use]
     pub fn member(&self, name: &str) -> Option<&Self> {
         let Self::Object(members) = self else { return None };
         members.iter().rev().find(|(member, _)| member == name).map(|(_, value)| value)
     }
 
-    /// Converts the tree to a `Value`. Of duplicate fields the last wins.
+    /// Converts the tree to a `Value`. If a field is duplicated, the last value wins.
     #[must_use]
     pub fn into_value(self) -> Value {
         match self {

@@ -1,4 +1,4 @@
-//! Matches objects with a field selector.
+//! Matches objects against a field selector.
 
 use std::borrow::Cow;
 
@@ -18,7 +18,7 @@ impl FieldSelector {
     /// kube-apiserver's message for an invalid selector.
     pub fn parse(selector: &str) -> Result<Self, String> {
         let mut terms = super::parse(selector)?;
-        // A bare operator selects everything.
+        // A term with neither a field nor a value, such as `=`, matches every object.
         terms.retain(|term| !(term.field.is_empty() && term.value.is_empty()));
         Ok(Self { terms })
     }
@@ -41,13 +41,13 @@ impl FieldSelector {
             .all(|term| (value_of(&term.field).unwrap_or_default() == term.value) == term.equal)
     }
 
-    /// The value that the selector requires a field to equal, if it does.
+    /// The value that the selector requires `field` to equal, if any.
     #[must_use]
     pub fn required(&self, field: &str) -> Option<&str> {
         self.requirements().find(|(name, _)| *name == field).map(|(_, value)| value)
     }
 
-    /// The fields that must have a value, with that value.
+    /// The field and value of each `=` or `==` term.
     pub fn requirements(&self) -> impl Iterator<Item = (&str, &str)> {
         self.terms.iter().filter(|term| term.equal).map(|term| (&*term.field, &*term.value))
     }

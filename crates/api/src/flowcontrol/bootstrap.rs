@@ -6,14 +6,15 @@ use serde::Deserialize;
 
 use super::v1::{FlowSchemaSpec, PriorityLevelConfigurationSpec};
 
-/// An object that every server has from the start.
+/// A FlowSchema or PriorityLevelConfiguration that the server creates by default.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 pub struct Bootstrap<Spec> {
-    /// Whether its spec is fixed; else it is a suggestion that administrators may change.
+    /// Whether the spec is fixed. Otherwise the object is suggested, and administrators may change
+    /// it.
     pub mandatory: bool,
-    /// Its name.
+    /// The object's name.
     pub name: String,
-    /// Its spec, with defaults filled in.
+    /// The object's spec, with defaults filled in.
     pub spec: Spec,
 }
 
@@ -29,13 +30,13 @@ static OBJECTS: LazyLock<Objects> = LazyLock::new(|| {
     serde_json::from_str(include_str!("bootstrap.json")).expect("bootstrap.json is well-formed")
 });
 
-/// The FlowSchemas.
+/// The mandatory and suggested FlowSchemas.
 #[must_use]
 pub fn flow_schemas() -> &'static [Bootstrap<FlowSchemaSpec>] {
     &OBJECTS.flow_schemas
 }
 
-/// The PriorityLevelConfigurations.
+/// The mandatory and suggested PriorityLevelConfigurations.
 #[must_use]
 pub fn priority_level_configurations() -> &'static [Bootstrap<PriorityLevelConfigurationSpec>] {
     &OBJECTS.priority_level_configurations

@@ -1,9 +1,9 @@
 //! `flowcontrol.apiserver.k8s.io/v1`.
 //!
-//! The `apf::` tags are the rules that kube-apiserver writes by hand, with its error messages. The
-//! server enforces them as they are written here; `validation/src/flowcontrol/tag.rs` defines them.
-//! The other tags are those of Kubernetes 1.37, which the server replaces with the tags of the
-//! version that it emulates.
+//! The `apf::` tags express the rules that kube-apiserver implements in handwritten code, with its
+//! error messages. The server enforces them as they are written here, and
+//! `validation/src/flowcontrol/tag.rs` defines them. The other tags are Kubernetes 1.37's, and the
+//! server replaces them with the tags of the version that it emulates.
 
 use serde::{Deserialize, Serialize};
 
@@ -369,7 +369,7 @@ pub struct PriorityLevelConfigurationSpec {
         required,
         validate(beta(since: "1.37") = required, beta(since: "1.37") = modeDiscriminator)
     )]
-    // An empty type gets the error of `required` instead.
+    // `skipIf` leaves an empty type to `required`, which reports it.
     #[k8s(validate(apf::skipIf(""), apf::oneOf("Exempt", "Limited")))]
     pub level_type: String,
     /// The limits, for type `Limited`.

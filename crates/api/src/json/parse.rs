@@ -1,7 +1,8 @@
 //! Parses JSON into values.
 //!
-//! `Value`'s own parser grows each map step by step, and takes an object for something else if its
-//! first key is one of `serde_json`'s private ones, which a custom resource may have.
+//! This replaces `Value`'s own `Deserialize`, which grows each map incrementally. It also misreads
+//! an object whose first key is one of `serde_json`'s private keys, such as
+//! `$serde_json::private::RawValue`, and a custom resource may contain such a key.
 
 use std::fmt;
 
@@ -18,19 +19,20 @@ pub fn parse(text: &[u8]) -> Option<Value> {
 ///
 /// # Errors
 ///
-/// If it is invalid.
+/// The text is not valid JSON.
 pub fn try_parse(text: &str) -> serde_json::Result<Value> {
     let mut parser = serde_json::Deserializer::from_str(text);
     let value = deserialize(&mut parser)?;
     parser.end().map(|()| value)
 }
 
-/// Reads a value that is a field of a typed object.
+/// Deserializes a `Value`. Also used with `#[serde(deserialize_with)]` for fields of typed objects.
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
     (&mut Stacks::default()).deserialize(deserializer)
 }
 
-/// The parts of the objects and lists that are open, so that each is allocated once, at its size.
+/// Collects the fields and items of the objects and lists that are still being parsed, so that each
+/// is allocated once, at its final size.
 #[derive(Default)]
 struct Stacks {
     fields: Vec<(String, Value)>,

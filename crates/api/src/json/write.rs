@@ -1,4 +1,5 @@
-//! Writes compact JSON with Go's escapes, in pieces, so that a caller can note where each one is.
+//! Writes compact JSON with Go's escaping. The functions append to a buffer, so that a caller can
+//! record the byte offset of each part.
 
 use std::fmt::Write as _;
 
@@ -9,9 +10,9 @@ use crate::byte_set::ByteSet;
 /// The order in which the fields of objects are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// As they are in the value.
+    /// In the order in which the value holds them.
     Kept,
-    /// By name.
+    /// Sorted by name.
     Sorted,
 }
 
@@ -26,7 +27,7 @@ static MAY_BE_ESCAPED: ByteSet = {
     ByteSet(table)
 };
 
-/// Appends a value.
+/// Appends a value as JSON.
 pub fn push_value(out: &mut String, value: &Value, order: Order) {
     match value {
         Value::Null => out.push_str("null"),
@@ -77,9 +78,9 @@ pub fn push_object<'v>(
     out.push('}');
 }
 
-/// Appends a string in quotes.
+/// Appends a string, quoted and escaped.
 pub fn push_string(out: &mut String, mut text: &str) {
-    // With room for escapes and what follows, so that a long string is not moved again.
+    // Reserve extra room for escapes and later output, so that a long string is not reallocated.
     out.reserve(text.len() + text.len() / 8);
     out.push('"');
 

@@ -1,4 +1,4 @@
-//! The full name of a kind.
+//! `GroupVersionKind`, which identifies a kind.
 
 use std::fmt;
 

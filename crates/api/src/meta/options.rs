@@ -1,4 +1,4 @@
-//! Options of requests.
+//! `DeleteOptions` and its preconditions.
 
 use serde::{Deserialize, Serialize};
 

@@ -2,11 +2,12 @@
 
 use super::{NANOS, Quantity, QuantityError, SHORT_DIGITS_MAX, Scale};
 
-/// Parses a quantity, and notes how Kubernetes would hold it.
+/// Parses a quantity, and records whether Kubernetes would store it as a scaled `int64` or as a big
+/// decimal.
 ///
 /// # Errors
 ///
-/// The text is no quantity.
+/// The text is not a valid quantity.
 pub fn quantity_as_spelled(text: &str) -> Result<Quantity, QuantityError> {
     let quantity: Quantity = text.parse()?;
     let rest = text.trim_start_matches(['+', '-']).trim_start_matches('0');
@@ -23,7 +24,8 @@ pub fn quantity_is_exact(quantity: Quantity, text: &str) -> bool {
     quantity.is_exact_for(text)
 }
 
-/// The power of ten of the last digit, if Kubernetes reads so many digits into a 64-bit integer.
+/// The power of ten of the last digit, if Kubernetes parses a number with this many digits into an
+/// `int64`. `None` if it uses a big decimal.
 fn short_exponent(scale: Scale, whole_digits: usize, fraction_digits: usize) -> Option<i32> {
     match scale {
         Scale::Binary(bits) => {
@@ -43,7 +45,7 @@ pub fn quantity_of_integer(number: i64) -> Quantity {
     Quantity { nanos: i128::from(number) * NANOS, ..Quantity::ZERO }
 }
 
-/// The 64-bit integer and the power of ten that Kubernetes holds; `None` if it holds a big decimal.
+/// The `int64` and the power of ten that Kubernetes stores; `None` if it stores a big decimal.
 #[must_use]
 pub fn quantity_digits(quantity: Quantity) -> Option<(i64, i32)> {
     let exponent = quantity.exponent?;
@@ -55,8 +57,8 @@ pub fn quantity_digits(quantity: Quantity) -> Option<(i64, i32)> {
     Some(((quantity.nanos / unit).try_into().ok()?, exponent))
 }
 
-/// Kubernetes' `AsInt64`, which goes by the spelling: `1k` is an integer, but `1000m`, `1.0` and `1.5Gi`
-/// are not.
+/// Kubernetes' `AsInt64`, which depends on the spelling: `1k` is an integer, but `1000m`, `1.0` and
+/// `1.5Gi` are not.
 #[must_use]
 pub fn quantity_as_integer(quantity: Quantity) -> Option<i64> {
     quantity.whole().filter(|_| quantity.exponent.is_some_and(|exponent| exponent >= 0))

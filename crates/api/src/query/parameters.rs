@@ -1,4 +1,4 @@
-//! The query of a URL, read as kube-apiserver reads it.
+//! The query string of a URL, parsed as kube-apiserver parses it.
 
 use crate::query;
 use crate::strconv::parse_int;
@@ -10,26 +10,26 @@ pub struct Query {
 }
 
 impl Query {
-    /// Reads a raw query; pairs that do not decode are left out.
+    /// Parses a raw query string. Pairs that cannot be decoded are dropped.
     #[must_use]
     pub fn parse(raw: &str) -> Self {
         let pairs = query::pairs(raw).map(|(name, value)| (name.into_owned(), value.into_owned()));
         Self { pairs: pairs.collect() }
     }
 
-    /// The first value of that name.
+    /// The first value of the parameter `name`.
     #[must_use]
     pub fn first(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// The first value of that name; empty if there is none.
+    /// The first value of the parameter `name`, or `""` if it is absent.
     #[must_use]
     pub fn text(&self, name: &str) -> &str {
         self.first(name).unwrap_or_default()
     }
 
-    /// All values of that name.
+    /// All values of the parameter `name`.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.pairs.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }

@@ -1,4 +1,4 @@
-//! From Rust types to shapes: what `#[derive(Schema)]` builds on.
+//! Maps Rust types to their `Shape`s, for `#[derive(Schema)]`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub trait Described {
         Presence::Always
     }
 
-    /// The table of a struct type; `None` for everything else.
+    /// The `TypeDef` of a struct type; `None` for other types.
     fn type_def() -> Option<&'static Arc<TypeDef>> {
         None
     }
@@ -119,7 +119,7 @@ impl Shape {
         }
     }
 
-    /// What OpenAPI shows as the default of a field that is always written.
+    /// The default that OpenAPI shows for a field that is always written.
     #[must_use]
     pub fn openapi_zero(&self) -> Option<Value> {
         match self {
@@ -140,7 +140,7 @@ impl Shape {
 }
 
 impl TypeRef {
-    /// A reference to a built-in type.
+    /// A reference to the `TypeDef` of `T`; `None` if `T` is not a struct.
     #[must_use]
     pub fn of<T: Described>() -> Option<Self> {
         T::type_def().map(|type_def| Self::Owned(Arc::clone(type_def)))

@@ -22,7 +22,7 @@ use tuning::Tunable;
 /// A struct type: its fields in encoding order, and its OpenAPI metadata.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TypeDef {
-    /// The type's own name, such as `FlowSchemaSpec`; decode errors name it.
+    /// The type's short name, such as `FlowSchemaSpec`, which appears in decode errors.
     pub name: String,
     /// The name in OpenAPI documents, such as `io.k8s.api.flowcontrol.v1.FlowSchemaSpec`.
     pub openapi_name: String,
@@ -45,7 +45,7 @@ pub struct TypeDef {
 pub struct Union {
     /// The JSON name of the discriminator.
     pub discriminator: String,
-    /// JSON name of a member and the discriminator value that selects it.
+    /// The JSON name of each member, and the discriminator value that selects it.
     pub members: Vec<(String, String)>,
 }
 
@@ -62,14 +62,15 @@ pub struct Field {
     pub presence: Presence,
     /// The field number in the protobuf encoding; 0 for fields that have none.
     pub number: u32,
-    /// Listed under `required` in OpenAPI.
+    /// Whether OpenAPI lists the field under `required`.
     pub required: bool,
-    /// The value that defaulting fills in where the field is absent (or zero, unless optional).
+    /// The default for an absent field. With `Presence::Always` or `Presence::OmitZero`, it also
+    /// replaces the zero value.
     pub default: Option<Value>,
-    /// The value that OpenAPI documents as default; by rule the zero value of fields that are
-    /// always written.
+    /// The default that OpenAPI shows. For a field that is always written, it is usually the zero
+    /// value.
     pub openapi_default: Option<Value>,
-    /// Server-side apply treats the map in it as one value (`x-kubernetes-map-type: atomic`).
+    /// Whether server-side apply treats the field as one value (`x-kubernetes-map-type: atomic`).
     pub atomic: bool,
     /// The validation tags of the field.
     pub rules: Vec<Tag>,
@@ -89,7 +90,7 @@ pub struct ValueType {
 /// How an absent or zero value is treated when an object is brought into canonical form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// Absence means something: absent stays absent, an explicit zero stays.
+    /// Absent differs from zero, as with a Go pointer: each is kept as it is.
     Optional,
     /// Absent and zero (or empty) are the same, and are not written.
     OmitZero,
@@ -137,9 +138,9 @@ pub enum Shape {
 pub struct List {
     /// The type of the items.
     pub item: Shape,
-    /// How server-side apply treats it.
+    /// How server-side apply merges the list.
     pub list_type: ListType,
-    /// Strategic merge patch merges instead of replacing; the merge key for lists of structs.
+    /// How a strategic merge patch merges the list; `None` if it replaces the list.
     pub patch_merge: Option<PatchMerge>,
 }
 
@@ -150,7 +151,7 @@ pub enum ListType {
     Unset,
     /// Owned and replaced as a whole.
     Atomic,
-    /// Items are scalars, each owned by itself.
+    /// Items are scalars, and each can have its own field manager.
     Set,
     /// Items are structs, identified by the fields with these JSON names.
     Map(Vec<String>),
@@ -165,20 +166,20 @@ pub enum PatchMerge {
     ByKey(String),
 }
 
-/// A reference to a type, resolved at once or, for types that contain themselves, when walked.
+/// A reference to a `TypeDef`. Resolving a reference lazily allows recursive types.
 #[derive(Clone)]
 pub enum TypeRef {
-    /// The type itself.
+    /// A `TypeDef` that is already built.
     Owned(Arc<TypeDef>),
-    /// A built-in type, looked up when needed.
+    /// A type that derives `Schema`, built on first use.
     Lazy(fn() -> &'static Arc<TypeDef>),
-    /// A type from the recorded tables, parsed when needed.
+    /// A built-in type from the recorded tables in `openapi`, parsed on first use.
     Recorded(&'static dyn RecordedType),
 }
 
-/// A type from the recorded tables, which is parsed on first use.
+/// A built-in type from the recorded tables in `openapi`, which is parsed on first use.
 pub trait RecordedType: Send + Sync {
-    /// The type.
+    /// The type's `TypeDef`. The first call parses it.
     fn type_def(&self) -> &Arc<TypeDef>;
 }
 
@@ -207,10 +208,11 @@ impl PartialEq for TypeRef {
 }
 
 impl TypeDef {
-    /// The field of that JSON name.
+    /// Looks up a field by its JSON name.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Field> {
-        /// Only CRD types have more fields than this. Theirs are sorted after at most three.
+        /// Above this many fields, binary search is tried first. Only CRD types are that wide, and
+        /// their fields are sorted by name, except for at most the first three.
         const WIDE: Tunable = Tunable::new(64).at_least(3);
         if self.fields.len() > WIDE.get()
             && let sorted = &self.fields[3..]
@@ -238,7 +240,7 @@ pub struct FieldCursor<'t> {
 }
 
 impl<'t> FieldCursor<'t> {
-    /// The field of that JSON name, and its position.
+    /// Looks up a field by its JSON name, and returns its index too.
     #[inline]
     pub fn find(&mut self, name: &str) -> Option<(usize, &'t Field)> {
         let among = |fields: &[Field]| fields.iter().position(|field| field.name == name);

@@ -1,4 +1,4 @@
-//! Canonical form and defaulting: the two walks that every object takes.
+//! Walks an object along its `TypeDef` to apply defaults, prune empty values and order its fields.
 
 use serde_json::{Map, Value};
 
@@ -15,15 +15,19 @@ impl TypeDef {
         for field in &self.fields {
             match field.presence {
                 Presence::Optional | Presence::OmitZero => {}
-                Presence::Always => drop(value.insert(field.name.clone(), field.shape.zero())),
-                Presence::Nullable => drop(value.insert(field.name.clone(), Value::Null)),
+                Presence::Always => {
+                    value.insert(field.name.clone(), field.shape.zero());
+                }
+                Presence::Nullable => {
+                    value.insert(field.name.clone(), Value::Null);
+                }
             }
         }
         Value::Object(value)
     }
 
-    /// Fills in what is absent and has a default, depth first. Values must be in canonical form.
-    /// Structs that are absent are not created.
+    /// Fills in the defaults of absent fields, depth first. `value` must be in canonical form. An
+    /// absent struct is not created in order to default its fields.
     pub fn apply_defaults(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
         let mut fields = self.cursor();
@@ -47,7 +51,8 @@ impl TypeDef {
         }
     }
 
-    /// Drops the empty lists that are not written.
+    /// Recursively drops the empty values that the schema omits. An empty list or map in a nullable
+    /// field becomes `null`.
     pub fn prune(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
         let mut fields = self.cursor();
@@ -106,7 +111,8 @@ impl TypeDef {
             .keys()
             .map(|name| fields.find(name).map_or(usize::MAX, |found| found.0))
             .collect();
-        // An insertion sort: few fields are out of place, and a new map would hash every name.
+        // Use an insertion sort, because few fields are out of place and building a new map would
+        // hash every name.
         for from in 1..positions.len() {
             let to = positions[..from].partition_point(|before| *before <= positions[from]);
             if to < from
@@ -121,8 +127,8 @@ impl TypeDef {
     }
 }
 
-/// Whether a value is a scalar and no type's zero value. Defaulting and pruning leave those alone,
-/// and need not look up their fields.
+/// Whether a value is a scalar that is not the zero value of any type. Defaulting and pruning never
+/// change such a value, so they skip the lookup of its field.
 fn is_set_scalar(value: &Value) -> bool {
     match value {
         Value::String(text) => !matches!(text.as_str(), "" | "0"),
@@ -133,7 +139,7 @@ fn is_set_scalar(value: &Value) -> bool {
 }
 
 impl Field {
-    /// Whether the value is not written as it is, because it is empty.
+    /// Whether pruning removes this empty value, or replaces it with `null`.
     fn drops(&self, value: &Value) -> bool {
         match self.presence {
             Presence::OmitZero => is_empty(&self.shape, value),
@@ -179,10 +185,14 @@ impl Shape {
         match (self, value) {
             (Self::Struct(type_def), value) => type_def.prune(value),
             (Self::List(list), Value::Array(items)) => {
-                items.iter_mut().for_each(|item| list.item.prune(item));
+                for item in items {
+                    list.item.prune(item);
+                }
             }
             (Self::Map(shape), Value::Object(members)) => {
-                members.values_mut().for_each(|member| shape.prune(member));
+                for member in members.values_mut() {
+                    shape.prune(member);
+                }
             }
             _ => {}
         }
@@ -192,10 +202,14 @@ impl Shape {
         match (self, value) {
             (Self::Struct(type_def), value) => type_def.put_in_order(value),
             (Self::List(list), Value::Array(items)) => {
-                items.iter_mut().for_each(|item| list.item.put_in_order(item));
+                for item in items {
+                    list.item.put_in_order(item);
+                }
             }
             (Self::Map(shape), Value::Object(members)) => {
-                members.values_mut().for_each(|member| shape.put_in_order(member));
+                for member in members.values_mut() {
+                    shape.put_in_order(member);
+                }
             }
             _ => {}
         }
@@ -205,10 +219,14 @@ impl Shape {
         match (self, value) {
             (Self::Struct(type_def), value) => type_def.apply_defaults(value),
             (Self::List(list), Value::Array(items)) => {
-                items.iter_mut().for_each(|item| list.item.apply_defaults(item));
+                for item in items {
+                    list.item.apply_defaults(item);
+                }
             }
             (Self::Map(shape), Value::Object(members)) => {
-                members.values_mut().for_each(|member| shape.apply_defaults(member));
+                for member in members.values_mut() {
+                    shape.apply_defaults(member);
+                }
             }
             _ => {}
         }

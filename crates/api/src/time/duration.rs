@@ -5,7 +5,7 @@ use crate::quote::go_quote;
 /// The magnitude of `i64::MIN`, which bounds every partial sum.
 const MAGNITUDE_MAX: u64 = 1 << 63;
 
-/// Why a string is not a duration. The messages are Go's, and reach clients.
+/// Why a string is not a duration. The messages are Go's, because clients see them.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DurationError {
     /// A number is malformed, or the total exceeds about 292 years.
@@ -14,7 +14,7 @@ pub enum DurationError {
     /// A number has no unit.
     #[error("time: missing unit in duration {}", go_quote(.0))]
     MissingUnit(String),
-    /// The unit (first) in the duration (second) is unknown.
+    /// A unit is unknown. Holds the unit and the whole duration string.
     #[error("time: unknown unit {} in duration {}", go_quote(.0), go_quote(.1))]
     UnknownUnit(String, String),
 }
@@ -23,7 +23,7 @@ pub enum DurationError {
 ///
 /// # Errors
 ///
-/// [`DurationError`] for the first problem from the left.
+/// [`DurationError`] for the first problem in the text.
 pub fn parse_go_duration(text: &str) -> Result<i64, DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -85,7 +85,8 @@ fn fraction_nanos(digits: &str, unit: u64) -> u64 {
     let mut scale = 1.0;
     for digit in digits.bytes() {
         let Some(longer) = push_digit(number, digit) else { break };
-        (number, scale) = (longer, scale * 10.0);
+        number = longer;
+        scale *= 10.0;
     }
     (number as f64 * (unit as f64 / scale)) as u64
 }

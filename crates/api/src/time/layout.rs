@@ -7,29 +7,30 @@ use super::{MicroTime, Timestamp, UtcTime};
 /// How fractions of seconds are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fraction {
-    /// With any number of digits, or not at all.
+    /// The fraction is optional, and may have any number of digits.
     Free,
-    /// With six digits, always.
+    /// The fraction is required, and has exactly six digits.
     Micros,
 }
 
 impl Timestamp {
-    /// Reads a point in time from an object.
+    /// Parses the value of a timestamp field in an API object.
     ///
     /// # Errors
     ///
-    /// kube-apiserver's message.
+    /// kube-apiserver's message for an invalid time.
     pub fn from_object(text: &str) -> Result<Self, String> {
         parse(text, Fraction::Free).map(Self::from_utc)
     }
 }
 
 impl MicroTime {
-    /// Reads a point in time from an object: it has six digits of microseconds.
+    /// Parses the value of a `MicroTime` field in an API object. It must have six fractional
+    /// digits.
     ///
     /// # Errors
     ///
-    /// kube-apiserver's message.
+    /// kube-apiserver's message for an invalid time.
     pub fn from_object(text: &str) -> Result<Self, String> {
         parse(text, Fraction::Micros).map(Self::from_utc)
     }

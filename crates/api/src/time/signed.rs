@@ -1,13 +1,13 @@
-//! Durations as kube-apiserver's flags and queries write them: `1h30m`, `1m0s`, `250ms`.
+//! Signed durations in Go's notation, as in flags and query parameters: `1h30m`, `250ms`, `-1s`.
 
 use std::time::Duration;
 
-/// A span of time; negative ones are told apart from zero.
+/// A duration that may be negative, unlike `std::time::Duration`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GoDuration {
-    /// Whether it is below zero.
+    /// Whether the duration is negative.
     pub negative: bool,
-    /// How long it is.
+    /// The absolute value.
     pub length: Duration,
 }
 
@@ -15,7 +15,7 @@ pub struct GoDuration {
 ///
 /// # Errors
 ///
-/// kube-apiserver's text.
+/// Go's error message for an invalid duration.
 pub fn parse(text: &str) -> Result<GoDuration, String> {
     let nanos = super::parse_go_duration(text).map_err(|error| error.to_string())?;
     Ok(GoDuration { negative: nanos < 0, length: Duration::from_nanos(nanos.unsigned_abs()) })

@@ -31,7 +31,7 @@ impl UtcTime {
         Self(time).checked_add(-SignedDuration::from_secs(offset_seconds.into()))
     }
 
-    /// The time after the Unix epoch; `None` beyond the year 9999.
+    /// The time at `since` after the Unix epoch; `None` beyond the year 9999.
     #[must_use]
     pub fn from_unix(since: SignedDuration) -> Option<Self> {
         Self(EPOCH).checked_add(since)
@@ -41,13 +41,13 @@ impl UtcTime {
         Self::from_unix(jiff::Timestamp::try_from(time).ok()?.as_duration())
     }
 
-    /// A later or earlier time; `None` beyond the year 9999.
+    /// Adds a duration, which may be negative; `None` beyond the year 9999.
     #[must_use]
     pub fn checked_add(self, duration: SignedDuration) -> Option<Self> {
         self.0.checked_add(duration).ok().map(Self)
     }
 
-    /// How much later it is than another time.
+    /// The time from `other` to `self`; negative if `other` is later.
     #[must_use]
     pub fn duration_since(self, other: Self) -> SignedDuration {
         self.0.duration_since(other.0)
@@ -78,7 +78,7 @@ impl UtcTime {
     }
 }
 
-/// RFC 3339. The precision is the number of fractional digits.
+/// Formats as RFC 3339. A precision, as in `{:.6}`, sets the number of fractional digits.
 impl fmt::Display for UtcTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.0, f)?;

@@ -197,7 +197,8 @@ fn check_paths(urls: &[String], path: &Path, errors: &mut ErrorList) {
     }
 }
 
-/// As in kube-apiserver, the field paths of the errors have no index.
+/// Validates a rule's `resources`. As in kube-apiserver, the errors' field paths have no list
+/// index.
 fn check_resources(resources: &[GroupResources], path: &Path, errors: &mut ErrorList) {
     for GroupResources { group, resources, resource_names } in resources {
         if !group.is_empty() && group != "*" {

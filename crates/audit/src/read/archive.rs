@@ -1,4 +1,4 @@
-//! Unpacks gzip and tar.
+//! Unpacks audit logs from gzip files and tar archives.
 
 use std::io::{self, Cursor, Read};
 
@@ -7,11 +7,12 @@ use flate2::read::MultiGzDecoder;
 use super::bounds::Allowance;
 
 const GZIP: &[u8] = b"\x1f\x8b";
-/// Firehose compresses again what CloudWatch has compressed.
+/// Two layers, because AWS Firehose compresses logs again that CloudWatch has already compressed.
 const GZIP_LAYERS_MAX: usize = 2;
 const TAR: &[u8] = b"ustar";
 const TAR_OFFSET: usize = 257;
-/// Of all that describes one file: its long name, attributes and holes.
+/// The size limit for all headers of one file in a tar archive: its long name, extended attributes
+/// and sparse map.
 const TAR_HEADER_BYTES_MAX: u64 = 1 << 20;
 const UNSUPPORTED: [(&str, &[u8]); 4] = [
     ("zip", b"PK\x03\x04"),
@@ -20,18 +21,18 @@ const UNSUPPORTED: [(&str, &[u8]); 4] = [
     ("bzip2", b"BZh9"),
 ];
 
-/// Calls `each` with the path and content of every file of a tar archive, compressed or not. Other
-/// input is one file without a path.
+/// Calls `each` with the path and content of every file in a tar archive, which may be gzipped.
+/// Input that is not a tar archive is passed as a single file without a path.
 ///
 /// # Errors
 ///
-/// Those of `input`, gzip, tar and `each`.
+/// Any error from reading `input`, from unpacking it, or from `each`.
 pub fn files(
     input: impl Read,
     mut each: impl FnMut(Option<&str>, &mut dyn Read) -> io::Result<()>,
 ) -> io::Result<()> {
     let (head, mut input) = decompressed(input)?;
-    // A tar header is padded with zeros, which text does not have.
+    // A text file could have `ustar` at this offset by chance, but only a tar header has NUL bytes.
     if !(head.get(TAR_OFFSET..) == Some(TAR) && head.contains(&0)) {
         return each(None, &mut input);
     }
@@ -50,7 +51,8 @@ pub fn files(
     Ok(())
 }
 
-/// The first bytes of the content, and all of it.
+/// Removes gzip compression, if any. Returns the first bytes of the content, for detecting its
+/// format, and a reader of the whole content.
 pub(super) fn decompressed<'r>(input: impl Read + 'r) -> io::Result<(Vec<u8>, Box<dyn Read + 'r>)> {
     let (mut head, mut input) = peek(input)?;
     for _ in 0..GZIP_LAYERS_MAX {

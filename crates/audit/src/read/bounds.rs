@@ -1,5 +1,5 @@
-//! Limits on what one record can make a reader hold. A small compressed file can have a record
-//! without an end, and the parsers of JSON, YAML, CSV and tar would each collect all of it.
+//! Limits the memory that one record can take. A small compressed file can expand to a huge or
+//! unterminated record, which the JSON, YAML, CSV and tar parsers would otherwise buffer in full.
 
 use std::cell::Cell;
 use std::fmt;
@@ -11,14 +11,16 @@ use serde::de::{self, Deserializer, SeqAccess, Visitor};
 
 use super::RecordError;
 
-/// The most elements of a list, or members of an object, that are held at once.
+/// The maximum number of list elements, or object members, that are in memory at once.
 pub(super) const VALUES_MAX: usize = 1_000_000;
-/// The most JSON that becomes a tree, which can be a hundred times as large as its text.
+/// The maximum size of JSON text that is parsed into a `Value`, which can take a hundred times the
+/// memory of the text.
 pub(super) const TREE_BYTES_MAX: usize = 2 << 20;
-/// The CSV parser keeps an offset for each cell. This counts delimiters in quotes too.
+/// The maximum number of delimiters in a CSV record, because the parser keeps an offset for each
+/// cell. Delimiters inside quotes are counted too.
 const DELIMITERS_MAX: usize = 8_000_000;
 
-/// How much more a parser may read before it yields a record.
+/// How many more bytes and CSV delimiters a parser may read before it must yield a record.
 pub(super) struct Allowance {
     what: &'static str,
     limit: u64,
@@ -35,13 +37,14 @@ impl Allowance {
         usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
 
-    /// Starts the next record. `held` bytes of what surrounds it are still in memory.
+    /// Resets the budget for the next record, less the `held` bytes that are still in memory.
     pub(super) fn renew(&self, held: usize) {
         self.bytes.set(self.limit.saturating_sub(held as u64));
         self.delimiters.set(0);
     }
 
-    /// Starts the next record, which follows so many bytes that are not held.
+    /// Resets the budget for the next record, plus `streamed` bytes that come first and are not
+    /// kept in memory.
     pub(super) fn renew_after(&self, streamed: u64) {
         self.bytes.set(self.limit.saturating_add(streamed));
     }
@@ -51,7 +54,7 @@ impl Allowance {
     }
 }
 
-/// Fails once its [`Allowance`] is used up.
+/// A reader that fails once its [`Allowance`] is used up.
 pub(super) struct Allowed<'a, R> {
     input: R,
     delimiter: Option<u8>,
@@ -117,13 +120,13 @@ pub(super) fn collect<T, E: de::Error>(
 }
 
 pub(super) fn check_count<E: de::Error>(values: usize) -> Result<(), E> {
-    match values > VALUES_MAX {
-        true => Err(E::custom(format!("more values than the limit of {VALUES_MAX}"))),
-        false => Ok(()),
+    if values > VALUES_MAX {
+        return Err(E::custom(format!("more values than the limit of {VALUES_MAX}")));
     }
+    Ok(())
 }
 
-/// Fails if these texts are too long to become trees.
+/// Fails if these JSON texts together are too long to parse into `Value`s.
 pub(super) fn check_trees<'t>(texts: impl Iterator<Item = &'t str>) -> Result<(), RecordError> {
     if texts.map(str::len).sum::<usize>() <= TREE_BYTES_MAX {
         return Ok(());

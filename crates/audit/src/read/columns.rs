@@ -1,5 +1,5 @@
-//! Rebuilds an event that a log store has taken apart into columns, such as `RequestUri` and `User`
-//! in the table `AKSAudit`, or `kubernetes.audit.user.username` in Elasticsearch.
+//! Rebuilds an event that a log store has split into columns, such as `RequestUri` and `User` in
+//! Azure's `AKSAudit` table, or `kubernetes.audit.user.username` in Elasticsearch.
 
 use api::internal::try_parse;
 use serde_json::value::RawValue;
@@ -27,17 +27,19 @@ const FIELDS: [&str; 14] = [
 ];
 const URI: &str = "requestURI";
 const OBJECTS: [&str; 4] = ["user", "impersonatedUser", "responseStatus", "annotations"];
-/// How an empty cell is written: `None` by `az`, `-` by Kibana, and `'-` if it escapes formulas.
+/// The ways to write an empty cell. Azure's `az` writes `None`, and Kibana writes `-`, or `'-` if
+/// it escapes spreadsheet formulas.
 const EMPTY: [&str; 5] = ["", "None", "null", "-", "'-"];
 
-/// If this is the column of the request's URI, what the names of all the event's columns start with.
+/// If `name` is the `requestURI` column, returns its prefix, such as `kubernetes.audit.`. All
+/// columns of the event share that prefix.
 pub(super) fn prefix(name: &str) -> Option<&str> {
     let (prefix, field) = name.split_at_checked(name.len().checked_sub(URI.len())?)?;
     (field.eq_ignore_ascii_case(URI) && (prefix.is_empty() || prefix.ends_with('.')))
         .then_some(prefix)
 }
 
-/// The event's JSON.
+/// Builds the event's JSON from the columns whose names start with `prefix`.
 pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, RecordError> {
     let mut event = Map::new();
     let cells = members
@@ -56,14 +58,16 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
         } else if OBJECTS.contains(&field)
             && let Value::Object(object) = event.entry(field).or_insert_with(|| Map::new().into())
         {
-            match rest.starts_with("groups") {
-                true => append(object, "groups", value),
-                false => drop(object.insert(rest.to_owned(), single(value))),
+            if rest.starts_with("groups") {
+                append(object, "groups", value);
+            } else {
+                object.insert(rest.to_owned(), single(value));
             }
         }
     }
 
-    // A query that leaves these out would lose the 429s, or send all requests to `catch-all`.
+    // Reject an export that lacks the status or the groups. Without the status, the 429s would be
+    // lost. Without the groups, all requests would be classified as `catch-all`.
     let event = Value::Object(event);
     let is_flat = members.iter().any(|(name, _)| name.0.ends_with("user.username"));
     if event["responseStatus"].is_null() && event["stage"] != "RequestReceived" {
@@ -99,7 +103,7 @@ fn value(cell: &RawValue, is_object: bool) -> Result<Option<Value>, RecordError>
     })
 }
 
-/// Elasticsearch's `fields` has every value in a list.
+/// Unwraps the first element of a list, because Elasticsearch's `fields` wraps every value in one.
 fn single(value: Value) -> Value {
     match value {
         Value::Array(list) => list.into_iter().next().unwrap_or_default(),
@@ -107,7 +111,8 @@ fn single(value: Value) -> Value {
     }
 }
 
-/// A list is JSON, or is joined by line ends or commas, or has a column for each element.
+/// Appends a cell's elements to the list `name`. Exports write a list as JSON, as text joined by
+/// newlines or commas, or as one column for each element.
 fn append(object: &mut Map<String, Value>, name: &str, value: Value) {
     let elements = match value {
         Value::Array(list) => list,

@@ -15,7 +15,8 @@ use super::envelope::{self, LISTS};
 use super::parts::Json;
 use super::{Position, Sink};
 
-/// What lies deeper in a member is copied unparsed, like a row of Loki or a cell of Log Analytics.
+/// Values nested deeper than this in a member, such as a Loki row or a Log Analytics cell, are
+/// copied without being parsed.
 const PARSED_DEPTH_MAX: usize = 4;
 
 type Fields = BTreeMap<String, Box<RawValue>>;
@@ -23,13 +24,14 @@ type Fields = BTreeMap<String, Box<RawValue>>;
 struct Reader<'s> {
     sink: &'s mut dyn Sink,
     allowance: &'s Allowance,
-    /// The bytes and the number of the members that the open objects hold.
+    /// The total size in bytes, and the number, of the buffered members of the unfinished objects.
     held: (usize, usize),
     records: u64,
     server: Option<String>,
 }
 
-/// Reads documents up to the end or the first syntax error. They start on `first_line`.
+/// Reads JSON documents until the end of the input or the first syntax error. `first_line` is the
+/// line number at which `input` starts.
 pub(super) fn read(
     input: impl Read,
     allowance: &Allowance,
@@ -104,7 +106,8 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
                 let stream = fields.get("logStream");
                 self.server = stream.and_then(|name| serde_json::from_str(name.get()).ok());
                 object.next_value_seed(&mut *self)?;
-                (has_list, self.server) = (true, None);
+                has_list = true;
+                self.server = None;
             } else {
                 let json = Json::default();
                 let mut member = Member { reader: self, fields: &mut fields, name: &name, json };
@@ -118,24 +121,23 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
         }
 
         self.held = outer;
-        match has_list {
-            true => {
-                envelope::report_partial(
-                    |name| Some(fields.get(name)?.get()),
-                    Position::Record(self.records),
-                    self.sink,
-                );
-                Ok(())
-            }
-            false => self.object(&fields),
+        if !has_list {
+            return self.object(&fields);
         }
+        envelope::report_partial(
+            |name| Some(fields.get(name)?.get()),
+            Position::Record(self.records),
+            self.sink,
+        );
+        Ok(())
     }
 }
 
-/// Copies a member that is no known list of records. It may still hold one of any length.
+/// Copies an object member whose name is not in `LISTS`. The member may still contain a very long
+/// list of records, which is then searched in parts.
 struct Member<'m, 's> {
     reader: &'m mut Reader<'s>,
-    /// The members before it.
+    /// The earlier members of the same object.
     fields: &'m mut Fields,
     name: &'m str,
     json: Json,
@@ -163,9 +165,10 @@ impl<'de> DeserializeSeed<'de> for &mut Member<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        match self.json.depth() < PARSED_DEPTH_MAX {
-            true => deserializer.deserialize_any(&mut *self)?,
-            false => self.json.value(Box::<RawValue>::deserialize(deserializer)?.get()),
+        if self.json.depth() < PARSED_DEPTH_MAX {
+            deserializer.deserialize_any(&mut *self)?;
+        } else {
+            self.json.value(Box::<RawValue>::deserialize(deserializer)?.get());
         }
         self.search_part()
     }

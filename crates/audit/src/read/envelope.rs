@@ -1,8 +1,8 @@
-//! Finds the events in a record, whatever a log store has wrapped them in.
+//! Finds the audit events in a record, inside any envelope that a log store has wrapped them in.
 //!
-//! The search descends into each object, list and string that holds the mark of an event, so it
-//! needs to know no vendor's field names. An object has one event or list of them: stores repeat
-//! an event in several fields, as text and taken apart.
+//! The search descends into each object, list and string that contains one of `MARKS`, so it does
+//! not depend on a vendor's field names. It reads only the first member of an object that yields
+//! events, because stores repeat an event in several fields, both as text and as columns.
 
 use std::fmt;
 
@@ -14,14 +14,15 @@ use super::bounds::{self, List, TREE_BYTES_MAX};
 use super::event::Event;
 use super::{Position, RecordError, Sink, Text, columns, gke, server};
 
-/// The maximum nesting of envelopes. Each level reads its text again.
+/// The maximum nesting of envelopes. It limits the work, because each level parses its text again.
 const DEPTH_MAX: usize = 12;
-/// Text that an event has however often it was quoted. The last is left of one that is cut short.
+/// Substrings that reveal an event, however many times it was quoted. `audit.k8s.io` comes early in
+/// an event, so it also reveals a truncated one.
 const MARKS: [&str; 5] = ["requestURI", "RequestUri", "requesturi", "protoPayload", "audit.k8s.io"];
-/// The fields in which stores keep the line as it was logged.
+/// The fields in which log stores keep the original log line.
 pub(super) const LINES: [&str; 8] =
     ["@message", "message", "_raw", "log", "log_s", "line", "event.original", "_source"];
-/// The fields in which they list records.
+/// The fields in which log stores keep a list of records.
 pub(super) const LISTS: [&str; 7] =
     ["items", "events", "logEvents", "records", "entries", "results", "hits"];
 const NO_EVENT: RecordError = RecordError::Missing("requestURI");
@@ -44,20 +45,20 @@ enum Column {
     Described { name: String },
 }
 
-/// Reads a line, whose JSON may stand between other text.
+/// Reads the events in a line of text. Other text may surround the JSON.
 pub(super) fn read_line(line: &[u8], position: Position, sink: &mut dyn Sink) {
     let text = std::str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
     let search = Search { position, depth: 0, server: None };
     search.report(search.line(&text, sink), &text, sink);
 }
 
-/// Reads a JSON value.
+/// Reads the events in a JSON value.
 pub(super) fn read(json: &str, server: Option<&str>, position: Position, sink: &mut dyn Sink) {
     let search = Search { position, depth: 0, server };
     search.report(search.value(json, sink), json, sink);
 }
 
-/// Reports a search result that declares itself partial, as Elasticsearch's and Log Analytics' do.
+/// Tells the sink if a query result from Elasticsearch or Log Analytics says that it is incomplete.
 pub(super) fn report_partial<'j>(
     get: impl Fn(&str) -> Option<&'j str>,
     position: Position,
@@ -81,7 +82,7 @@ pub(super) fn has_mark(text: &str) -> bool {
     MARKS.iter().any(|mark| text.contains(mark))
 }
 
-/// Where the first JSON object with a member starts.
+/// The offset of the first non-empty JSON object in the text.
 fn object_start(text: &str) -> Option<usize> {
     let mut braces = text.match_indices('{').map(|(at, _)| at);
     braces.find(|at| text[at + 1..].trim_start().starts_with('"'))
@@ -146,7 +147,7 @@ impl Search<'_> {
             return self.object(&row, sink);
         }
 
-        // A row such as Loki's, of a time and a line.
+        // A row of scalars, such as Loki's `[time, line]`.
         if !first.starts_with(['{', '[']) && !has_mark(first) {
             if !has_mark(json) {
                 return Err(NO_EVENT);
@@ -172,7 +173,8 @@ impl Search<'_> {
         let server = server::of_members(members);
         let search = Search { server: server.as_deref().or(self.server), ..self };
         if let Some(prefix) = members.iter().find_map(|(name, _)| columns::prefix(&name.0)) {
-            // No other field is searched: the client chose the text of some.
+            // Search only the original log line. Other columns hold text that a client chose, which
+            // could look like an event.
             return search.first(LINES.into_iter().filter_map(get), sink).or_else(|_| {
                 let event = columns::event(members, prefix)?;
                 serde_json::from_str::<Event<'_>>(&event)?.send(search.server, sink)
@@ -186,20 +188,22 @@ impl Search<'_> {
             return search.table(columns, rows, sink);
         }
 
-        // The last page of a result, and the end of Splunk's.
+        // An empty last page of results, or Splunk's closing record, has no events and is not an
+        // error.
         let is_end = LISTS.into_iter().any(|list| get(list) == Some("[]"))
             || (get("lastrow").is_some() && get("result").is_none());
-        // These come last, since they may repeat a part of the event or name its fields.
+        // Search the label fields last, because they may repeat a part of the event or name its
+        // fields.
         let (labels, others): (Vec<_>, Vec<_>) =
             members.iter().partition(|(name, _)| server::LABELS.contains(&&*name.0));
         let values = others.into_iter().chain(labels).map(|(_, value)| value.get());
         search.first(values, sink).or_else(|error| if is_end { Ok(()) } else { Err(error) })
     }
 
-    /// Reads the first of these values that has events.
+    /// Reads the events of the first value that has any, and ignores the remaining values.
     fn first<'v>(self, values: impl Iterator<Item = &'v str>, sink: &mut dyn Sink) -> Found {
         let mut failure = None;
-        // A list of names, such as those of the columns, has a mark but no event.
+        // Require a `{`, because a list of column names contains `requestURI` but no event.
         let may_have_event = |value: &&str| value.contains('{') && has_mark(value);
         for value in values.filter(may_have_event) {
             match self.value(value, sink) {
@@ -225,7 +229,7 @@ impl Search<'_> {
     }
 }
 
-/// The members of a JSON object, in their order and unparsed.
+/// The members of a JSON object in order, with their values unparsed.
 pub(super) fn members(json: &str) -> serde_json::Result<Vec<Member<'_>>> {
     struct Members;
 

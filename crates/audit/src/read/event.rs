@@ -25,7 +25,7 @@ pub(super) struct Event<'a> {
     request_received_timestamp: Text<'a>,
     stage_timestamp: Text<'a>,
     annotations: Option<Annotations<'a>>,
-    /// A log shipper may add this to the event itself.
+    /// The name of the server that wrote the event. A log shipper may add it to the event itself.
     #[serde(alias = "hostname", alias = "logStream", alias = "logStreamName", alias = "pod")]
     host: Option<Text<'a>>,
 }
@@ -39,14 +39,15 @@ struct User<'a> {
 
 #[derive(Deserialize, Default)]
 struct Status<'a> {
-    /// Exports write `200.0` and `"200"` too.
+    /// Kept raw, because exports also write the code as `200.0` or `"200"`.
     #[serde(borrow)]
     code: Option<&'a RawValue>,
     reason: Option<Text<'a>>,
     message: Option<Text<'a>>,
 }
 
-/// Elasticsearch's shippers replace the dots in keys.
+/// The annotations that are read. The aliases exist because Elasticsearch's log shippers replace
+/// the dots in keys with underscores.
 #[derive(Deserialize, Default)]
 struct Annotations<'a> {
     #[serde(rename = "authorization.k8s.io/decision", alias = "authorization_k8s_io/decision")]
@@ -59,7 +60,8 @@ struct Annotations<'a> {
     fault: Option<Text<'a>>,
 }
 
-/// Whether the message of a 429 names a cause, such as a disruption budget. Flow control names none.
+/// Whether the message of a 429 names a cause, such as a disruption budget. A 429 from flow control
+/// names none.
 pub(super) fn names_a_cause(message: &str) -> bool {
     !message.is_empty() && !message.to_ascii_lowercase().starts_with("too many requests")
 }

@@ -1,4 +1,5 @@
-//! Cloud Logging's entries for GKE. They have no groups, no query and no duration.
+//! Reads GKE's audit entries from Cloud Logging. They lack the user's groups, the query string and
+//! the request's duration.
 
 use api::internal::try_parse;
 use serde_json::Value;
@@ -10,11 +11,12 @@ use crate::Stage;
 
 pub(super) const PAYLOAD: &str = "protoPayload";
 
-/// An entry's fields: nested in JSON and YAML, and with a column for each path in CSV.
+/// An entry's fields. They are nested in JSON and YAML, while CSV has a column for each dotted
+/// path.
 struct Entry<'a>(Vec<(&'a str, Value)>);
 
 impl Entry<'_> {
-    /// Empty if there is no such field.
+    /// The field at `path` as text; empty if there is no such field.
     fn text(&self, path: &[&str]) -> String {
         let get = |name: &str| self.0.iter().find(|(key, _)| *key == name).map(|it| &it.1);
         let nested = || path[1..].iter().try_fold(get(path[0])?, |value, name| value.get(name));
@@ -36,7 +38,7 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
     if method.is_empty() {
         return Err(RecordError::Missing("protoPayload.methodName"));
     }
-    // A project's log has the calls to all of Google's services.
+    // A project's log also holds the calls to Google's other services.
     if service != "k8s.io" && !(service.is_empty() && method.starts_with("io.k8s.")) {
         sink.foreign();
         return Ok(());
@@ -44,13 +46,13 @@ pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), Re
 
     let method = method.strip_prefix("io.k8s.").unwrap_or(&method);
     let verb = method.rsplit('.').next().unwrap_or_default();
-    // A watch has a second entry, for its end.
+    // A watch is logged twice. Skip the second entry, which marks its end.
     let is = |flag| entry.text(&["operation", flag]).eq_ignore_ascii_case("true");
     if verb == "watch" && is("last") && !is("first") {
         return Ok(());
     }
 
-    // Maps gRPC status codes. The others do not matter to flow control.
+    // Map the gRPC status code to HTTP. Only 429 and 401 matter to flow control.
     let code = match entry.text(&[PAYLOAD, "status", "code"]).as_str() {
         "8" => 429,
         "16" => 401,

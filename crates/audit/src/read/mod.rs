@@ -1,7 +1,7 @@
 //! Reads audit logs as a stream, as kube-apiserver writes them or as a log store exports them.
 //!
-//! A file is unpacked and decoded, then split into records as lines, JSON, YAML or CSV. One search
-//! finds the events in a record of any of these.
+//! A file is decompressed and converted to UTF-8, then split into records as lines, JSON, YAML or
+//! CSV. The module `envelope` finds the events in a record, whatever its format.
 
 mod archive;
 mod bounds;
@@ -26,14 +26,16 @@ use self::bounds::Allowance;
 use crate::Stage;
 pub use archive::files;
 
-/// The longest line or other record. A longer first line is streamed as a document.
+/// The size limit for a line or other record. A longer first line of JSON is streamed as a
+/// document.
 pub const LINE_BYTES_MAX: u64 = 64 << 20;
-/// Without effect: a log in UTF-16 or UTF-32 may have any size.
+/// Unused, and kept only for API compatibility. A log in UTF-16 or UTF-32 may have any size.
 pub const WIDE_BYTES_MAX: u64 = 512 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
-/// So many lines of a title may stand above the header of a table.
+/// The number of lines that are searched for the start of a JSON, YAML or CSV document, because a
+/// title may precede it.
 const TITLE_LINES_MAX: u64 = 20;
-/// How the lines start that `aws --output text` and spreadsheets put between the records.
+/// The prefixes of the non-record lines that `aws --output text` and spreadsheets add.
 const TEXT_ROWS: [&[u8]; 5] =
     [b"SEARCHEDLOGSTREAMS\t", b"NEXTTOKEN\t", b"RESULTS\t", b"STATISTICS\t", b"sep="];
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -41,33 +43,34 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The fields of an audit event that a flow control simulation needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// The kube-apiserver that wrote it, if the envelope names one.
+    /// The kube-apiserver that wrote the event, if the envelope names one.
     pub server: Option<&'a str>,
-    /// `auditID`
+    /// The event's `auditID`.
     pub id: &'a str,
-    /// `stage`
+    /// The event's `stage`.
     pub stage: Stage,
-    /// `verb`
+    /// The event's `verb`.
     pub verb: &'a str,
-    /// `requestURI`
+    /// The event's `requestURI`.
     pub uri: &'a str,
-    /// The name of `impersonatedUser`, else of `user`.
+    /// The name of `impersonatedUser` if there is one, otherwise that of `user`.
     pub user: &'a str,
-    /// That user's groups; `None` if the envelope drops them.
+    /// The groups of that user; `None` if the export does not include them.
     pub groups: Option<&'a [Text<'a>]>,
     /// The first of `sourceIPs`.
     pub source: &'a str,
     /// The status code; 0 if there is none.
     pub code: u16,
-    /// Whether the status has a reason. A 429 of flow control has none.
+    /// Whether the status gives a reason or a cause, or an injected fault produced it. None of
+    /// these holds for a 429 from flow control.
     pub has_reason: bool,
-    /// Whether it got as far as authorization, which follows flow control.
+    /// Whether the request reached authorization, which comes after flow control.
     pub reached_authorization: bool,
-    /// The annotated wait in a queue, in microseconds.
+    /// The time spent in an APF queue, in microseconds, from the `apf-queue-wait` annotation.
     pub queue_wait: Option<u64>,
     /// `requestReceivedTimestamp`, in microseconds since 1970.
     pub received: i64,
-    /// `stageTimestamp` likewise; `None` if the envelope drops it.
+    /// `stageTimestamp`, in microseconds since 1970; `None` if the export does not include it.
     pub stage_time: Option<i64>,
 }
 
@@ -78,13 +81,13 @@ pub struct Text<'a>(#[serde(borrow)] pub Cow<'a, str>);
 /// Why a record is not a valid audit event.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// It is not JSON, or a field has the wrong type.
+    /// The record is invalid JSON, or a field has the wrong type.
     #[error("{}", without_position(.0))]
     Json(#[from] serde_json::Error),
-    /// It has no `{`.
+    /// The line contains no JSON object.
     #[error("not JSON")]
     NotJson,
-    /// It is JSON, but not a known envelope.
+    /// The record is JSON, but lacks the named field of an event.
     #[error("not an audit event: {0} is missing")]
     Missing(&'static str),
     /// A field has an invalid value.
@@ -93,7 +96,7 @@ pub enum RecordError {
     /// The line is longer than [`LINE_BYTES_MAX`].
     #[error("the line is longer than the limit of {} MiB", LINE_BYTES_MAX >> 20)]
     TooLong,
-    /// Compressed data ends early.
+    /// Compressed data ends early, or a query result says that it is incomplete.
     #[error("the file is cut off")]
     Cut,
 }
@@ -124,12 +127,12 @@ pub trait Sink {
     ///
     /// # Errors
     ///
-    /// Those of [`Self::record`].
+    /// The same as for [`Self::record`].
     fn record_with_agent(&mut self, record: &Record<'_>, _agent: &str) -> Result<(), RecordError> {
         self.record(record)
     }
 
-    /// Receives notice of a call to another service than Kubernetes.
+    /// Called for a log entry about a service other than Kubernetes.
     fn foreign(&mut self) {}
 
     /// Receives a record that is not a valid event.
@@ -143,8 +146,8 @@ pub trait Sink {
 ///
 /// # Errors
 ///
-/// Those of `input` and of gzip, except for an early end, and [`io::ErrorKind::FileTooLarge`] for
-/// a record of JSON, YAML or CSV above [`LINE_BYTES_MAX`].
+/// Errors from reading or decompressing `input`, and [`io::ErrorKind::FileTooLarge`] for a JSON,
+/// YAML or CSV record above [`LINE_BYTES_MAX`]. A truncated file is reported to the sink instead.
 pub fn read(input: impl Read, sink: &mut dyn Sink) -> io::Result<()> {
     let mut number = 0;
     match plain_text(input)
@@ -162,7 +165,7 @@ pub fn read(input: impl Read, sink: &mut dyn Sink) -> io::Result<()> {
 ///
 /// # Errors
 ///
-/// Those of `input`.
+/// `input` cannot be read, or is compressed in an unsupported format.
 pub fn plain_text<'r>(input: impl Read + 'r) -> io::Result<Box<dyn BufRead + 'r>> {
     let (head, input) = archive::decompressed(input)?;
     Ok(match wide::mark(&head) {
@@ -196,7 +199,7 @@ fn read_lines(
             continue;
         }
 
-        // Up to the first line with JSON, any may open another format.
+        // Until a line with a JSON object is seen, any line may start a JSON, YAML or CSV document.
         if is_first && *number <= TITLE_LINES_MAX {
             if opens_document(text, is_cut) {
                 return document::read(unmarked.chain(input), &allowance, *number, sink);
@@ -223,8 +226,9 @@ fn read_lines(
             envelope::read_line(text, position, sink);
         } else {
             // Either the lines end in a lone CR, or this line is truncated.
-            text.split(|byte| *byte == b'\r')
-                .for_each(|it| envelope::read_line(it, position, sink));
+            for part in text.split(|byte| *byte == b'\r') {
+                envelope::read_line(part, position, sink);
+            }
         }
     }
     Ok(())

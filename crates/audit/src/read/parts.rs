@@ -1,5 +1,5 @@
-//! Collects a record of YAML or JSON value by value, and gives a long one away in parts. A whole
-//! response of Loki or Log Analytics is one record.
+//! Builds the JSON text of a YAML or JSON record value by value, and hands a long record over in
+//! parts. That is needed because a whole response from Loki or Log Analytics is a single record.
 
 use std::ops::Range;
 
@@ -10,22 +10,22 @@ use super::envelope;
 /// A list of records in a mapping is searched in parts of about this size.
 const PART_BYTES: usize = 256 << 10;
 
-/// A record as JSON text. A tree of small values would be far larger.
+/// A record under construction, as JSON text. A `Value` with many small nodes would be far larger.
 #[derive(Default)]
 pub(super) struct Json {
     text: String,
     open: Vec<Collection>,
-    /// Whether it was found to be long without any event, so that parts are of no use.
+    /// Whether the record grew long without any sign of an event. It is then not split into parts.
     is_foreign: bool,
 }
 
 struct Collection {
     closer: char,
-    /// Where its content starts in the text.
+    /// The offset in the text at which the collection's content starts.
     start: usize,
-    /// Where its latest value starts.
+    /// The offset in the text at which the collection's latest value starts.
     latest: usize,
-    /// Keys count too.
+    /// The number of values so far. In an object, each key counts as a value too.
     values: usize,
 }
 
@@ -48,7 +48,8 @@ impl Json {
             if *values > 0 {
                 self.text.push(if is_key || *closer == ']' { ',' } else { ':' });
             }
-            (*latest, *values) = (self.text.len(), *values + 1);
+            *latest = self.text.len();
+            *values += 1;
         }
         self.text.push_str(json);
     }
@@ -68,11 +69,13 @@ impl Json {
         self.text.extend(self.open.pop().map(|it| it.closer));
     }
 
-    /// A whole record, or the mapping so far with a part of its list of records.
+    /// Takes the record if it is complete. Otherwise, if a top-level list of records has grown
+    /// long, returns the mapping so far, and removes the list's elements from the text.
     pub(super) fn take(&mut self) -> Option<String> {
         match self.open.as_mut_slice() {
             [] => Some(std::mem::take(self).text),
-            // What precedes the list is repeated with each part, so no part is shorter than that.
+            // The text before the list is repeated in each part, so wait until the list is longer
+            // than that text.
             [_, Collection { closer: ']', start, latest, values }]
                 if self.text.len() - *start > PART_BYTES.max(*start) =>
             {
@@ -82,16 +85,18 @@ impl Json {
                 let part =
                     envelope::LISTS.iter().any(is_key).then(|| format!("{}]}}", self.text))?;
                 self.text.truncate(*start);
-                (*latest, *values) = (*start, 0);
+                *latest = *start;
+                *values = 0;
                 Some(part)
             }
             _ => None,
         }
     }
 
-    /// If the record comes near the `limit`: all that precedes the latest element of its outermost
-    /// long list, as a record of its own. The members around the list stay, since they name the
-    /// columns or the server of the elements that follow.
+    /// Splits off a part once the record nears `limit`. The part is a record of its own, with
+    /// everything before the latest element of the outermost long list. The finished elements are
+    /// removed from the text. The members around the list stay, because they name the columns or
+    /// the server of the elements that follow.
     pub(super) fn take_part(&mut self, limit: usize) -> Option<String> {
         if self.is_foreign || self.text.len() < limit / 4 * 3 {
             return None;
@@ -100,7 +105,10 @@ impl Json {
 
         let lead = &self.text[..self.open[long].latest - ",".len()];
         self.is_foreign = !envelope::has_mark(lead);
-        let mut part = (!self.is_foreign).then(|| lead.to_owned())?;
+        if self.is_foreign {
+            return None;
+        }
+        let mut part = lead.to_owned();
         part.extend(self.open[..=long].iter().rev().map(|it| it.closer));
 
         for depth in 0..=long {
@@ -117,7 +125,7 @@ impl Json {
 }
 
 impl Collection {
-    /// The elements of a list before its latest one.
+    /// The byte range of a list's elements before its latest one. It is empty for an object.
     fn finished(&self) -> Range<usize> {
         self.start..if self.closer == ']' { self.latest } else { self.start }
     }

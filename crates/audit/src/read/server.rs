@@ -1,4 +1,5 @@
-//! Finds the name of the kube-apiserver that wrote an event, in what surrounds the event.
+//! Finds the name of the kube-apiserver that wrote an event, in the event's envelope or line
+//! prefix.
 
 use std::net::IpAddr;
 
@@ -6,7 +7,7 @@ use serde_json::value::RawValue;
 
 use super::envelope::{Member, members};
 
-/// The fields and labels that name it, the most telling first.
+/// The fields and labels that may name the server, in order of preference.
 const NAMES: [&str; 16] = [
     "logStream",
     "@logStream",
@@ -27,13 +28,14 @@ const NAMES: [&str; 16] = [
 ];
 /// The fields that hold labels.
 pub(super) const LABELS: [&str; 3] = ["labels", "stream", "fields"];
-/// What `aws --output text`, container runtimes and syslog put before a line.
+/// Words that `aws --output text`, container runtimes and syslog put before a line, and that are
+/// not a server's name.
 const FILLERS: [&str; 21] = [
     "EVENTS", "RESULTS", "@message", "stdout", "stderr", "F", "UTC", "AM", "PM", "Jan", "Feb",
     "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
 ];
 
-/// From the fields of an envelope.
+/// The server's name, from the fields of an envelope.
 pub(super) fn of_members(all: &[Member<'_>]) -> Option<String> {
     let within = |field, names: &[&str]| first(&members(get(all, field)?.get()).ok()?, names);
     first(all, &NAMES)
@@ -55,8 +57,8 @@ fn text(value: &RawValue) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !["", "None", "-"].contains(&text.as_str()))
 }
 
-/// From the text before an event in its line: Loki's `{host="a"}`, or the first word that is no
-/// time or number.
+/// The server's name, from the text before an event in its line. It is a label in Loki's
+/// `{host="a"}`, or else the first word that is not a time, a number or one of `FILLERS`.
 pub(super) fn of_lead(lead: &str) -> Option<&str> {
     if let Some((_, labels)) = lead.split_once('{') {
         return NAMES.iter().find_map(|name| {
@@ -69,7 +71,7 @@ pub(super) fn of_lead(lead: &str) -> Option<&str> {
         if word.parse::<IpAddr>().is_ok() {
             return Some(word);
         }
-        // `grep -n` puts a file's name and a line number there.
+        // `grep -n` prefixes a line with `FILE:LINE:`, so cut the word at its first colon.
         let word = word.split(':').next()?;
         let is_name = word.contains(|it: char| it.is_alphabetic() && !matches!(it, 'T' | 'Z'));
         (is_name && !FILLERS.contains(&word)).then_some(word)

@@ -1,4 +1,4 @@
-//! Reads CSV, as the consoles of log stores save it. Each row is searched like a JSON object.
+//! Reads the CSV that the consoles of log stores export. Each row is searched like a JSON object.
 
 use std::io::{self, Read};
 
@@ -9,7 +9,8 @@ use super::bounds::Allowance;
 use super::envelope::{self, LINES};
 use super::{Position, Sink, columns, gke};
 
-/// A longer line is no header. This bounds what the names cost in each row.
+/// A longer line is not treated as a header. The column names are copied for each row, so this
+/// limits the cost of a row.
 const HEADER_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct Header {
@@ -28,7 +29,8 @@ fn cells(row: &ByteRecord) -> impl Iterator<Item = String> {
 }
 
 impl Header {
-    /// `None` unless the line names a column that events are read from.
+    /// Parses a header line, and detects its delimiter. `None` unless the line names a column that
+    /// events are read from.
     pub(super) fn parse(line: &[u8]) -> Option<Self> {
         if line.len() > HEADER_BYTES_MAX {
             return None;
@@ -47,7 +49,7 @@ impl Header {
         headers.max_by_key(|header| header.names.len())
     }
 
-    /// `input` starts with the header, which is on `first_line`.
+    /// Reads all rows. `input` starts with the header, whose line number is `first_line`.
     pub(super) fn read(
         &self,
         input: impl Read,
@@ -61,7 +63,8 @@ impl Header {
 
         while !sink.is_full() && reader.read_byte_record(&mut row).map_err(io_error)? {
             allowance.renew(0);
-            // Joined exports repeat the header, and Markdown has a rule below it.
+            // Skip the header, which concatenated exports repeat, and the `---` row of a Markdown
+            // table.
             if row == self.names || row.as_slice().iter().all(|byte| *byte == b'-') {
                 continue;
             }
@@ -73,7 +76,8 @@ impl Header {
     }
 }
 
-/// Keeps the kind, which tells a file that is cut off.
+/// Converts a CSV error, and keeps its `io::ErrorKind` so that a truncated file is still
+/// recognised.
 fn io_error(error: csv::Error) -> io::Error {
     match error.kind() {
         csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),

@@ -1,4 +1,4 @@
-//! What one record can cost. The formats themselves are tested in `insight`.
+//! Tests the memory limits for a single record. The formats themselves are tested in `insight`.
 
 use std::collections::BTreeMap;
 use std::io::Cursor;
@@ -92,7 +92,8 @@ fn one_response_may_be_longer_than_the_limit() {
     use serde_json::{Value, json};
     let limit = LIMIT / 8;
     let long = 2 * limit as usize / EVENT.len();
-    // Short lists before, between and after long ones, and many that are long only together.
+    // One long list; long lists with short ones around them; many lists that are long only
+    // together.
     for sizes in [vec![long], vec![3, long, 5, long, 7], vec![long / 40; 50]] {
         let hosts = || sizes.iter().enumerate().map(|(at, size)| (format!("host-{at}"), *size));
         let streams: Vec<Value> = hosts()

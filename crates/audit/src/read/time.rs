@@ -1,4 +1,4 @@
-//! Times as exports write them. One without a zone is in UTC.
+//! Parses the time formats of log exports. A time without a zone is taken as UTC.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -6,12 +6,14 @@ use jiff::tz::Offset;
 
 use super::RecordError;
 
-/// The Azure portal in American English, which alone has `AM` and `PM` in upper case.
+/// The formats of the Azure portal in American English, the only locale with upper-case `AM` and
+/// `PM`.
 const MONTH_FIRST: [&str; 2] = ["%m/%d/%Y, %I:%M:%S%.f %p", "%m/%d/%Y %I:%M:%S%.f %p"];
-/// Kibana, and the portal in the languages whose order of day and month is certain.
+/// The format of Kibana, and that of the Azure portal in locales with an unambiguous order of day
+/// and month.
 const OTHERS: [&str; 2] = ["%b %d, %Y @ %H:%M:%S%.f", "%d.%m.%Y, %H:%M:%S%.f"];
 
-/// Microseconds since 1970. `field` names the value in an error.
+/// Parses a time into microseconds since 1970. `field` names the value in an error.
 pub(super) fn micros(text: &str, field: &'static str) -> Result<i64, RecordError> {
     match text.parse().ok().or_else(|| without_zone(text)) {
         Some(time) => Ok(time.as_microsecond()),
@@ -24,7 +26,7 @@ pub(super) fn micros(text: &str, field: &'static str) -> Result<i64, RecordError
 }
 
 fn without_zone(text: &str) -> Option<Timestamp> {
-    // Browsers put a narrow space before AM.
+    // Browsers put a no-break space before `AM` and `PM`.
     let text = text.replace(['\u{202f}', '\u{a0}'], " ");
     let formats = if text.ends_with('M') { MONTH_FIRST } else { OTHERS };
     let formatted = || formats.iter().find_map(|format| DateTime::strptime(format, &text).ok());

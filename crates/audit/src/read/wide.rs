@@ -2,12 +2,13 @@
 
 use std::io::{self, Cursor, Read};
 
-/// A multiple of both sizes of a code unit.
+/// A multiple of 4, so that a chunk never splits a UTF-16 or UTF-32 code unit.
 const CHUNK_BYTES: u64 = 64 << 10;
 const UTF_16_LE: &[u8] = b"\xff\xfe";
 const UTF_16_BE: &[u8] = b"\xfe\xff";
 
-/// The byte order mark of the encoding that a text with this start has; `None` for UTF-8.
+/// Detects the encoding from a text's first bytes, and returns its byte order mark; `None` for
+/// UTF-8.
 pub(super) fn mark(head: &[u8]) -> Option<&'static [u8]> {
     match head {
         [0xff, 0xfe, 0, 0, ..] | [1..0x80, 0, 0, 0, ..] => Some(b"\xff\xfe\0\0"),
@@ -29,15 +30,15 @@ impl<R: Read> Converted<R> {
         Self { input, mark, chunk: Cursor::default() }
     }
 
-    /// `None` at the end.
+    /// Reads and converts the next chunk; `None` at the end of the input.
     fn next_chunk(&mut self) -> io::Result<Option<String>> {
-        // The mark tells the decoder the encoding. It stands twice, since one of UTF-16 before a
-        // NUL would be that of UTF-32.
+        // Prepend the byte order mark, which tells the decoder the encoding. Prepend it twice,
+        // because a single UTF-16 mark followed by a NUL would look like the UTF-32 mark.
         let mut bytes = self.mark.repeat(2);
         if self.input.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)? == 0 {
             return Ok(None);
         }
-        // The two halves of a surrogate pair stay together.
+        // If the chunk ends with a high surrogate, read the low surrogate too.
         if let (UTF_16_LE, [.., 0xd8..0xdc]) | (UTF_16_BE, [.., 0xd8..0xdc, _]) =
             (self.mark, bytes.as_slice())
         {

@@ -10,7 +10,7 @@ use super::bounds::Allowance;
 use super::parts::Json;
 use super::{Position, RecordError, Sink, envelope};
 
-/// As deep as JSON may be.
+/// The maximum nesting, the same as `serde_json`'s limit.
 const DEPTH_MAX: usize = 128;
 
 /// Whether a file that starts with this line is YAML.
@@ -27,7 +27,7 @@ pub(super) fn opens(line: &[u8]) -> bool {
     }
 }
 
-/// Reads up to the end or the first syntax error.
+/// Reads YAML documents until the end of the input or the first syntax error.
 pub(super) fn read(
     input: impl Read,
     allowance: &Allowance,
@@ -36,7 +36,7 @@ pub(super) fn read(
 ) -> io::Result<()> {
     let mut parser = Parser::new();
     parser.set_encoding(Encoding::Utf8);
-    // The parser needs the last line to end.
+    // The parser needs a newline after the last line.
     parser.set_input(BufReader::new(allowance.reader(input, None).chain(&b"\n"[..])));
 
     // The record so far, and its first line.
@@ -44,7 +44,7 @@ pub(super) fn read(
     let mut line = 0;
 
     let problem = loop {
-        // The parser panics on a tag that a comma follows.
+        // The parser panics on a YAML tag that is followed by a comma.
         let Ok(parsed) = catch_unwind(AssertUnwindSafe(|| parser.parse())) else {
             break "tags are not read; export as JSON";
         };
@@ -66,7 +66,8 @@ pub(super) fn read(
             _ if sink.is_full() => return Ok(()),
             _ if json.depth() > DEPTH_MAX => break "nested too deeply",
             EventData::StreamEnd => return Ok(()),
-            // The document's own list is streamed; it starts in the first column.
+            // A top-level list, which starts in the first column, is streamed: each element is a
+            // record.
             EventData::SequenceStart { .. }
                 if json.depth() == 0 && event.start_mark.column == 0 =>
             {

@@ -1,4 +1,5 @@
-//! What changed without a feature gate, and the CEL libraries and formats of each release.
+//! The changes that releases made without a feature gate, and the CEL libraries and string formats
+//! that they added.
 
 use crate::Release;
 
@@ -64,8 +65,8 @@ changes! {
     37 StatefulSetImmutableFields "Each changed immutable field of a StatefulSet gets an error.";
     37 TemplateImageReference "An image volume needs a reference in pod templates too.";
 
-    // These differ between 1.34 and 1.37, and no source at hand dates them. 1.35 and 1.36 get the
-    // stricter verdict and the later wording.
+    // These differ between 1.34 and 1.37, but the release that changed them is unknown. 1.35 and
+    // 1.36 are given the stricter validation and the later wording.
     35 EndPortValue "The error for an endPort below the port shows the endPort.";
     35 NoSecretsColumn "The Table of ServiceAccounts no longer counts their secrets.";
     35 ReviewErrorsAtSpec "An access review with no attributes, or both kinds, is reported at spec.";
@@ -74,7 +75,7 @@ changes! {
     35 ServiceDeprecations "Services get warnings for externalIPs and PreferClose.";
     35 UnownedReviewStatus "The status that a client sends in a review is not in its managedFields.";
 
-    // Found with the library that serves custom resources.
+    // Found by comparison with Kubernetes' Go library that serves custom resources.
     36 CrdStatusOwnsMetadata "A CRD's status write owns the metadata that it changes.";
     36 PublishedExamples "OpenAPI documents keep `example` and `externalDocs` of a CRD's schema.";
     37 CelArgumentRanges "CEL rejects a negative `lists.range`.";
@@ -96,10 +97,10 @@ changes! {
     38 TooFew "`minItems` and `minProperties` of a CRD's schema give the error Too few.";
     38 UnchangedLimitsPass "LimitRanger checks only the values that an update changes.";
 
-    // Undated like those above: 1.35 and 1.36 get the stricter verdict.
+    // The release that changed this is unknown too, so 1.35 and 1.36 get the stricter validation.
     35 ResizeOfAbsentResources "A resize adds only CPU and memory to absent requests or limits.";
 
-    // New rows go last, so that the others keep their numbers.
+    // New rows go last, so that the released variants keep their discriminants.
     34 EscapedClaimNames "The expressions of JWT authenticators find claims by their escaped names.";
     34 JsonErrorValues "Errors show lists and objects as JSON, not in Go's syntax, and no longer repeat the field's name.";
     37 CelStrictOptionals "CEL's `or` and `orValue` fail on a value that is not optional.";
@@ -119,7 +120,8 @@ const CEL_FUNCTIONS: &[(u8, &[&str])] = &[
 /// String formats of CRD schemas, without hyphens, by the release that added them.
 const FORMATS: &[(u8, &str)] = &[(34, "k8sshortname"), (34, "k8slongname")];
 
-// To allow a rollback, a release offers what it adds only from the next release on.
+// To keep a rollback safe, Kubernetes enables a new CEL library or format only in the release after
+// the one that adds it.
 impl Release {
     /// The CEL functions that new expressions cannot call yet.
     pub fn missing_cel_functions(self) -> impl Iterator<Item = &'static str> {

@@ -1,8 +1,8 @@
-//! The feature gates that need another one.
+//! The dependencies between feature gates.
 
 use crate::Gate::{self, *};
 
-/// The first release whose kube-apiserver checks them.
+/// The first minor version whose kube-apiserver checks the dependencies.
 pub(crate) const CHECKED_SINCE: u8 = 35;
 
 /// Each gate that can be off, with the gates that need it.

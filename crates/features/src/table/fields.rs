@@ -4,7 +4,7 @@ use crate::Change;
 use crate::Gate::*;
 use crate::field::{FieldHistory, field};
 
-/// Sorted by name. A gate that is locked on in every release is left out.
+/// The table of fields, sorted by name. A gate that is locked on in every release is not listed.
 #[rustfmt::skip]
 pub(crate) const FIELDS: &[FieldHistory] = &[
     field("apiextensions.v1.CustomResourceDefinitionCondition.observedGeneration").since(35),

@@ -1,4 +1,5 @@
-//! Every feature gate: what it does here, and its state from each release on.
+//! Every feature gate: whether this server implements it, and how its state changes across
+//! releases.
 
 use crate::gate::Stage::{Alpha, Beta, Deprecated, Ga};
 use crate::gate::Support::{Acts, Missing, Other, Restricts};
@@ -17,8 +18,8 @@ const DEPRECATED_ON_LOCKED: Option<Spec> =
     Some(Spec { stage: Deprecated, default: true, locked: true });
 const REMOVED: Option<Spec> = None;
 
-/// The beta gates that are on by default from a `--min-compatibility-version`. Their rows assume that
-/// flag's default, which is the previous release.
+/// Beta gates that are on by default only if `--min-compatibility-version` is at least the given
+/// minor version. Their rows below assume that flag's default, which is the previous release.
 pub(crate) const ON_FROM_COMPATIBILITY: &[(Gate, u8)] = &[(Gate::DRAFractionalCapacityRange, 37)];
 
 macro_rules! gates {
@@ -69,7 +70,8 @@ gates! {
     CPUManagerPolicyAlphaOptions: Other, 33 ALPHA;
     CPUManagerPolicyBetaOptions: Other, 33 BETA;
     CPUManagerPolicyOptions: Other, 33 GA_LOCKED;
-    // kube-apiserver stores its fields even if it is off, because a write to `status` drops nothing.
+    // kube-apiserver stores the `observedGeneration` fields of a CRD even if this gate is off,
+    // because a write to `status` drops no fields.
     CRDObservedGenerationTracking: Other, 35 BETA_OFF, 36 BETA;
     CRDValidationRatcheting: Other, 33 GA_LOCKED, 38 REMOVED;
     CRIListStreaming: Other, 36 ALPHA;

@@ -7,10 +7,11 @@
 //! tags. The Status of an unknown path, and the handling of an empty `runtimeClassName`, of
 //! `authorizationOptions` and of a kubelet's change to `extraNodeAllocatableResources` are assumed.
 //!
-//! The rules of `DRAFractionalCapacityRange`, of a `validRange` with a step, and of
-//! `GenericWorkload` follow undated source from around 1.37. The last one's column names and API
-//! priority have no source. The rules of 1.35's `workloadRef` follow the descriptions of its
-//! fields, and those of 1.36's node-allocatable resources follow another implementation.
+//! The validation rules for `DRAFractionalCapacityRange`, for a `validRange` with a step, and for
+//! `GenericWorkload` follow undated Kubernetes source from around 1.37. The Table columns and API
+//! group priority of `GenericWorkload` have no source. The rules for 1.35's `workloadRef` follow
+//! the descriptions of its fields, and the rules for 1.36's node-allocatable resources follow
+//! another implementation.
 //!
 //! Differences that show only in OpenAPI are in `crates/registry/src/documents/releases.rs`.
 

@@ -40,14 +40,16 @@ pub(crate) const RESOURCES: &[ResourceHistory] = &[
     alias(RESOURCE, "v1beta2", &["devicetaintrules"]).since(36).retired("1.39", "1.42"),
     alias(STORAGE, "v1beta1", &["volumeattributesclasses"]).replaced("1.34", "1.37"),
 
-    // Kubernetes removed these before 1.33. They are this project's own addition to its default release.
+    // Kubernetes removed these versions before 1.33. This project adds them from its default
+    // release on.
     version(FLOW_CONTROL, "v1beta3", FLOWS).since(37),
     version(FLOW_CONTROL, "v1beta2", FLOWS).since(37),
     version(FLOW_CONTROL, "v1beta1", FLOWS).since(37),
 ];
 
-/// The versions that only Kubernetes serves, of resources that are served here in another version, and
-/// the minor releases that have them. Admission policies are left out, because no rule sees them.
+/// The API versions that Kubernetes has and this server lacks, for resources that it serves in
+/// another version, with the range of minor versions that have them. Admission policies are left
+/// out, because no admission rule can match them.
 #[rustfmt::skip]
 pub(crate) const MISSING_VERSIONS: &[(&str, &str, &[&str], Range<u8>)] = &[
     (CERTIFICATES, "v1alpha1", &["clustertrustbundles"], 26..37),

@@ -1,4 +1,4 @@
-//! The documentation page of the tags.
+//! Generates the reference page of the validation tags.
 
 use std::fmt::Write as _;
 
@@ -28,7 +28,7 @@ tags are skipped. An update does not revalidate unchanged values (ratcheting).
 | --- | --- | --- | --- | --- | --- |
 ";
 
-/// The page, as Markdown.
+/// The reference page of the validation tags, as Markdown.
 #[must_use]
 pub fn markdown() -> String {
     let mut page = HEAD.to_owned();

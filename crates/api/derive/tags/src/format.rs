@@ -1,7 +1,7 @@
-//! The names of the formats.
+//! The string formats that the `format` tag accepts.
 
-/// The names and meanings of further formats. [`Format`] is released and can gain no variant, so
-/// their tags are read as `Rule::Custom`.
+/// The names and meanings of the formats that have no `Format` variant, because adding one would
+/// break the public API. Their tags are read as `Rule::Custom`.
 pub(crate) const LATER_FORMATS: [(&str, &str); 1] =
     [("k8s-condition-reason", "the reason of a condition")];
 
@@ -28,12 +28,12 @@ pub enum Format {
     ResourcePoolName,
     /// The name of an extended resource.
     ExtendedResourceName,
-    /// The name of a device attribute, with or without a domain.
+    /// The name of a device attribute: a domain, a slash and a C identifier.
     ResourceFullyQualifiedName,
 }
 
 impl Format {
-    /// Every format.
+    /// Every variant of this enum.
     pub const ALL: [Self; 11] = [
         Self::ShortName,
         Self::LongName,
@@ -48,20 +48,20 @@ impl Format {
         Self::ResourceFullyQualifiedName,
     ];
 
-    /// The format of that name.
+    /// Looks up a format by its name, such as `k8s-short-name`.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.name() == name)
     }
 
-    /// The name.
+    /// The name that the `format` tag uses, such as `k8s-short-name`.
     #[must_use]
     pub fn name(self) -> &'static str {
         let (_, name) = self.origin().split_at("format=".len());
         name
     }
 
-    /// The origin of its errors.
+    /// The `origin` of the field errors that this format produces.
     #[must_use]
     pub fn origin(self) -> &'static str {
         match self {

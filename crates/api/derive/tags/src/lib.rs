@@ -1,8 +1,8 @@
 //! Validation tags: their syntax, their meaning, and where they are allowed.
 //!
-//! [`TAGS`] is the one table: the derive checks attributes against it at compile time, the engine
-//! in `validation` reads it when it compiles a type's rules, and the documentation page is
-//! generated from it. No dependency, so that the derive stays quick to build.
+//! [`TAGS`] defines every tag. The derive checks attributes against it at compile time, the engine
+//! in `validation` reads it when it compiles a type's rules, and the reference page is generated
+//! from it. This crate depends only on `thiserror`, so that the derive stays quick to build.
 
 mod check;
 mod docs;

@@ -1,4 +1,5 @@
-//! Lint rules for the tags of stable API types.
+//! Lints tags: each must be stable enough for its API version, and a validated field must be
+//! marked `optional`, `required` or `forbidden`.
 
 use crate::model::{Definition, Kind, Model, TypeId};
 use crate::syntax::Tag;
@@ -28,7 +29,7 @@ pub struct Finding {
     pub type_name: String,
     /// The JSON name of the field; `None` for the type itself.
     pub field: Option<String>,
-    /// kube-apiserver's message.
+    /// The message, worded like that of Kubernetes' `validation-gen`.
     pub text: String,
 }
 
@@ -73,12 +74,12 @@ pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
 }
 
 fn is_validated(model: &Model<Tag>, field: &crate::model::Field<Tag>) -> bool {
-    // An `apf:` tag needs no `optional` or `required`, because it does not run in the engine.
+    // An `apf:` tag needs no `optional` or `required`, because the engine for `k8s:` tags skips it.
     field.rules.iter().any(|tag| !tag.is_apf())
         || mentions(model, &field.value_type, &mut Vec::new())
 }
 
-/// Whether values of the type are validated by rules of named types inside it.
+/// Whether the type is or contains a named type that has tags, on itself or on a field.
 fn mentions(model: &Model<Tag>, value_type: &crate::model::Type, seen: &mut Vec<TypeId>) -> bool {
     use crate::model::Type;
     match value_type {

@@ -1,10 +1,11 @@
 //! The type model of validation: each type's kind, zero value, nilability, and tags or rules. The
 //! derive builds it from attributes, and the engine from a `TypeDef`.
 
-/// Named types that refer to each other by index, so that types may contain themselves.
+/// A set of named types. They refer to each other by index, which allows recursive types. `R` is
+/// `Tag` before the tags are checked, and `Rule` afterwards.
 #[derive(Debug, Clone)]
 pub struct Model<R> {
-    /// The types.
+    /// The named types, indexed by `TypeId`.
     pub types: Vec<NamedType<R>>,
 }
 
@@ -15,13 +16,13 @@ pub struct TypeId(pub usize);
 /// A type with a name.
 #[derive(Debug, Clone)]
 pub struct NamedType<R> {
-    /// As messages name it, such as `v1.FlowSchema`.
+    /// The name that error messages use, such as `v1.FlowSchema`.
     pub name: String,
     /// The tags or rules of the type.
     pub rules: Vec<R>,
     /// The type's definition.
     pub definition: Definition<R>,
-    /// Its constants, for enumerations.
+    /// The allowed values, if the type is an enumeration.
     pub constants: Vec<Constant<R>>,
 }
 
@@ -30,9 +31,9 @@ pub struct NamedType<R> {
 pub enum Definition<R> {
     /// A struct.
     Struct(Vec<Field<R>>),
-    /// Another type under this name.
+    /// A new name for an underlying type, like Go's `type Color string`.
     Alias(Type),
-    /// Not known here: the derive sees one struct at a time.
+    /// The definition is not available, because the derive sees only one struct at a time.
     Unknown,
 }
 
@@ -45,7 +46,7 @@ pub struct Field<R> {
     pub value_type: Type,
     /// The field's tags or rules.
     pub rules: Vec<R>,
-    /// Its default, if defaulting fills one in.
+    /// The field's default, if it has one.
     pub default: Option<Default>,
     /// Whether the field is left out of JSON while it is not set.
     pub omitted_when_unset: bool,
@@ -56,14 +57,14 @@ pub struct Field<R> {
 pub enum Default {
     /// The zero value.
     Zero,
-    /// Another value.
+    /// A value other than the zero value.
     Other,
 }
 
 /// A constant of an enumeration.
 #[derive(Debug, Clone)]
 pub struct Constant<R> {
-    /// Its value.
+    /// The constant's value.
     pub value: String,
     /// The constant's tags or rules.
     pub rules: Vec<R>,
@@ -157,7 +158,7 @@ pub enum Kind<'a, R> {
 }
 
 impl<R> Kind<'_, R> {
-    /// The kind as some messages name it.
+    /// The kind's name in error messages, such as `Builtin` or `Slice`.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -177,7 +178,7 @@ impl<R> Kind<'_, R> {
 }
 
 impl<R> Model<R> {
-    /// The named type.
+    /// Looks up a named type by its index.
     #[must_use]
     pub fn get(&self, id: TypeId) -> Option<&NamedType<R>> {
         self.types.get(id.0)
@@ -251,7 +252,7 @@ impl<R> Model<R> {
 }
 
 impl<R> Field<R> {
-    /// The field's name in the Go type.
+    /// The field's Go name, taken to be its JSON name with the first letter in upper case.
     #[must_use]
     pub fn go_name(&self) -> String {
         let mut letters = self.name.chars();

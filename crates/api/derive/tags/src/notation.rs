@@ -1,10 +1,10 @@
-//! Reading types as messages show them: `*T`, `[]T`, `[3]T`, `map[K]V` and names.
+//! Parses Go's type notation: `*T`, `[]T`, `[3]T`, `map[K]V` and type names.
 
 use crate::model::{Int, Type, TypeId};
 
 impl Type {
-    /// The type of that notation. `named` finds named types; names it does not know are opaque
-    /// types. `None` if the notation is wrong.
+    /// Parses a type in Go's notation. `named` looks up named types, and a name that it does not
+    /// know becomes an opaque type. Returns `None` if the notation is invalid.
     #[must_use]
     pub fn from_notation(text: &str, named: &dyn Fn(&str) -> Option<TypeId>) -> Option<Self> {
         let inner = |text: &str| Self::from_notation(text, named).map(Box::new);

@@ -142,7 +142,8 @@ impl Reader<'_> {
             "unique" => Rule::Unique(self.list_kind()?),
             "update" => Rule::Update(self.constraint()?),
             "zeroOrOneOfMember" => Rule::ZeroOrOneOfMember { union: self.union() },
-            // `Rule` is released and can gain no variant, so the engine finds later tags by name.
+            // A new `Rule` variant would break the public API, so the engine finds newer tags by
+            // name.
             _ => Rule::Custom(self.tag.clone()),
         })
     }

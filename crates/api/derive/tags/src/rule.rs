@@ -67,18 +67,19 @@ pub enum Rule {
     ZeroOrOneOfMember {
         union: String,
     },
-    /// A tag whose code the engine finds by name: a custom tag, or a row without a variant.
+    /// A tag whose implementation the engine finds by name: a custom tag, or a tag of `TAGS` that
+    /// has no variant here.
     Custom(Tag),
 }
 
 /// How the items of a list are identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListKind {
-    /// Not at all; the list is one value.
+    /// Items have no identity: the list is a single value.
     Atomic,
-    /// By the whole item.
+    /// Each item is identified by its whole value.
     Set,
-    /// By the item's keys.
+    /// Each item is identified by its `listMapKey` fields.
     Map,
 }
 
@@ -98,7 +99,7 @@ pub enum Constraint {
 }
 
 impl Constraint {
-    /// The name in tags.
+    /// The name that the `update` tag uses, such as `NoSet`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -111,7 +112,7 @@ impl Constraint {
     }
 }
 
-/// Why a tag is invalid. The messages are kube-apiserver's where it has one.
+/// Why a tag is invalid. The messages follow Kubernetes' `validation-gen` where it has one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// There is no such tag.
@@ -128,10 +129,10 @@ pub enum RuleError {
         /// The expected kind.
         want: &'static str,
     },
-    /// An argument the tag does not take.
+    /// A named argument that the tag does not take.
     #[error("unrecognized named argument {0:?}")]
     NamedArgument(String),
-    /// An argument the tag does not take.
+    /// A positional argument that the tag does not take.
     #[error("unrecognized positional argument {0:?}")]
     PositionalArgument(String),
     /// An argument is missing.
@@ -236,7 +237,7 @@ impl Rule {
         }
     }
 
-    /// The rule inside a wrapper.
+    /// The inner rule, if this is a wrapper such as `eachVal` or `beta`.
     #[must_use]
     pub fn inner(&self) -> Option<&Self> {
         match self {
@@ -253,7 +254,7 @@ impl Rule {
         }
     }
 
-    /// The rule without its stability level and option wrappers.
+    /// The rule without any `alpha`, `beta`, `ifEnabled` or `ifDisabled` wrappers.
     #[must_use]
     pub fn unconditional(&self) -> &Self {
         match self {

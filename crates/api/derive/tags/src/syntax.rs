@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Ends the prefix of a name.
+/// Separates a tag's prefix from its name, as in `example:even`.
 pub(crate) const PREFIX_END: char = ':';
 
 /// A tag such as `+k8s:beta(since: "1.37")=+k8s:maxLength=3`.
@@ -43,7 +43,7 @@ pub enum Payload {
     None,
     /// A value.
     Literal(Literal),
-    /// Another tag, which this one applies somewhere or under a condition.
+    /// An inner tag, which the outer tag applies to nested values or under a condition.
     Tag(Box<Tag>),
 }
 
@@ -56,7 +56,7 @@ pub enum ParseError {
     /// There is no name.
     #[error("a tag needs a name")]
     Name,
-    /// A quotation mark or parenthesis is missing.
+    /// A closing quotation mark or parenthesis is missing.
     #[error("{0:?} is not closed")]
     NotClosed(char),
     /// Unexpected characters follow the tag.
@@ -65,14 +65,14 @@ pub enum ParseError {
 }
 
 impl Tag {
-    /// Whether it is a custom tag, which is implemented outside the table.
+    /// Whether this is a custom tag: one whose prefix is not `k8s:`, and which is not in `TAGS`.
     #[must_use]
     pub fn is_custom(&self) -> bool {
         self.name.contains(PREFIX_END)
     }
 
-    /// Whether it is one of the `apf:` tags of the flow control types, which the engine of
-    /// Kubernetes' tags does not run.
+    /// Whether this is one of the `apf:` tags of the flow control types. The validation engine for
+    /// `k8s:` tags does not run them.
     #[doc(hidden)]
     #[must_use]
     pub fn is_apf(&self) -> bool {

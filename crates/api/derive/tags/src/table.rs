@@ -1,15 +1,16 @@
-//! The table of tags.
+//! The table that defines every `k8s:` validation tag.
 
 use std::fmt;
 
-/// The stability level of a tag. Types of a stable version take stable tags only.
+/// The stability level of a tag. A tag must be at least as stable as the API version that uses it,
+/// unless a wrapper such as `alpha` or `beta` lowers the required level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stability {
     /// May change or be removed.
     Alpha,
-    /// Will stay, details may change.
+    /// Will not be removed, but details may change.
     Beta,
-    /// Will stay as it is.
+    /// Will not change.
     Stable,
 }
 
@@ -41,7 +42,7 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// As messages name the scope.
+    /// The scope's name in error messages, such as `struct fields`.
     #[must_use]
     pub fn plural(self) -> &'static str {
         match self {
@@ -62,7 +63,7 @@ pub enum PayloadKind {
     None,
     /// An integer.
     Int,
-    /// A word.
+    /// A quoted string or a bare word.
     Text,
     /// A number, a string or a boolean.
     Any,
@@ -71,7 +72,7 @@ pub enum PayloadKind {
 }
 
 impl PayloadKind {
-    /// As messages name it.
+    /// The kind's name in error messages.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -87,7 +88,7 @@ impl PayloadKind {
 /// Which arguments a tag takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Arguments {
-    /// None.
+    /// No arguments.
     None,
     /// One required positional argument.
     One,
@@ -95,24 +96,25 @@ pub enum Arguments {
     Named(&'static [&'static str]),
     /// One positional argument, or these named ones.
     OneOrNamed(&'static [&'static str]),
-    /// The keys of a list's items, by name.
+    /// Named arguments that give the values of a list item's key fields.
     Keys,
 }
 
-/// One kind of tag.
+/// The definition of a tag, which is one row of `TAGS`.
 #[derive(Debug, Clone, Copy)]
 pub struct TagInfo {
     /// The name without `k8s:`.
     pub name: &'static str,
     /// The stability level.
     pub stability: Stability,
-    /// The scopes in which it is allowed.
+    /// The scopes in which the tag is allowed.
     pub scopes: &'static [Scope],
-    /// The arguments it takes.
+    /// The arguments that the tag takes.
     pub arguments: Arguments,
-    /// The kind of payload it takes.
+    /// The kind of payload that the tag takes.
     pub payload: PayloadKind,
-    /// The error's type, detail and origin; empty if the tag itself makes none.
+    /// The type, detail and origin of the tag's field error, for the documentation. Empty if the
+    /// tag produces no error itself.
     pub error: &'static str,
     /// Whether a failure stops the field's other checks.
     pub short_circuits: bool,
@@ -120,7 +122,7 @@ pub struct TagInfo {
     pub meaning: &'static str,
 }
 
-/// The row of that name.
+/// Looks up a tag by its name without `k8s:`.
 #[must_use]
 pub fn info(name: &str) -> Option<&'static TagInfo> {
     TAGS.iter().find(|info| info.name == name)
@@ -168,7 +170,7 @@ impl TagInfo {
     }
 }
 
-/// Every tag, by name.
+/// Every tag, sorted by name.
 pub static TAGS: &[TagInfo] = &[
     tag("alpha", VALUES, "The inner tag is only compared with the handwritten rule, and never enforced.")
         .settled(Beta)

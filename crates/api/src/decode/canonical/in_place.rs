@@ -43,7 +43,8 @@ impl<'s> Reader<'s> {
         Ok(())
     }
 
-    /// Leaves the special cases to [`Self::structure`].
+    /// Decodes a struct in place. Falls back to [`Self::structure`] for a non-object, an open type,
+    /// a `deletionTimestamp`, or too many structs.
     fn structure_in_place(
         &mut self,
         type_def: &'s TypeDef,
@@ -65,7 +66,7 @@ impl<'s> Reader<'s> {
         Ok(())
     }
 
-    /// Decodes each field. Returns whether the struct has the right fields, in the right order.
+    /// Decodes each field in place. Returns whether the set and order of the fields are canonical.
     fn fields_in_place(
         &mut self,
         type_def: &'s TypeDef,

@@ -1,12 +1,13 @@
-//! Go's zero time. It is written as `null`, and so is decoded as no time, except where a rule of
-//! kube-apiserver tells the two apart.
+//! Go writes its zero time as `null`, so the zero time is decoded as an unset time. This module
+//! lists the exceptions, where kube-apiserver's validation distinguishes the two.
 
 use super::Step;
 
 /// Go's zero time in RFC 3339.
 pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// Whether the zero time in this field must reach validation. A kind that accepts it drops it itself.
+/// Whether a zero time at this path must be kept for validation. A kind that accepts the zero time
+/// removes it in its own code.
 pub(super) fn counts_as_set(path: &[Step<'_>]) -> bool {
     let fields = path.iter().filter_map(|step| match step {
         Step::Field(parent, name) => Some((parent.name.as_str(), *name)),

@@ -23,7 +23,7 @@ pub(super) fn check_pair<'a>(
     }
 }
 
-/// The identity of a list's items, combined from all its tags.
+/// How the items of a list are identified, combined from all tags of the list.
 #[derive(Default)]
 struct Identity {
     list_type: Option<ListKind>,

@@ -1,4 +1,5 @@
-//! Checks that each tag is allowed where it is used. The messages are kube-apiserver's.
+//! Checks that each tag is allowed where it is used. The error messages follow Kubernetes'
+//! `validation-gen`.
 
 mod lists;
 mod shapes;
@@ -17,13 +18,13 @@ use site::Site;
 /// An invalid or misplaced tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckError {
-    /// The index of the type.
+    /// The index of the type in `Model::types`.
     pub type_index: usize,
     /// The JSON name of the field; `None` for the type itself.
     pub field: Option<String>,
-    /// The index of the tag among those of the field or type; `None` if it is about them all.
+    /// The index of the tag within the field or type. `None` if no single tag is at fault.
     pub tag: Option<usize>,
-    /// kube-apiserver's message.
+    /// The error message, worded like that of Kubernetes' `validation-gen`.
     pub text: String,
 }
 
@@ -48,8 +49,9 @@ pub fn check(
     Checker { model, has_function, allows_later_forms: false }.all()
 }
 
-/// Like [`check`], which follows the generator of Kubernetes 1.37, but also accepts what later
-/// releases use: `subfield` inside `subfield`, and `required` on a struct, which always holds.
+/// Like [`check`], which follows `validation-gen` of Kubernetes 1.37, but also accepts two forms
+/// that later releases use: `subfield` inside `subfield`, and `required` on a non-pointer struct,
+/// where the rule always passes.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Types of fields that validation does not support.
+//! Rejects field types that declarative validation does not support.
 
 use crate::model::{Field, Kind, Model, Type};
 use crate::syntax::Tag;

@@ -327,7 +327,7 @@ impl<'a> Site<'a> {
     }
 }
 
-/// The tags with their indexes, stably sorted by name, which is the order of checking.
+/// The tags with their original indexes, in the order of checking: stably sorted by name.
 fn in_order(tags: &[Tag]) -> Vec<(usize, &Tag)> {
     let mut tags: Vec<(usize, &Tag)> = tags.iter().enumerate().collect();
     tags.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));

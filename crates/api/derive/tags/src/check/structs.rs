@@ -1,4 +1,4 @@
-//! Tags that tie the fields of a struct together.
+//! Checks the `modeDiscriminator` and `ifMode` tags, which relate several fields of a struct.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,8 @@ use crate::model::{Field, Kind, Model};
 use crate::rule::Rule;
 use crate::syntax::Tag;
 
-/// Checks that each modality has one discriminator. The error has the field and the tag's index.
+/// Checks that no modality has two discriminators. The error holds the field's name, the tag's
+/// index and the message.
 pub(super) fn check_discriminators(fields: &[Field<Rule>]) -> Result<(), (String, usize, String)> {
     let mut seen = BTreeSet::new();
     for field in fields {

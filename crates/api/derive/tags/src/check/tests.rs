@@ -1,4 +1,5 @@
-//! Recorded cases of the tags that Kubernetes' generator accepts and rejects, with its messages.
+//! Replays recorded cases of tags that Kubernetes' `validation-gen` accepts or rejects, and
+//! compares the messages.
 
 use serde_json::Value;
 
