@@ -14,20 +14,20 @@ pub use parse::parse;
 static NOTHING: Value = Value::Null;
 
 /// Up to this many fields, a linear search is faster than hashing the name.
-const COMPARED_MAX: Tunable = Tunable::new(16);
+const LINEAR_SEARCH_FIELDS_MAX: Tunable = Tunable::new(16);
 
 /// Like [`Map::get`], but faster for small objects, which are the most common.
 #[inline]
 #[must_use]
 pub fn find<'a>(fields: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
-    if fields.len() > COMPARED_MAX.get() {
+    if fields.len() > LINEAR_SEARCH_FIELDS_MAX.get() {
         return fields.get(name);
     }
     fields.iter().find(|(found, _)| *found == name).map(|(_, value)| value)
 }
 
 fn find_mut<'a>(fields: &'a mut Map<String, Value>, name: &str) -> Option<&'a mut Value> {
-    if fields.len() > COMPARED_MAX.get() {
+    if fields.len() > LINEAR_SEARCH_FIELDS_MAX.get() {
         return fields.get_mut(name);
     }
     fields.iter_mut().find(|(found, _)| *found == name).map(|(_, value)| value)
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn maps_are_completed_in_order() {
+    fn add_missing_keeps_existing_entries_and_sorts() {
         let mut value = json!({"m": {"b": 1}});
         value.add_missing("m", &json!({"b": 2, "a": 3}));
         assert_eq!(value.to_string(), r#"{"m":{"a":3,"b":1}}"#);

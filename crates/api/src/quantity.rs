@@ -28,7 +28,7 @@ const DECIMAL: [(&str, u32); 10] = [
 /// The number of significant digits that a quantity keeps.
 const DIGITS_MAX: u32 = 37;
 /// The smallest number with `DIGITS_MAX` digits.
-const FULL: i128 = 10_i128.pow(DIGITS_MAX - 1);
+const FULL_PRECISION_MIN: i128 = 10_i128.pow(DIGITS_MAX - 1);
 /// A quantity with more `surplus` zeros than this is written with an exponent, whatever its format.
 const WRITTEN_SURPLUS_MAX: u32 = 64;
 /// With more `surplus` zeros than this, the written exponent might not fit in 32 bits.
@@ -99,7 +99,7 @@ impl std::str::FromStr for Quantity {
             return Err(QuantityError::Format);
         }
 
-        let scale = Scale::parse(suffix)?;
+        let scale = SuffixScale::parse(suffix)?;
         let (nanos, surplus) = scale.nanos(whole.trim_start_matches('0'), fraction);
         let nanos = if negative { -nanos } else { nanos };
         Ok(Self { nanos, surplus, format: scale.format(), exponent: Some(0) })
@@ -108,14 +108,14 @@ impl std::str::FromStr for Quantity {
 
 /// The multiplier of a suffix.
 #[derive(Clone, Copy)]
-enum Scale {
+enum SuffixScale {
     /// A power of two.
     Binary(u32),
     /// A power of ten.
     Decimal(i32, Format),
 }
 
-impl Scale {
+impl SuffixScale {
     fn parse(suffix: &str) -> Result<Self, QuantityError> {
         if let Some((_, bits)) = BINARY.iter().find(|(name, _)| *name == suffix) {
             return Ok(Self::Binary(*bits));
@@ -158,7 +158,7 @@ impl Scale {
                 let nanos = if places >= 0 {
                     rounded_up(digits, places).saturating_mul(1 << bits)
                 } else {
-                    rounded_up(&doubled(digits, bits), places)
+                    rounded_up(&times_power_of_two(digits, bits), places)
                 };
                 (nanos.min(i128::from(i64::MAX) * NANOS), 0)
             }
@@ -172,7 +172,7 @@ impl Scale {
 }
 
 /// Multiplies a decimal number of any length by two to the power of `times`.
-fn doubled(digits: &str, times: u32) -> String {
+fn times_power_of_two(digits: &str, times: u32) -> String {
     let mut carry = 0_u128;
     let mut low_digits = Vec::with_capacity(digits.len());
     for digit in digits.bytes().rev() {
@@ -205,22 +205,24 @@ pub(crate) fn keeps_spelling(text: &str) -> bool {
     let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
     let (number, suffix) = rest.split_at(end);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    match Scale::parse(suffix) {
+    match SuffixScale::parse(suffix) {
         _ if whole.is_empty() => false,
-        Ok(Scale::Binary(bits)) => {
+        Ok(SuffixScale::Binary(bits)) => {
             let is_short = whole.len() + bits as usize * 3 / 10 < 15;
             is_short
                 && fraction.is_empty()
                 && whole.parse::<u64>().is_ok_and(|count| count % 8 != 0)
         }
-        Ok(Scale::Decimal(exponent, _)) if whole.len() + fraction.len() <= SHORT_DIGITS_MAX => {
+        Ok(SuffixScale::Decimal(exponent, _))
+            if whole.len() + fraction.len() <= SHORT_DIGITS_MAX =>
+        {
             let scale = i64::from(exponent) - i64::try_from(fraction.len()).unwrap_or(0);
             let digits = whole.bytes().chain(fraction.bytes());
             scale >= -9
                 && scale % 3 == 0
                 && digits.rev().take_while(|digit| *digit == b'0').count() < 3
         }
-        Ok(Scale::Decimal(..)) | Err(_) => false,
+        Ok(SuffixScale::Decimal(..)) | Err(_) => false,
     }
 }
 
@@ -282,7 +284,7 @@ impl PartialOrd for Quantity {
 }
 
 /// Drops the last `count` digits of a number. A non-zero number becomes at least 1 or -1, never 0.
-fn without_digits(number: i128, count: u32) -> i128 {
+fn drop_last_digits(number: i128, count: u32) -> i128 {
     match 10_i128.checked_pow(count) {
         Some(1) => number,
         Some(unit) if number.abs() >= unit => number / unit,
@@ -324,7 +326,7 @@ impl Quantity {
     /// Whether the quantity is a whole number.
     #[must_use]
     pub fn is_whole(self) -> bool {
-        self.nanos % without_digits(NANOS, self.surplus) == 0
+        self.nanos % drop_last_digits(NANOS, self.surplus) == 0
     }
 
     /// Rounds away from zero to thousandths.
@@ -340,7 +342,7 @@ impl Quantity {
     }
 
     fn rounded_to(self, nanos: i128) -> Self {
-        let nanos = without_digits(nanos, self.surplus);
+        let nanos = drop_last_digits(nanos, self.surplus);
         let up = if self.nanos % nanos == 0 { 0 } else { self.nanos.signum() };
         Self { nanos: (self.nanos / nanos + up).saturating_mul(nanos), ..self }
     }
@@ -394,11 +396,11 @@ impl Quantity {
         let mut surplus = self.surplus.max(other.surplus);
         let mut nanos = self.nanos_with(surplus) + other.nanos_with(surplus);
 
-        if nanos.abs() >= 10 * FULL {
+        if nanos.abs() >= 10 * FULL_PRECISION_MIN {
             nanos /= 10;
             surplus = surplus.saturating_add(1);
         }
-        while surplus > 0 && nanos.abs() < FULL {
+        while surplus > 0 && nanos.abs() < FULL_PRECISION_MIN {
             nanos *= 10;
             surplus = if nanos == 0 { 0 } else { surplus - 1 };
         }
@@ -407,7 +409,7 @@ impl Quantity {
 
     /// `nanos`, rescaled to the given `surplus`, which must be at least `self.surplus`.
     fn nanos_with(self, surplus: u32) -> i128 {
-        without_digits(self.nanos, surplus - self.surplus)
+        drop_last_digits(self.nanos, surplus - self.surplus)
     }
 
     /// Whether this quantity, parsed from `text`, kept all the digits that Kubernetes keeps.

@@ -13,7 +13,7 @@ pub struct BadEscape;
 
 /// How `+` is decoded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Plus {
+enum PlusMeans {
     Itself,
     Space,
 }
@@ -23,7 +23,7 @@ enum Plus {
 /// # Errors
 /// [`BadEscape`] if a `%` is not followed by two hexadecimal digits.
 pub fn decode_path(text: &str) -> Result<Cow<'_, str>, BadEscape> {
-    decode(text, Plus::Itself)
+    decode(text, PlusMeans::Itself)
 }
 
 /// The parameters of a query string, in order. As in kube-apiserver, a pair that contains a `;` or
@@ -31,7 +31,7 @@ pub fn decode_path(text: &str) -> Result<Cow<'_, str>, BadEscape> {
 pub fn pairs(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
     query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')).filter_map(|pair| {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        Some((decode(key, Plus::Space).ok()?, decode(value, Plus::Space).ok()?))
+        Some((decode(key, PlusMeans::Space).ok()?, decode(value, PlusMeans::Space).ok()?))
     })
 }
 
@@ -48,8 +48,8 @@ pub fn is_true(value: &str) -> bool {
     value != "0" && !value.eq_ignore_ascii_case("false")
 }
 
-fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, BadEscape> {
-    let is_special = |byte: &u8| *byte == b'%' || (*byte == b'+' && plus == Plus::Space);
+fn decode(text: &str, plus: PlusMeans) -> Result<Cow<'_, str>, BadEscape> {
+    let is_special = |byte: &u8| *byte == b'%' || (*byte == b'+' && plus == PlusMeans::Space);
     if !text.as_bytes().iter().any(is_special) {
         return Ok(Cow::Borrowed(text));
     }
@@ -63,7 +63,7 @@ fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, BadEscape> {
                 let low = bytes.next().and_then(hex_digit).ok_or(BadEscape)?;
                 high << 4 | low
             }
-            b'+' if plus == Plus::Space => b' ',
+            b'+' if plus == PlusMeans::Space => b' ',
             other => other,
         });
     }
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_keep_plus_signs_and_lose_escapes() {
+    fn paths_are_unescaped_and_keep_plus_signs() {
         assert_eq!(decode_path("/a%2fb+c").unwrap(), "/a/b+c");
         assert_eq!(decode_path("%ff").unwrap(), "\u{fffd}");
     }

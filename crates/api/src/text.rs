@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_byte_is_named_with_its_line() {
+    fn an_invalid_byte_is_reported_with_its_line() {
         let error = decode(b"a\nb\xe9\n").unwrap_err();
         assert_eq!(error.to_string(), "line 2: invalid UTF-8: save the file as UTF-8");
         assert_eq!(decode_lossy(b"a\nb\xe9\n"), "a\nb\u{fffd}\n");

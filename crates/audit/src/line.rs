@@ -149,7 +149,7 @@ pub fn legacy(event: &Event) -> String {
     format!(
         "{} AUDIT: id={} stage={} ip={} method={} user={} groups={} as={} asgroups={} \
          user-agent={} namespace={} uri={} response=\"{}\"\n",
-        nanoseconds(&facts.received.to_string()),
+        trim_fraction_zeros(&facts.received.to_string()),
         go_quote(&facts.audit_id),
         go_quote(event.stage.name()),
         go_quote(&source),
@@ -171,7 +171,7 @@ fn quoted_groups(user: &User) -> String {
 }
 
 /// Trims the trailing zeros of a timestamp's fraction, like Go's `RFC3339Nano`.
-fn nanoseconds(time: &str) -> String {
+fn trim_fraction_zeros(time: &str) -> String {
     let digits = time.trim_end_matches('Z').trim_end_matches('0').trim_end_matches('.');
     format!("{digits}Z")
 }

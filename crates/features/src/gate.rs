@@ -7,7 +7,7 @@ use crate::{Gate, Release};
 
 /// What setting a feature gate does in this server.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Support {
+pub(crate) enum GateSupport {
     /// This server implements the gate.
     Acts,
     /// The gate changes kube-apiserver's behaviour, but this server does not implement it, or
@@ -42,18 +42,18 @@ impl Stage {
 
 /// The state of a feature gate in one release.
 #[derive(Clone, Copy)]
-pub(crate) struct Spec {
+pub(crate) struct GateState {
     pub(crate) stage: Stage,
     pub(crate) default: bool,
     pub(crate) locked: bool,
 }
 
-pub(crate) struct Row {
+pub(crate) struct GateRow {
     pub(crate) name: &'static str,
-    pub(crate) support: Support,
+    pub(crate) support: GateSupport,
     /// Each minor version in which the gate's state changes, with the new state. `None` means
     /// removed.
-    pub(crate) history: &'static [(u8, Option<Spec>)],
+    pub(crate) history: &'static [(u8, Option<GateState>)],
 }
 
 impl Gate {
@@ -72,15 +72,15 @@ impl Gate {
     /// Whether the gate changes this server's behaviour.
     #[must_use]
     pub fn acts(self) -> bool {
-        self.support() == Support::Acts
+        self.support() == GateSupport::Acts
     }
 
-    pub(crate) fn support(self) -> Support {
+    pub(crate) fn support(self) -> GateSupport {
         ROWS[self as usize].support
     }
 
     /// The gate's state in a release; `None` if the release does not have the gate.
-    pub(crate) fn spec_in(self, release: Release) -> Option<Spec> {
+    pub(crate) fn spec_in(self, release: Release) -> Option<GateState> {
         ROWS[self as usize].history.iter().rfind(|(since, _)| *since <= release.0)?.1
     }
 

@@ -22,7 +22,7 @@ pub use resource::{Availability, ResourceHistory};
 pub use table::changes::Change;
 pub use table::gates::Gate;
 
-use gate::{GateSet, Support};
+use gate::{GateSet, GateSupport};
 
 /// A Kubernetes release, and the feature gates that are on. The default is [`Release::default`]
 /// with its default gates.
@@ -129,10 +129,12 @@ impl Features {
             let is_named = self.named.contains(gate);
             let value = self.on(gate);
             match gate.support() {
-                Support::Restricts(restricting) if is_named && value == restricting => {
+                GateSupport::Restricts(restricting) if is_named && value == restricting => {
                     return Err(FlagError::WouldRestrict(gate, value));
                 }
-                Support::Missing | Support::Restricts(_) if is_named || value != spec.default => {
+                GateSupport::Missing | GateSupport::Restricts(_)
+                    if is_named || value != spec.default =>
+                {
                     found.push(gate);
                 }
                 _ => {}

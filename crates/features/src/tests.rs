@@ -8,7 +8,7 @@ fn parse(minor: u8, gates: &str) -> Result<Features, String> {
 }
 
 #[test]
-fn the_tables_are_sorted_and_name_only_gates_that_act() {
+fn the_tables_are_sorted_and_use_only_implemented_gates() {
     assert!(Gate::ALL.is_sorted_by(|a, b| a.name() < b.name()));
     assert!(ROWS.iter().all(|row| row.history.is_sorted_by(|a, b| a.0 < b.0)));
     assert!(FIELDS.is_sorted_by(|a, b| a.name < b.name));

@@ -7,7 +7,7 @@ use syn::{Attribute, Expr, Ident, Lit, LitInt, LitStr, Type, meta::ParseNestedMe
 use crate::validate::{self, SpannedTag, TaggedField, ValueType};
 
 /// The parsed attributes of a struct.
-pub(crate) struct Container {
+pub(crate) struct StructAttributes {
     pub(crate) name: String,
     pub(crate) openapi_name: String,
     pub(crate) description: String,
@@ -19,7 +19,7 @@ pub(crate) struct Container {
     camel_case: bool,
 }
 
-impl Container {
+impl StructAttributes {
     pub(crate) fn parse(ident: &Ident, attributes: &[Attribute]) -> syn::Result<Self> {
         let mut name = ident.to_string();
         let mut package = None;
@@ -126,7 +126,7 @@ pub(crate) struct FieldAttributes {
 }
 
 impl FieldAttributes {
-    pub(crate) fn parse(field: &syn::Field, container: &Container) -> syn::Result<Self> {
+    pub(crate) fn parse(field: &syn::Field, container: &StructAttributes) -> syn::Result<Self> {
         let Some(ident) = &field.ident else {
             return Err(syn::Error::new_spanned(field, "a field needs a name"));
         };
@@ -328,7 +328,7 @@ mod tests {
     use super::*;
 
     fn container(attributes: &[Attribute]) -> Result<bool, String> {
-        let parsed = Container::parse(&Ident::new("X", Span::call_site()), attributes);
+        let parsed = StructAttributes::parse(&Ident::new("X", Span::call_site()), attributes);
         parsed.map(|container| container.camel_case).map_err(|error| error.to_string())
     }
 

@@ -12,7 +12,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{Data, DeriveInput, Fields, parse_macro_input, spanned::Spanned};
 
-use attributes::{Container, FieldAttributes};
+use attributes::{FieldAttributes, StructAttributes};
 
 /// Derives the struct's `TypeDef`, which decoding, validation, patches and OpenAPI read. See
 /// `api::schema`.
@@ -45,7 +45,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
         return Err(syn::Error::new(input.span(), "Schema describes structs with named fields"));
     };
 
-    let container = Container::parse(&input.ident, &input.attrs)?;
+    let container = StructAttributes::parse(&input.ident, &input.attrs)?;
     let fields = fields
         .named
         .iter()
@@ -67,7 +67,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     let rules = validate::tokens(&container.tags);
 
     let ident = &input.ident;
-    let Container { name, openapi_name, description, atomic, unions, .. } = &container;
+    let StructAttributes { name, openapi_name, description, atomic, unions, .. } = &container;
     Ok(quote! {
         impl ::api::schema::Described for #ident {
             fn shape() -> ::api::schema::Shape {

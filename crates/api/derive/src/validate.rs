@@ -184,7 +184,7 @@ pub(crate) fn check(
     let package = segments.next().unwrap_or("");
     let mut types = vec![NamedType {
         name: format!("{package}.{name}"),
-        rules: plain(type_tags),
+        rules: without_spans(type_tags),
         definition: Definition::Struct(Vec::new()),
         constants: Vec::new(),
     }];
@@ -217,7 +217,7 @@ pub(crate) fn check(
     }
 }
 
-fn plain(tags: &[SpannedTag]) -> Vec<Tag> {
+fn without_spans(tags: &[SpannedTag]) -> Vec<Tag> {
     tags.iter().map(|spanned| spanned.tag.clone()).collect()
 }
 
@@ -230,7 +230,7 @@ fn model_field(field: &TaggedField<'_>, types: &mut Vec<NamedType<Tag>>) -> mode
             .collect();
         types.push(NamedType {
             name: format!("{} (value type)", field.name),
-            rules: plain(tags),
+            rules: without_spans(tags),
             definition: Definition::Alias(model::Type::String),
             constants,
         });
@@ -239,7 +239,7 @@ fn model_field(field: &TaggedField<'_>, types: &mut Vec<NamedType<Tag>>) -> mode
     model::Field {
         name: field.name.to_owned(),
         value_type,
-        rules: plain(field.tags),
+        rules: without_spans(field.tags),
         default: None,
         omitted_when_unset: false,
     }
@@ -248,8 +248,8 @@ fn model_field(field: &TaggedField<'_>, types: &mut Vec<NamedType<Tag>>) -> mode
 /// Infers the model type from the Rust type's name. An unrecognised type becomes
 /// `Definition::Unknown`, and the validation engine checks its tags at run time.
 fn model_type(field_type: &Type, types: &mut Vec<NamedType<Tag>>) -> model::Type {
-    let Type::Path(path) = field_type else { return unknown("", types) };
-    let Some(segment) = path.path.segments.last() else { return unknown("", types) };
+    let Type::Path(path) = field_type else { return add_unknown_type("", types) };
+    let Some(segment) = path.path.segments.last() else { return add_unknown_type("", types) };
     let mut inner = match &segment.arguments {
         PathArguments::AngleBracketed(arguments) => arguments
             .args
@@ -277,11 +277,11 @@ fn model_type(field_type: &Type, types: &mut Vec<NamedType<Tag>>) -> model::Type
         ("Timestamp" | "MicroTime" | "Quantity" | "IntOrString" | "Json", ..) => {
             model::Type::Opaque(name)
         }
-        _ => unknown(&name, types),
+        _ => add_unknown_type(&name, types),
     }
 }
 
-fn unknown(name: &str, types: &mut Vec<NamedType<Tag>>) -> model::Type {
+fn add_unknown_type(name: &str, types: &mut Vec<NamedType<Tag>>) -> model::Type {
     types.push(NamedType {
         name: name.to_owned(),
         rules: Vec::new(),

@@ -6,7 +6,7 @@ use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STAN
 
 use crate::byte_set::ByteSet;
 
-static NO_DIGITS: ByteSet = {
+static NON_BASE64_DIGITS: ByteSet = {
     let mut table = [false; 256];
     let mut byte = 0;
     while byte < table.len() {
@@ -37,10 +37,10 @@ pub fn canonical(text: &str) -> Result<String, usize> {
 pub(super) fn into_canonical(mut text: String) -> Result<String, usize> {
     // A complete group of four digits is already canonical, so usually only the padded last group
     // needs decoding.
-    let digits = NO_DIGITS.find(text.as_bytes()).unwrap_or(text.len());
+    let digits = NON_BASE64_DIGITS.find(text.as_bytes()).unwrap_or(text.len());
     let start = digits - digits % 4;
     let mut rest = text.split_off(start).into_bytes();
-    if let Some(at) = wrong_at(&rest) {
+    if let Some(at) = first_error_offset(&rest) {
         return Err(start + at);
     }
     rest.retain(|byte| !is_line_end(*byte));
@@ -62,7 +62,7 @@ const fn is_digit(byte: u8) -> bool {
 
 /// The offset of the first error, if any. Valid input consists of groups of four digits, and the
 /// last group may end with one or two `=`.
-fn wrong_at(text: &[u8]) -> Option<usize> {
+fn first_error_offset(text: &[u8]) -> Option<usize> {
     let mut in_group = 0;
     for (at, &byte) in text.iter().enumerate() {
         if is_line_end(byte) {
@@ -71,7 +71,7 @@ fn wrong_at(text: &[u8]) -> Option<usize> {
         if is_digit(byte) {
             in_group = (in_group + 1) % 4;
         } else if byte == b'=' && in_group >= 2 {
-            return wrong_padding(text, at, in_group);
+            return padding_error_offset(text, at, in_group);
         } else {
             return Some(at);
         }
@@ -80,7 +80,7 @@ fn wrong_at(text: &[u8]) -> Option<usize> {
 }
 
 /// The offset of a padding error. The first `=` is at `at`, after `in_group` digits of its group.
-fn wrong_padding(text: &[u8], at: usize, in_group: usize) -> Option<usize> {
+fn padding_error_offset(text: &[u8], at: usize, in_group: usize) -> Option<usize> {
     let next = |from: usize| (from..text.len()).find(|&at| !is_line_end(text[at]));
     let end = if in_group == 2 {
         match next(at + 1) {

@@ -58,7 +58,7 @@ pub enum Mismatch {
 ///
 /// [`Mismatch`] where a value has the wrong type.
 pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
-    let mut reader = Reader::default();
+    let mut reader = Decoder::default();
     let value = reader.structure(type_def, tree)?;
     reader.finish(value)
 }
@@ -76,7 +76,7 @@ pub fn decode_value(type_def: &TypeDef, value: Value) -> Result<Value, Mismatch>
 }
 
 /// A step from an object to a value inside it.
-enum Step<'s> {
+enum PathStep<'s> {
     /// To a field of a struct.
     Field(&'s TypeDef, &'s str),
     /// To the value of a map's key.
@@ -88,16 +88,16 @@ enum Step<'s> {
 /// Decodes a tree. As in kube-apiserver, decoding continues after a wrong JSON type, and the first
 /// such error is reported at the end. An invalid time, quantity or int-or-string stops it at once.
 #[derive(Default)]
-struct Reader<'s> {
+struct Decoder<'s> {
     problems: Vec<String>,
-    path: Vec<Step<'s>>,
-    saved: Option<Mismatch>,
+    path: Vec<PathStep<'s>>,
+    first_mismatch: Option<Mismatch>,
     structs: usize,
 }
 
-impl<'s> Reader<'s> {
+impl<'s> Decoder<'s> {
     fn finish(self, value: Value) -> Result<Decoded, Mismatch> {
-        self.saved.map_or(Ok(Decoded { value, problems: self.problems }), Err)
+        self.first_mismatch.map_or(Ok(Decoded { value, problems: self.problems }), Err)
     }
 
     fn structure(&mut self, type_def: &'s TypeDef, tree: Tree) -> Result<Value, Mismatch> {
@@ -131,7 +131,7 @@ impl<'s> Reader<'s> {
                     if place.is_ok() {
                         self.note("duplicate", &name);
                     }
-                    self.path.push(Step::Field(type_def, &field.name));
+                    self.path.push(PathStep::Field(type_def, &field.name));
                     let is_text = matches!(tree, Tree::String(_));
                     let value = self.value(&field.shape, tree)?;
                     self.path.pop();
@@ -176,7 +176,7 @@ impl<'s> Reader<'s> {
             (Shape::Map(shape), Tree::Object(members)) => self.members(shape, members),
             (Shape::Json(_), tree) => Ok(tree.into_value()),
             (Shape::Bytes, Tree::String(text)) => Ok(self.base64(text)),
-            (Shape::Bytes, Tree::List(numbers)) => Ok(self.numbered_bytes(&numbers)),
+            (Shape::Bytes, Tree::List(numbers)) => Ok(self.bytes_from_numbers(&numbers)),
             (Shape::String(_) | Shape::IntOrString, Tree::String(text)) => Ok(text.into()),
             (shape, tree) => self.scalar(shape, &tree),
         }
@@ -203,7 +203,7 @@ impl<'s> Reader<'s> {
     }
 
     /// Decodes bytes that are given as a list of numbers.
-    fn numbered_bytes(&mut self, numbers: &[Tree]) -> Value {
+    fn bytes_from_numbers(&mut self, numbers: &[Tree]) -> Value {
         let mut read = Vec::with_capacity(numbers.len());
         for number in numbers {
             let byte = match number {
@@ -223,7 +223,7 @@ impl<'s> Reader<'s> {
     fn items(&mut self, shape: &'s Shape, items: Vec<Tree>) -> Result<Value, Mismatch> {
         let mut read = Vec::with_capacity(items.len());
         for (index, item) in items.into_iter().enumerate() {
-            self.path.push(Step::Item(index));
+            self.path.push(PathStep::Item(index));
             read.push(self.element(shape, item)?);
             self.path.pop();
         }
@@ -241,7 +241,7 @@ impl<'s> Reader<'s> {
             if read.contains_key(&name) {
                 self.note("duplicate", &name);
             }
-            self.path.push(Step::Key(name.clone()));
+            self.path.push(PathStep::Key(name.clone()));
             let value = self.element(shape, tree)?;
             self.path.pop();
             read.insert(name, value);
@@ -285,7 +285,7 @@ impl<'s> Reader<'s> {
     }
 
     fn save(&mut self, mismatch: Mismatch) {
-        self.saved.get_or_insert(mismatch);
+        self.first_mismatch.get_or_insert(mismatch);
     }
 
     fn note(&mut self, problem: &str, member: &str) {
@@ -303,9 +303,9 @@ impl<'s> Reader<'s> {
         let mut text = String::new();
         for step in &self.path {
             let name = match step {
-                Step::Field(_, name) => *name,
-                Step::Key(name) => name,
-                Step::Item(index) => {
+                PathStep::Field(_, name) => *name,
+                PathStep::Key(name) => name,
+                PathStep::Item(index) => {
                     text.push_str(&format!("[{index}]"));
                     continue;
                 }
@@ -331,7 +331,7 @@ impl<'s> Reader<'s> {
         let mut declared = None;
         for step in &self.path {
             match step {
-                Step::Field(struct_type, name) => {
+                PathStep::Field(struct_type, name) => {
                     owner = Some(*struct_type);
                     declared = go_names::declared(struct_type, name);
                     place.extend(
@@ -339,7 +339,9 @@ impl<'s> Reader<'s> {
                     );
                     place.extend([".", name]);
                 }
-                Step::Key(_) | Step::Item(_) => declared = declared.and_then(go_names::item),
+                PathStep::Key(_) | PathStep::Item(_) => {
+                    declared = declared.and_then(go_names::item)
+                }
             }
         }
 
@@ -490,7 +492,8 @@ mod tests {
 
     #[test]
     fn a_null_quantity_in_a_map_is_zero() {
-        let mut reader = Reader { problems: Vec::new(), path: Vec::new(), saved: None, structs: 0 };
+        let mut reader =
+            Decoder { problems: Vec::new(), path: Vec::new(), first_mismatch: None, structs: 0 };
         let shape = Shape::Map(Box::new(Shape::Quantity));
         let read = reader.value(&shape, Tree::from(json!({"memory": null})));
         assert_eq!(read, Ok(json!({"memory": "0"})));
@@ -540,7 +543,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_have_the_names_of_types_and_no_keys_of_maps() {
+    fn errors_name_go_types_and_omit_map_keys() {
         let cases = [
             (
                 r#"{"metadata":{"labels":{"a":1}}}"#,

@@ -9,7 +9,7 @@ use crate::schema::{Shape, TypeDef};
 
 /// The Go type names that a struct's `TypeDef` lacks. One line of `go-names.jsonl`.
 #[derive(Deserialize, Default)]
-struct Names {
+struct GoNames {
     name: &'static str,
     /// The Go type of each field whose type is a named type or contains one.
     #[serde(default)]
@@ -20,10 +20,10 @@ struct Names {
 }
 
 /// The Go names of a struct. The data file is parsed on the first decode error.
-fn names(owner: &TypeDef) -> Option<&'static Names> {
-    static NAMES: LazyLock<BTreeMap<&'static str, Names>> = LazyLock::new(|| {
+fn names(owner: &TypeDef) -> Option<&'static GoNames> {
+    static NAMES: LazyLock<BTreeMap<&'static str, GoNames>> = LazyLock::new(|| {
         let lines = include_str!("../../data/go-names.jsonl").lines();
-        let names = lines.filter_map(|line| serde_json::from_str::<Names>(line).ok());
+        let names = lines.filter_map(|line| serde_json::from_str::<GoNames>(line).ok());
         names.map(|names| (names.name, names)).collect()
     });
     NAMES.get(owner.openapi_name.as_str())
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn every_line_of_names_is_read() {
         for line in include_str!("../../data/go-names.jsonl").lines() {
-            let names: Names = serde_json::from_str(line).expect(line);
+            let names: GoNames = serde_json::from_str(line).expect(line);
             assert!(!names.types.is_empty() || !names.within.is_empty(), "{line}");
         }
     }

@@ -3,30 +3,31 @@
 
 /// kube-apiserver's message for invalid JSON.
 ///
-/// `None` if the only faults are too deep nesting, or faults that [`mended`] repairs.
+/// `None` if the only faults are too deep nesting, or faults that [`replace_invalid_unicode`]
+/// repairs.
 pub(super) fn error(text: &[u8]) -> Option<String> {
     Scanner { text, at: 0, open: Vec::new() }.document().err()
 }
 
 /// Replaces invalid UTF-8 bytes and escaped lone surrogates with U+FFFD, as kube-apiserver does.
 /// Returns `None` if there is nothing to replace.
-pub(super) fn mended(text: &[u8]) -> Option<String> {
+pub(super) fn replace_invalid_unicode(text: &[u8]) -> Option<String> {
     let mut whole = String::with_capacity(text.len());
     for chunk in text.utf8_chunks() {
         whole.push_str(chunk.valid());
         whole.extend(chunk.invalid().iter().map(|_| char::REPLACEMENT_CHARACTER));
     }
-    let paired = paired_surrogates(&whole);
+    let paired = replace_lone_surrogates(&whole);
     (paired.as_bytes() != text).then_some(paired)
 }
 
-fn paired_surrogates(text: &str) -> String {
+fn replace_lone_surrogates(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(at) = rest.find('\\') {
         out.push_str(&rest[..at]);
         rest = &rest[at..];
-        let taken = match (unit(rest), rest.get(6..).and_then(unit)) {
+        let taken = match (escaped_code_unit(rest), rest.get(6..).and_then(escaped_code_unit)) {
             (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => 12,
             (Some(0xd800..=0xdfff), _) => {
                 out.push(char::REPLACEMENT_CHARACTER);
@@ -43,7 +44,7 @@ fn paired_surrogates(text: &str) -> String {
 }
 
 /// The UTF-16 code unit of an escape such as `\u00e9` at the start of `text`.
-fn unit(text: &str) -> Option<u16> {
+fn escaped_code_unit(text: &str) -> Option<u16> {
     let digits = text.strip_prefix("\\u")?.get(..4)?;
     if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
@@ -53,14 +54,14 @@ fn unit(text: &str) -> Option<u16> {
 
 /// The kind of an unclosed container.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Open {
+enum OpenContainer {
     Object,
     List,
 }
 
 /// The token that the scanner expects next.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Next {
+enum Expected {
     Value,
     ValueOrEnd,
     Key,
@@ -71,80 +72,84 @@ enum Next {
 struct Scanner<'t> {
     text: &'t [u8],
     at: usize,
-    open: Vec<Open>,
+    open: Vec<OpenContainer>,
 }
 
 const END: &str = "unexpected end of JSON input";
 
 impl Scanner<'_> {
     fn document(&mut self) -> Result<(), String> {
-        let mut next = Next::Value;
+        let mut next = Expected::Value;
         loop {
             self.skip_space();
-            if self.at == self.text.len() && self.open.is_empty() && next == Next::AfterValue {
+            if self.at == self.text.len() && self.open.is_empty() && next == Expected::AfterValue {
                 return Ok(());
             }
             let byte = self.take()?;
             next = match next {
-                Next::Key | Next::KeyOrEnd => self.key(byte, next)?,
-                Next::ValueOrEnd if byte == b']' => self.close(),
-                Next::Value | Next::ValueOrEnd => self.value(byte)?,
-                Next::AfterValue => self.after_value(byte)?,
+                Expected::Key | Expected::KeyOrEnd => self.key(byte, next)?,
+                Expected::ValueOrEnd if byte == b']' => self.close(),
+                Expected::Value | Expected::ValueOrEnd => self.value(byte)?,
+                Expected::AfterValue => self.after_value(byte)?,
             };
         }
     }
 
-    fn key(&mut self, byte: u8, next: Next) -> Result<Next, String> {
+    fn key(&mut self, byte: u8, next: Expected) -> Result<Expected, String> {
         match byte {
-            b'}' if next == Next::KeyOrEnd => return Ok(self.close()),
+            b'}' if next == Expected::KeyOrEnd => return Ok(self.close()),
             b'"' => self.string()?,
             other => return Err(invalid(other, "looking for beginning of object key string")),
         }
         self.skip_space();
         match self.take()? {
-            b':' => Ok(Next::Value),
+            b':' => Ok(Expected::Value),
             other => Err(invalid(other, "after object key")),
         }
     }
 
-    fn value(&mut self, byte: u8) -> Result<Next, String> {
+    fn value(&mut self, byte: u8) -> Result<Expected, String> {
         match byte {
             b'{' => {
-                self.open.push(Open::Object);
-                return Ok(Next::KeyOrEnd);
+                self.open.push(OpenContainer::Object);
+                return Ok(Expected::KeyOrEnd);
             }
             b'[' => {
-                self.open.push(Open::List);
-                return Ok(Next::ValueOrEnd);
+                self.open.push(OpenContainer::List);
+                return Ok(Expected::ValueOrEnd);
             }
             b'"' => self.string()?,
             b't' => self.literal("true")?,
             b'f' => self.literal("false")?,
             b'n' => self.literal("null")?,
-            b'-' => match self.take_one() {
+            b'-' => match self.take_or_space() {
                 digit @ b'0'..=b'9' => self.number(digit)?,
                 other => return Err(invalid(other, "in numeric literal")),
             },
             digit @ b'0'..=b'9' => self.number(digit)?,
             other => return Err(invalid(other, "looking for beginning of value")),
         }
-        Ok(Next::AfterValue)
+        Ok(Expected::AfterValue)
     }
 
-    fn after_value(&mut self, byte: u8) -> Result<Next, String> {
+    fn after_value(&mut self, byte: u8) -> Result<Expected, String> {
         match (self.open.last(), byte) {
-            (Some(Open::Object), b',') => Ok(Next::Key),
-            (Some(Open::List), b',') => Ok(Next::Value),
-            (Some(Open::Object), b'}') | (Some(Open::List), b']') => Ok(self.close()),
-            (Some(Open::Object), other) => Err(invalid(other, "after object key:value pair")),
-            (Some(Open::List), other) => Err(invalid(other, "after array element")),
+            (Some(OpenContainer::Object), b',') => Ok(Expected::Key),
+            (Some(OpenContainer::List), b',') => Ok(Expected::Value),
+            (Some(OpenContainer::Object), b'}') | (Some(OpenContainer::List), b']') => {
+                Ok(self.close())
+            }
+            (Some(OpenContainer::Object), other) => {
+                Err(invalid(other, "after object key:value pair"))
+            }
+            (Some(OpenContainer::List), other) => Err(invalid(other, "after array element")),
             (None, other) => Err(invalid(other, "after top-level value")),
         }
     }
 
-    fn close(&mut self) -> Next {
+    fn close(&mut self) -> Expected {
         self.open.pop();
-        Next::AfterValue
+        Expected::AfterValue
     }
 
     /// Scans a string after its opening quote.
@@ -160,11 +165,11 @@ impl Scanner<'_> {
     }
 
     fn escape(&mut self) -> Result<(), String> {
-        match self.take_one() {
+        match self.take_or_space() {
             b'b' | b'f' | b'n' | b'r' | b't' | b'\\' | b'/' | b'"' => Ok(()),
             b'u' => {
                 for _ in 0..4 {
-                    let digit = self.take_one();
+                    let digit = self.take_or_space();
                     if !digit.is_ascii_hexdigit() {
                         return Err(invalid(digit, "in \\u hexadecimal character escape"));
                     }
@@ -178,7 +183,7 @@ impl Scanner<'_> {
     /// Scans `true`, `false` or `null` after its first letter.
     fn literal(&mut self, word: &str) -> Result<(), String> {
         for expected in word.bytes().skip(1) {
-            let byte = self.take_one();
+            let byte = self.take_or_space();
             if byte != expected {
                 let expected = char::from(expected);
                 return Err(invalid(byte, &format!("in literal {word} (expecting '{expected}')")));
@@ -207,7 +212,7 @@ impl Scanner<'_> {
     }
 
     fn digits(&mut self, place: &str) -> Result<(), String> {
-        let byte = self.take_one();
+        let byte = self.take_or_space();
         if !byte.is_ascii_digit() {
             return Err(invalid(byte, place));
         }
@@ -238,7 +243,7 @@ impl Scanner<'_> {
     }
 
     /// The next byte, or a space at the end of the input, which every caller rejects.
-    fn take_one(&mut self) -> u8 {
+    fn take_or_space(&mut self) -> u8 {
         self.take().unwrap_or(b' ')
     }
 }
@@ -311,9 +316,15 @@ mod tests {
 
     #[test]
     fn lone_surrogates_and_invalid_utf_8_are_replaced() {
-        assert_eq!(mended(br#""\ud83d\ude00 \\ud800 \n""#), None);
-        assert_eq!(mended(br#""\ud800x\udc00""#).unwrap(), "\"\u{fffd}x\u{fffd}\"");
-        assert_eq!(mended(b"\"\xff\xfe\"").unwrap(), "\"\u{fffd}\u{fffd}\"");
-        assert_eq!(mended(br#""\ud800\ud83d\ude00""#).unwrap(), "\"\u{fffd}\\ud83d\\ude00\"");
+        assert_eq!(replace_invalid_unicode(br#""\ud83d\ude00 \\ud800 \n""#), None);
+        assert_eq!(
+            replace_invalid_unicode(br#""\ud800x\udc00""#).unwrap(),
+            "\"\u{fffd}x\u{fffd}\""
+        );
+        assert_eq!(replace_invalid_unicode(b"\"\xff\xfe\"").unwrap(), "\"\u{fffd}\u{fffd}\"");
+        assert_eq!(
+            replace_invalid_unicode(br#""\ud800\ud83d\ude00""#).unwrap(),
+            "\"\u{fffd}\\ud83d\\ude00\""
+        );
     }
 }

@@ -44,7 +44,7 @@ pub fn parse_json(text: &[u8]) -> Result<Tree, SyntaxError> {
 
     let parsed = match parsed {
         Ok(tree) => return Ok(tree),
-        Err(error) => match syntax::mended(text) {
+        Err(error) => match syntax::replace_invalid_unicode(text) {
             Some(text) => serde_json::from_str(&text),
             None => Err(error),
         },

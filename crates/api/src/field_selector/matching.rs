@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backslash_takes_the_meaning_from_commas_and_equals_signs() {
+    fn a_backslash_escapes_commas_and_equals_signs() {
         let selector = FieldSelector::parse(r"a=x\,y\=z").unwrap();
         assert_eq!(selector.required("a"), Some("x,y=z"));
     }

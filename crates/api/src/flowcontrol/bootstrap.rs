@@ -20,12 +20,12 @@ pub struct Bootstrap<Spec> {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Objects {
+struct BootstrapObjects {
     flow_schemas: Vec<Bootstrap<FlowSchemaSpec>>,
     priority_level_configurations: Vec<Bootstrap<PriorityLevelConfigurationSpec>>,
 }
 
-static OBJECTS: LazyLock<Objects> = LazyLock::new(|| {
+static OBJECTS: LazyLock<BootstrapObjects> = LazyLock::new(|| {
     #[expect(clippy::expect_used, reason = "the text is part of the program and read by a test")]
     serde_json::from_str(include_str!("bootstrap.json")).expect("bootstrap.json is well-formed")
 });

@@ -28,18 +28,18 @@ pub fn try_parse(text: &str) -> serde_json::Result<Value> {
 
 /// Deserializes a `Value`. Also used with `#[serde(deserialize_with)]` for fields of typed objects.
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
-    (&mut Stacks::default()).deserialize(deserializer)
+    (&mut ValueBuilder::default()).deserialize(deserializer)
 }
 
 /// Collects the fields and items of the objects and lists that are still being parsed, so that each
 /// is allocated once, at its final size.
 #[derive(Default)]
-struct Stacks {
+struct ValueBuilder {
     fields: Vec<(String, Value)>,
     items: Vec<Value>,
 }
 
-impl<'de> DeserializeSeed<'de> for &mut Stacks {
+impl<'de> DeserializeSeed<'de> for &mut ValueBuilder {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -47,7 +47,7 @@ impl<'de> DeserializeSeed<'de> for &mut Stacks {
     }
 }
 
-impl<'de> Visitor<'de> for &mut Stacks {
+impl<'de> Visitor<'de> for &mut ValueBuilder {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,6 +1,6 @@
 //! Quantities in CEL, whose conversions to numbers depend on how they were spelled.
 
-use super::{NANOS, Quantity, QuantityError, SHORT_DIGITS_MAX, Scale};
+use super::{NANOS, Quantity, QuantityError, SHORT_DIGITS_MAX, SuffixScale};
 
 /// Parses a quantity, and records whether Kubernetes would store it as a scaled `int64` or as a big
 /// decimal.
@@ -14,7 +14,7 @@ pub fn quantity_as_spelled(text: &str) -> Result<Quantity, QuantityError> {
     let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
     let (number, suffix) = rest.split_at(end);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let exponent = short_exponent(Scale::parse(suffix)?, whole.len().max(1), fraction.len());
+    let exponent = short_exponent(SuffixScale::parse(suffix)?, whole.len().max(1), fraction.len());
     Ok(Quantity { exponent, ..quantity })
 }
 
@@ -26,13 +26,13 @@ pub fn quantity_is_exact(quantity: Quantity, text: &str) -> bool {
 
 /// The power of ten of the last digit, if Kubernetes parses a number with this many digits into an
 /// `int64`. `None` if it uses a big decimal.
-fn short_exponent(scale: Scale, whole_digits: usize, fraction_digits: usize) -> Option<i32> {
+fn short_exponent(scale: SuffixScale, whole_digits: usize, fraction_digits: usize) -> Option<i32> {
     match scale {
-        Scale::Binary(bits) => {
+        SuffixScale::Binary(bits) => {
             (fraction_digits == 0 && whole_digits + bits as usize * 3 / 10 < 15).then_some(0)
         }
-        Scale::Decimal(..) if whole_digits + fraction_digits > SHORT_DIGITS_MAX => None,
-        Scale::Decimal(exponent, _) => {
+        SuffixScale::Decimal(..) if whole_digits + fraction_digits > SHORT_DIGITS_MAX => None,
+        SuffixScale::Decimal(exponent, _) => {
             let exponent = exponent.checked_sub(i32::try_from(fraction_digits).ok()?)?;
             (exponent >= -9).then_some(exponent)
         }

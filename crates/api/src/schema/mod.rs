@@ -213,8 +213,8 @@ impl TypeDef {
     pub fn field(&self, name: &str) -> Option<&Field> {
         /// Above this many fields, binary search is tried first. Only CRD types are that wide, and
         /// their fields are sorted by name, except for at most the first three.
-        const WIDE: Tunable = Tunable::new(64).at_least(3);
-        if self.fields.len() > WIDE.get()
+        const LINEAR_SEARCH_FIELDS_MAX: Tunable = Tunable::new(64).at_least(3);
+        if self.fields.len() > LINEAR_SEARCH_FIELDS_MAX.get()
             && let sorted = &self.fields[3..]
             && let Ok(found) = sorted.binary_search_by(|field| field.name.as_str().cmp(name))
         {

@@ -62,7 +62,7 @@ impl TypeDef {
             }
             let Some((_, field)) = fields.find(name) else { return true };
             field.shape.prune(present);
-            if !field.drops(present) {
+            if !field.is_pruned(present) {
                 return true;
             }
             *present = Value::Null;
@@ -78,7 +78,7 @@ impl TypeDef {
         object.iter().filter(|(_, present)| !is_set_scalar(present)).any(|(name, present)| {
             let field = fields.find(name);
             field.is_some_and(|(_, field)| {
-                field.drops(present) || field.shape.needs_pruning(present)
+                field.is_pruned(present) || field.shape.needs_pruning(present)
             })
         })
     }
@@ -140,7 +140,7 @@ fn is_set_scalar(value: &Value) -> bool {
 
 impl Field {
     /// Whether pruning removes this empty value, or replaces it with `null`.
-    fn drops(&self, value: &Value) -> bool {
+    fn is_pruned(&self, value: &Value) -> bool {
         match self.presence {
             Presence::OmitZero => is_empty(&self.shape, value),
             // Storage does not distinguish an empty list from an absent one.

@@ -6,7 +6,7 @@ use super::{MicroTime, Timestamp, UtcTime};
 
 /// How fractions of seconds are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fraction {
+enum FractionFormat {
     /// The fraction is optional, and may have any number of digits.
     Free,
     /// The fraction is required, and has exactly six digits.
@@ -20,7 +20,7 @@ impl Timestamp {
     ///
     /// kube-apiserver's message for an invalid time.
     pub fn from_object(text: &str) -> Result<Self, String> {
-        parse(text, Fraction::Free).map(Self::from_utc)
+        parse(text, FractionFormat::Free).map(Self::from_utc)
     }
 }
 
@@ -32,20 +32,20 @@ impl MicroTime {
     ///
     /// kube-apiserver's message for an invalid time.
     pub fn from_object(text: &str) -> Result<Self, String> {
-        parse(text, Fraction::Micros).map(Self::from_utc)
+        parse(text, FractionFormat::Micros).map(Self::from_utc)
     }
 }
 
 /// The unparsed rest of the input, with the whole input and the layout for error messages.
-struct Reader<'t> {
+struct TimeParser<'t> {
     whole: &'t str,
     rest: &'t str,
     layout: &'static str,
 }
 
-impl<'t> Reader<'t> {
+impl<'t> TimeParser<'t> {
     /// The error for input that does not match the layout's `element`.
-    fn unreadable(&self, element: &str) -> String {
+    fn cannot_parse(&self, element: &str) -> String {
         let [whole, layout, rest, element] =
             [self.whole, self.layout, self.rest, element].map(quote);
         format!("parsing time {whole} as {layout}: cannot parse {rest} as {element}")
@@ -56,7 +56,7 @@ impl<'t> Reader<'t> {
     }
 
     fn literal(&mut self, text: &str) -> Result<(), String> {
-        self.rest = self.rest.strip_prefix(text).ok_or_else(|| self.unreadable(text))?;
+        self.rest = self.rest.strip_prefix(text).ok_or_else(|| self.cannot_parse(text))?;
         Ok(())
     }
 
@@ -64,9 +64,9 @@ impl<'t> Reader<'t> {
     fn number(&mut self, digits: usize, element: &str) -> Result<i32, String> {
         let text = self.rest.get(..digits);
         let text = text.filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
-        let text = text.ok_or_else(|| self.unreadable(element))?;
+        let text = text.ok_or_else(|| self.cannot_parse(element))?;
         self.rest = &self.rest[digits..];
-        text.parse().map_err(|_| self.unreadable(element))
+        text.parse().map_err(|_| self.cannot_parse(element))
     }
 
     /// Reads the hour, which has one or two digits.
@@ -82,15 +82,15 @@ impl<'t> Reader<'t> {
     }
 
     /// Reads the fraction of a second, in nanoseconds.
-    fn fraction(&mut self, fraction: Fraction) -> Result<i32, String> {
+    fn fraction(&mut self, fraction: FractionFormat) -> Result<i32, String> {
         let digits = self.rest.strip_prefix(['.', ',']).unwrap_or_default();
         let given = digits.bytes().take_while(u8::is_ascii_digit).count();
         match fraction {
-            Fraction::Free if given == 0 => return Ok(0),
-            Fraction::Micros if given < 6 => return Err(self.unreadable(".000000")),
-            Fraction::Free | Fraction::Micros => {}
+            FractionFormat::Free if given == 0 => return Ok(0),
+            FractionFormat::Micros if given < 6 => return Err(self.cannot_parse(".000000")),
+            FractionFormat::Free | FractionFormat::Micros => {}
         }
-        let taken = if fraction == Fraction::Micros { 6 } else { given };
+        let taken = if fraction == FractionFormat::Micros { 6 } else { given };
         self.rest = &digits[taken..];
         let nanos: String = digits[..taken].chars().chain("000000000".chars()).take(9).collect();
         Ok(nanos.parse().unwrap_or(0))
@@ -103,8 +103,8 @@ impl<'t> Reader<'t> {
             return Ok(0);
         }
 
-        let unreadable = || self.unreadable("Z07:00");
-        let zone = self.rest.get(..6).ok_or_else(unreadable)?;
+        let cannot_parse = || self.cannot_parse("Z07:00");
+        let zone = self.rest.get(..6).ok_or_else(cannot_parse)?;
         let two = |at: usize| {
             let digits = zone.get(at..at + 2).filter(|d| d.bytes().all(|b| b.is_ascii_digit()));
             digits.and_then(|digits| digits.parse::<i32>().ok())
@@ -112,7 +112,7 @@ impl<'t> Reader<'t> {
         let (sign, hours, minutes) = match (zone.as_bytes(), two(1), two(4)) {
             ([b'+', _, _, b':', ..], Some(hours), Some(minutes)) => (1, hours, minutes),
             ([b'-', _, _, b':', ..], Some(hours), Some(minutes)) => (-1, hours, minutes),
-            _ => return Err(unreadable()),
+            _ => return Err(cannot_parse()),
         };
 
         self.rest = &self.rest[6..];
@@ -122,13 +122,13 @@ impl<'t> Reader<'t> {
     }
 }
 
-fn parse(text: &str, fraction: Fraction) -> Result<UtcTime, String> {
+fn parse(text: &str, fraction: FractionFormat) -> Result<UtcTime, String> {
     let layout = match fraction {
-        Fraction::Free => "2006-01-02T15:04:05Z07:00",
-        Fraction::Micros => "2006-01-02T15:04:05.000000Z07:00",
+        FractionFormat::Free => "2006-01-02T15:04:05Z07:00",
+        FractionFormat::Micros => "2006-01-02T15:04:05.000000Z07:00",
     };
 
-    let mut reader = Reader { whole: text, rest: text, layout };
+    let mut reader = TimeParser { whole: text, rest: text, layout };
 
     let year = reader.number(4, "2006")?;
     reader.literal("-")?;

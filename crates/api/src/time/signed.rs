@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_duration_is_named() {
+    fn invalid_durations_are_quoted_in_errors() {
         assert_eq!(parse("abc").unwrap_err(), "time: invalid duration \"abc\"");
         assert_eq!(parse("").unwrap_err(), "time: invalid duration \"\"");
         assert_eq!(parse("5").unwrap_err(), "time: missing unit in duration \"5\"");

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
 use validation::format::{Unit, dns_subdomain};
 
-use super::rule::{self, Rule, Target};
+use super::rule::{self, Rule, RuleTarget};
 use super::{Plan, Policy};
 use crate::stage::{Level, Stage, Stages};
 
@@ -143,11 +143,11 @@ impl PolicyRule {
                 resources: of.resources,
                 names: of.resource_names,
             });
-            Target::Resources { namespaces: self.namespaces, resources: resources.collect() }
+            RuleTarget::Resources { namespaces: self.namespaces, resources: resources.collect() }
         } else if self.non_resource_urls.is_empty() {
-            Target::Anything
+            RuleTarget::Anything
         } else {
-            Target::Paths(self.non_resource_urls)
+            RuleTarget::Paths(self.non_resource_urls)
         };
 
         let Self { users, user_groups, verbs, .. } = self;
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_add_stages_to_the_policys_and_overrule_its_managed_fields() {
+    fn rules_extend_omit_stages_and_override_omit_managed_fields() {
         let policy = check(serde_json::json!({
             "omitStages": ["RequestReceived"], "omitManagedFields": true,
             "rules": [

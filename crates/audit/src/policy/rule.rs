@@ -12,12 +12,12 @@ pub(super) struct Rule {
     pub(super) users: Vec<String>,
     pub(super) user_groups: Vec<String>,
     pub(super) verbs: Vec<String>,
-    pub(super) target: Target,
+    pub(super) target: RuleTarget,
 }
 
 /// The resources or non-resource paths that a rule matches.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Target {
+pub(super) enum RuleTarget {
     Anything,
     Resources { namespaces: Vec<String>, resources: Vec<GroupResources> },
     Paths(Vec<String>),
@@ -52,7 +52,7 @@ impl Rule {
     }
 }
 
-impl Target {
+impl RuleTarget {
     fn matches(&self, info: &RequestInfo) -> bool {
         match self {
             Self::Anything => true,
@@ -62,14 +62,14 @@ impl Target {
                     && (resources.is_empty() || resources.iter().any(|of| of.matches(info)))
             }
             Self::Paths(paths) => {
-                !info.is_resource_request && paths.iter().any(|path| covers(path, &info.path))
+                !info.is_resource_request && paths.iter().any(|path| path_matches(path, &info.path))
             }
         }
     }
 }
 
 /// Whether a rule's path, which may end in `*`, matches a request's path.
-fn covers(rule: &str, path: &str) -> bool {
+fn path_matches(rule: &str, path: &str) -> bool {
     rule == path || (rule.ends_with('*') && path.starts_with(rule.trim_end_matches('*')))
 }
 
@@ -78,12 +78,12 @@ impl GroupResources {
         (self.group == "*" || self.group == info.api_group)
             && (self.resources.is_empty()
                 || ((self.names.is_empty() || has(&self.names, &info.name))
-                    && self.resources.iter().any(|rule| is_resource(rule, info))))
+                    && self.resources.iter().any(|rule| resource_matches(rule, info))))
     }
 }
 
 /// Matches `*`, `pods`, `pods/log`, `*/log`, or `pods/*`, which includes `pods` itself.
-fn is_resource(rule: &str, info: &RequestInfo) -> bool {
+fn resource_matches(rule: &str, info: &RequestInfo) -> bool {
     let resource = info.resource.as_str();
     let subresource = info.subresource.as_str();
     match rule.split_once('/') {
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn resources_are_named_with_their_subresources_and_stars() {
+    fn resources_match_by_subresource_and_wildcard() {
         let log = "/api/v1/namespaces/a/pods/p/log";
         let scale = "/apis/apps/v1/namespaces/a/deployments/d/scale";
         for (group, resource, path, matches) in [
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_group_is_named_by_no_resource_and_objects_by_their_names() {
+    fn a_rule_can_match_a_whole_group_or_named_objects() {
         let whole = serde_json::json!({ "level": "Request", "resources": [{ "group": "" }] });
         assert_eq!(level(&whole, "GET", POD), Level::Request);
         assert_eq!(level(&whole, "GET", "/apis/apps/v1/deployments"), Level::None);

@@ -4,7 +4,7 @@ use std::io::{self, Cursor, Read};
 
 use flate2::read::MultiGzDecoder;
 
-use super::bounds::Allowance;
+use super::bounds::ReadBudget;
 
 const GZIP: &[u8] = b"\x1f\x8b";
 /// Two layers, because AWS Firehose compresses logs again that CloudWatch has already compressed.
@@ -37,12 +37,12 @@ pub fn files(
         return each(None, &mut input);
     }
 
-    let allowance = Allowance::new("a tar header", TAR_HEADER_BYTES_MAX);
-    for entry in tar::Archive::new(allowance.reader(input, None)).entries()? {
+    let budget = ReadBudget::new("a tar header", TAR_HEADER_BYTES_MAX);
+    for entry in tar::Archive::new(budget.reader(input, None)).entries()? {
         let mut entry = entry?;
         // The size of a sparse file includes its holes, which the archive does not hold.
         let is_sparse = entry.header().entry_type().is_gnu_sparse();
-        allowance.renew_after(if is_sparse { entry.header().entry_size()? } else { entry.size() });
+        budget.renew_after(if is_sparse { entry.header().entry_size()? } else { entry.size() });
         if entry.header().entry_type().is_file() {
             let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
             each(Some(&path), &mut entry)?;

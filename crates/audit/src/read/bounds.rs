@@ -21,14 +21,14 @@ pub(super) const TREE_BYTES_MAX: usize = 2 << 20;
 const DELIMITERS_MAX: usize = 8_000_000;
 
 /// How many more bytes and CSV delimiters a parser may read before it must yield a record.
-pub(super) struct Allowance {
+pub(super) struct ReadBudget {
     what: &'static str,
     limit: u64,
     bytes: Cell<u64>,
     delimiters: Cell<usize>,
 }
 
-impl Allowance {
+impl ReadBudget {
     pub(super) fn new(what: &'static str, limit: u64) -> Self {
         Self { what, limit, bytes: limit.into(), delimiters: 0.into() }
     }
@@ -49,21 +49,21 @@ impl Allowance {
         self.bytes.set(self.limit.saturating_add(streamed));
     }
 
-    pub(super) fn reader<R>(&self, input: R, delimiter: Option<u8>) -> Allowed<'_, R> {
-        Allowed { input, delimiter, allowance: self }
+    pub(super) fn reader<R>(&self, input: R, delimiter: Option<u8>) -> BudgetedReader<'_, R> {
+        BudgetedReader { input, delimiter, budget: self }
     }
 }
 
-/// A reader that fails once its [`Allowance`] is used up.
-pub(super) struct Allowed<'a, R> {
+/// A reader that fails once its [`ReadBudget`] is used up.
+pub(super) struct BudgetedReader<'a, R> {
     input: R,
     delimiter: Option<u8>,
-    allowance: &'a Allowance,
+    budget: &'a ReadBudget,
 }
 
-impl<R: Read> Read for Allowed<'_, R> {
+impl<R: Read> Read for BudgetedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let Allowance { what, limit, bytes, delimiters } = self.allowance;
+        let ReadBudget { what, limit, bytes, delimiters } = self.budget;
         let refused = |why: String| Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
         if bytes.get() == 0 {
             return refused(format!("{what} is longer than the limit of {} MiB", limit >> 20));
@@ -127,7 +127,9 @@ pub(super) fn check_count<E: de::Error>(values: usize) -> Result<(), E> {
 }
 
 /// Fails if these JSON texts together are too long to parse into `Value`s.
-pub(super) fn check_trees<'t>(texts: impl Iterator<Item = &'t str>) -> Result<(), RecordError> {
+pub(super) fn check_parsed_size<'t>(
+    texts: impl Iterator<Item = &'t str>,
+) -> Result<(), RecordError> {
     if texts.map(str::len).sum::<usize>() <= TREE_BYTES_MAX {
         return Ok(());
     }

@@ -45,7 +45,7 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
     let cells = members
         .iter()
         .filter_map(|(name, cell)| Some((name.0.strip_prefix(prefix).and_then(field)?, *cell)));
-    bounds::check_trees(cells.clone().map(|(_, cell)| cell.get()))?;
+    bounds::check_parsed_size(cells.clone().map(|(_, cell)| cell.get()))?;
 
     for ((field, rest), cell) in cells {
         let Some(value) = value(cell, rest.is_empty() && OBJECTS.contains(&field))? else {
@@ -54,14 +54,14 @@ pub(super) fn event(members: &[Member<'_>], prefix: &str) -> Result<String, Reco
         if field == "sourceIPs" {
             append(&mut event, field, value);
         } else if rest.is_empty() {
-            event.insert(field.to_owned(), single(value));
+            event.insert(field.to_owned(), unwrap_list(value));
         } else if OBJECTS.contains(&field)
             && let Value::Object(object) = event.entry(field).or_insert_with(|| Map::new().into())
         {
             if rest.starts_with("groups") {
                 append(object, "groups", value);
             } else {
-                object.insert(rest.to_owned(), single(value));
+                object.insert(rest.to_owned(), unwrap_list(value));
             }
         }
     }
@@ -104,7 +104,7 @@ fn value(cell: &RawValue, is_object: bool) -> Result<Option<Value>, RecordError>
 }
 
 /// Unwraps the first element of a list, because Elasticsearch's `fields` wraps every value in one.
-fn single(value: Value) -> Value {
+fn unwrap_list(value: Value) -> Value {
     match value {
         Value::Array(list) => list.into_iter().next().unwrap_or_default(),
         other => other,

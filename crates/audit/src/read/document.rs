@@ -10,9 +10,9 @@ use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visit
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::bounds::{self, Allowance};
-use super::envelope::{self, LISTS};
-use super::parts::Json;
+use super::bounds::{self, ReadBudget};
+use super::envelope::{self, RECORD_LIST_FIELDS};
+use super::parts::JsonBuilder;
 use super::{Position, Sink};
 
 /// Values nested deeper than this in a member, such as a Loki row or a Log Analytics cell, are
@@ -21,9 +21,9 @@ const PARSED_DEPTH_MAX: usize = 4;
 
 type Fields = BTreeMap<String, Box<RawValue>>;
 
-struct Reader<'s> {
+struct DocumentReader<'s> {
     sink: &'s mut dyn Sink,
-    allowance: &'s Allowance,
+    budget: &'s ReadBudget,
     /// The total size in bytes, and the number, of the buffered members of the unfinished objects.
     held: (usize, usize),
     records: u64,
@@ -34,17 +34,17 @@ struct Reader<'s> {
 /// line number at which `input` starts.
 pub(super) fn read(
     input: impl Read,
-    allowance: &Allowance,
+    budget: &ReadBudget,
     first_line: u64,
     sink: &mut dyn Sink,
 ) -> io::Result<()> {
-    let mut reader = Reader { sink, allowance, held: (0, 0), records: 0, server: None };
+    let mut reader = DocumentReader { sink, budget, held: (0, 0), records: 0, server: None };
 
     let mut json =
-        serde_json::Deserializer::from_reader(BufReader::new(allowance.reader(input, None)));
+        serde_json::Deserializer::from_reader(BufReader::new(budget.reader(input, None)));
     while json.end().is_err() {
         match (&mut reader).deserialize(&mut json) {
-            Ok(()) => allowance.renew(0),
+            Ok(()) => budget.renew(0),
             Err(_) if reader.sink.is_full() => break,
             Err(error) if error.is_io() => return Err(error.into()),
             Err(error) => {
@@ -57,7 +57,7 @@ pub(super) fn read(
     Ok(())
 }
 
-impl Reader<'_> {
+impl DocumentReader<'_> {
     fn record<E: de::Error>(&mut self, text: &str) -> Result<(), E> {
         self.records += 1;
         envelope::read(text, self.server.as_deref(), Position::Record(self.records), self.sink);
@@ -69,7 +69,7 @@ impl Reader<'_> {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for &mut Reader<'_> {
+impl<'de> DeserializeSeed<'de> for &mut DocumentReader<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -77,7 +77,7 @@ impl<'de> DeserializeSeed<'de> for &mut Reader<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for &mut Reader<'_> {
+impl<'de> Visitor<'de> for &mut DocumentReader<'_> {
     type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -91,7 +91,7 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         while let Some(record) = list.next_element::<Box<RawValue>>()? {
             self.record(record.get())?;
-            self.allowance.renew(self.held.0);
+            self.budget.renew(self.held.0);
         }
         Ok(())
     }
@@ -102,15 +102,16 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
         let outer = self.held;
 
         while let Some(name) = object.next_key::<String>()? {
-            if LISTS.contains(&name.as_str()) {
+            if RECORD_LIST_FIELDS.contains(&name.as_str()) {
                 let stream = fields.get("logStream");
                 self.server = stream.and_then(|name| serde_json::from_str(name.get()).ok());
                 object.next_value_seed(&mut *self)?;
                 has_list = true;
                 self.server = None;
             } else {
-                let json = Json::default();
-                let mut member = Member { reader: self, fields: &mut fields, name: &name, json };
+                let json = JsonBuilder::default();
+                let mut member =
+                    MemberCopier { reader: self, fields: &mut fields, name: &name, json };
                 object.next_value_seed(&mut member)?;
                 let text = member.json.take().unwrap_or_default();
                 let value = RawValue::from_string(text).map_err(de::Error::custom)?;
@@ -133,25 +134,25 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
     }
 }
 
-/// Copies an object member whose name is not in `LISTS`. The member may still contain a very long
-/// list of records, which is then searched in parts.
-struct Member<'m, 's> {
-    reader: &'m mut Reader<'s>,
+/// Copies an object member whose name is not in `RECORD_LIST_FIELDS`. The member may still contain
+/// a very long list of records, which is then searched in parts.
+struct MemberCopier<'m, 's> {
+    reader: &'m mut DocumentReader<'s>,
     /// The earlier members of the same object.
     fields: &'m mut Fields,
     name: &'m str,
-    json: Json,
+    json: JsonBuilder,
 }
 
-impl Member<'_, '_> {
+impl MemberCopier<'_, '_> {
     fn search_part<E: de::Error>(&mut self) -> Result<(), E> {
-        if let Some(part) = self.json.take_part(self.reader.allowance.limit()) {
+        if let Some(part) = self.json.take_part(self.reader.budget.limit()) {
             let part = RawValue::from_string(part).map_err(E::custom)?;
             self.fields.insert(self.name.to_owned(), part);
             self.reader.object(self.fields)?;
             self.fields.remove(self.name);
         }
-        self.reader.allowance.renew(self.reader.held.0 + self.name.len() + self.json.bytes());
+        self.reader.budget.renew(self.reader.held.0 + self.name.len() + self.json.bytes());
         Ok(())
     }
 
@@ -161,7 +162,7 @@ impl Member<'_, '_> {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for &mut Member<'_, '_> {
+impl<'de> DeserializeSeed<'de> for &mut MemberCopier<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -174,7 +175,7 @@ impl<'de> DeserializeSeed<'de> for &mut Member<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for &mut Member<'_, '_> {
+impl<'de> Visitor<'de> for &mut MemberCopier<'_, '_> {
     type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

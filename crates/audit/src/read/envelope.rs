@@ -1,8 +1,8 @@
 //! Finds the audit events in a record, inside any envelope that a log store has wrapped them in.
 //!
-//! The search descends into each object, list and string that contains one of `MARKS`, so it does
-//! not depend on a vendor's field names. It reads only the first member of an object that yields
-//! events, because stores repeat an event in several fields, both as text and as columns.
+//! The search descends into each object, list and string that contains one of `EVENT_MARKERS`, so
+//! it does not depend on a vendor's field names. It reads only the first member of an object that
+//! yields events, because stores repeat an event in several fields, both as text and as columns.
 
 use std::fmt;
 
@@ -18,17 +18,18 @@ use super::{Position, RecordError, Sink, Text, columns, gke, server};
 const DEPTH_MAX: usize = 12;
 /// Substrings that reveal an event, however many times it was quoted. `audit.k8s.io` comes early in
 /// an event, so it also reveals a truncated one.
-const MARKS: [&str; 5] = ["requestURI", "RequestUri", "requesturi", "protoPayload", "audit.k8s.io"];
+const EVENT_MARKERS: [&str; 5] =
+    ["requestURI", "RequestUri", "requesturi", "protoPayload", "audit.k8s.io"];
 /// The fields in which log stores keep the original log line.
-pub(super) const LINES: [&str; 8] =
+pub(super) const LOG_LINE_FIELDS: [&str; 8] =
     ["@message", "message", "_raw", "log", "log_s", "line", "event.original", "_source"];
 /// The fields in which log stores keep a list of records.
-pub(super) const LISTS: [&str; 7] =
+pub(super) const RECORD_LIST_FIELDS: [&str; 7] =
     ["items", "events", "logEvents", "records", "entries", "results", "hits"];
 const NO_EVENT: RecordError = RecordError::Missing("requestURI");
 
 pub(super) type Member<'a> = (Text<'a>, &'a RawValue);
-type Found = Result<(), RecordError>;
+type SearchResult = Result<(), RecordError>;
 
 /// A cell in a result of CloudWatch Logs Insights.
 #[derive(Deserialize)]
@@ -48,13 +49,13 @@ enum Column {
 /// Reads the events in a line of text. Other text may surround the JSON.
 pub(super) fn read_line(line: &[u8], position: Position, sink: &mut dyn Sink) {
     let text = std::str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
-    let search = Search { position, depth: 0, server: None };
+    let search = EventSearch { position, depth: 0, server: None };
     search.report(search.line(&text, sink), &text, sink);
 }
 
 /// Reads the events in a JSON value.
 pub(super) fn read(json: &str, server: Option<&str>, position: Position, sink: &mut dyn Sink) {
-    let search = Search { position, depth: 0, server };
+    let search = EventSearch { position, depth: 0, server };
     search.report(search.value(json, sink), json, sink);
 }
 
@@ -78,8 +79,8 @@ pub(super) fn report_partial<'j>(
     }
 }
 
-pub(super) fn has_mark(text: &str) -> bool {
-    MARKS.iter().any(|mark| text.contains(mark))
+pub(super) fn has_event_marker(text: &str) -> bool {
+    EVENT_MARKERS.iter().any(|mark| text.contains(mark))
 }
 
 /// The offset of the first non-empty JSON object in the text.
@@ -89,25 +90,26 @@ fn object_start(text: &str) -> Option<usize> {
 }
 
 #[derive(Clone, Copy)]
-struct Search<'s> {
+struct EventSearch<'s> {
     position: Position,
     depth: usize,
     server: Option<&'s str>,
 }
 
-impl Search<'_> {
-    fn report(self, found: Found, text: &str, sink: &mut dyn Sink) {
+impl EventSearch<'_> {
+    fn report(self, found: SearchResult, text: &str, sink: &mut dyn Sink) {
         if let Err(error) = found {
             sink.unreadable(self.position, error, text.as_bytes());
         }
     }
 
-    fn line(self, text: &str, sink: &mut dyn Sink) -> Found {
+    fn line(self, text: &str, sink: &mut dyn Sink) -> SearchResult {
         if text.starts_with(['"', '[']) && serde_json::from_str::<&RawValue>(text).is_ok() {
             return self.value(text, sink);
         }
         let (lead, mut rest) = text.split_at(object_start(text).ok_or(RecordError::NotJson)?);
-        let search = Search { server: server::of_lead(lead).or(self.server), ..self };
+        let search =
+            EventSearch { server: server::name_from_line_prefix(lead).or(self.server), ..self };
         if let Ok(event) = serde_json::from_str::<Event<'_>>(rest) {
             return event.send(search.server, sink);
         }
@@ -124,7 +126,7 @@ impl Search<'_> {
         }
     }
 
-    fn value(self, json: &str, sink: &mut dyn Sink) -> Found {
+    fn value(self, json: &str, sink: &mut dyn Sink) -> SearchResult {
         let inner = Self { depth: self.depth + 1, ..self };
         match json.as_bytes().first().filter(|_| self.depth < DEPTH_MAX) {
             Some(b'"') => inner.line(serde_json::from_str::<Text<'_>>(json)?.0.trim(), sink),
@@ -137,7 +139,7 @@ impl Search<'_> {
         }
     }
 
-    fn list(self, json: &str, sink: &mut dyn Sink) -> Found {
+    fn list(self, json: &str, sink: &mut dyn Sink) -> SearchResult {
         let List::<&RawValue>(elements) = serde_json::from_str(json)?;
         let Some(first) = elements.first().map(|first| first.get()) else { return Ok(()) };
         if first.starts_with('{')
@@ -148,11 +150,11 @@ impl Search<'_> {
         }
 
         // A row of scalars, such as Loki's `[time, line]`.
-        if !first.starts_with(['{', '[']) && !has_mark(first) {
-            if !has_mark(json) {
+        if !first.starts_with(['{', '[']) && !has_event_marker(first) {
+            if !has_event_marker(json) {
                 return Err(NO_EVENT);
             }
-            let mut marked = elements.iter().filter(|element| has_mark(element.get()));
+            let mut marked = elements.iter().filter(|element| has_event_marker(element.get()));
             return marked.try_for_each(|element| self.value(element.get(), sink));
         }
 
@@ -162,7 +164,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn object(self, members: &[Member<'_>], sink: &mut dyn Sink) -> Found {
+    fn object(self, members: &[Member<'_>], sink: &mut dyn Sink) -> SearchResult {
         let get = |name: &str| members.iter().find(|(key, _)| key.0 == name).map(|it| it.1.get());
         report_partial(get, self.position, sink);
 
@@ -170,12 +172,12 @@ impl Search<'_> {
             return gke::read(members, sink);
         }
 
-        let server = server::of_members(members);
-        let search = Search { server: server.as_deref().or(self.server), ..self };
+        let server = server::name_from_members(members);
+        let search = EventSearch { server: server.as_deref().or(self.server), ..self };
         if let Some(prefix) = members.iter().find_map(|(name, _)| columns::prefix(&name.0)) {
             // Search only the original log line. Other columns hold text that a client chose, which
             // could look like an event.
-            return search.first(LINES.into_iter().filter_map(get), sink).or_else(|_| {
+            return search.first(LOG_LINE_FIELDS.into_iter().filter_map(get), sink).or_else(|_| {
                 let event = columns::event(members, prefix)?;
                 serde_json::from_str::<Event<'_>>(&event)?.send(search.server, sink)
             });
@@ -190,7 +192,7 @@ impl Search<'_> {
 
         // An empty last page of results, or Splunk's closing record, has no events and is not an
         // error.
-        let is_end = LISTS.into_iter().any(|list| get(list) == Some("[]"))
+        let is_end = RECORD_LIST_FIELDS.into_iter().any(|list| get(list) == Some("[]"))
             || (get("lastrow").is_some() && get("result").is_none());
         // Search the label fields last, because they may repeat a part of the event or name its
         // fields.
@@ -201,10 +203,10 @@ impl Search<'_> {
     }
 
     /// Reads the events of the first value that has any, and ignores the remaining values.
-    fn first<'v>(self, values: impl Iterator<Item = &'v str>, sink: &mut dyn Sink) -> Found {
+    fn first<'v>(self, values: impl Iterator<Item = &'v str>, sink: &mut dyn Sink) -> SearchResult {
         let mut failure = None;
         // Require a `{`, because a list of column names contains `requestURI` but no event.
-        let may_have_event = |value: &&str| value.contains('{') && has_mark(value);
+        let may_have_event = |value: &&str| value.contains('{') && has_event_marker(value);
         for value in values.filter(may_have_event) {
             match self.value(value, sink) {
                 Ok(()) => return Ok(()),
@@ -214,7 +216,7 @@ impl Search<'_> {
         Err(failure.unwrap_or(NO_EVENT))
     }
 
-    fn table(self, columns: Vec<Column>, rows: &str, sink: &mut dyn Sink) -> Found {
+    fn table(self, columns: Vec<Column>, rows: &str, sink: &mut dyn Sink) -> SearchResult {
         let name = |(Column::Name(name) | Column::Described { name })| name;
         let names: Vec<String> = columns.into_iter().map(name).collect();
         for row in serde_json::from_str::<List<&RawValue>>(rows)?.0 {

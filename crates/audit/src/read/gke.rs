@@ -13,9 +13,9 @@ pub(super) const PAYLOAD: &str = "protoPayload";
 
 /// An entry's fields. They are nested in JSON and YAML, while CSV has a column for each dotted
 /// path.
-struct Entry<'a>(Vec<(&'a str, Value)>);
+struct LogEntry<'a>(Vec<(&'a str, Value)>);
 
-impl Entry<'_> {
+impl LogEntry<'_> {
     /// The field at `path` as text; empty if there is no such field.
     fn text(&self, path: &[&str]) -> String {
         let get = |name: &str| self.0.iter().find(|(key, _)| *key == name).map(|it| &it.1);
@@ -29,9 +29,9 @@ impl Entry<'_> {
 }
 
 pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), RecordError> {
-    bounds::check_trees(members.iter().map(|(_, value)| value.get()))?;
+    bounds::check_parsed_size(members.iter().map(|(_, value)| value.get()))?;
     let fields = members.iter().map(|(name, it)| Ok((&*name.0, try_parse(it.get())?)));
-    let entry = Entry(fields.collect::<Result<_, RecordError>>()?);
+    let entry = LogEntry(fields.collect::<Result<_, RecordError>>()?);
 
     let service = entry.text(&[PAYLOAD, "serviceName"]);
     let method = entry.text(&[PAYLOAD, "methodName"]);

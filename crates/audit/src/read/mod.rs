@@ -22,7 +22,7 @@ mod yaml;
 use std::borrow::Cow;
 use std::io::{self, BufRead, BufReader, Read};
 
-use self::bounds::Allowance;
+use self::bounds::ReadBudget;
 use crate::Stage;
 pub use archive::files;
 
@@ -36,7 +36,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// title may precede it.
 const TITLE_LINES_MAX: u64 = 20;
 /// The prefixes of the non-record lines that `aws --output text` and spreadsheets add.
-const TEXT_ROWS: [&[u8]; 5] =
+const NON_RECORD_PREFIXES: [&[u8]; 5] =
     [b"SEARCHEDLOGSTREAMS\t", b"NEXTTOKEN\t", b"RESULTS\t", b"STATISTICS\t", b"sep="];
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -169,7 +169,7 @@ pub fn read(input: impl Read, sink: &mut dyn Sink) -> io::Result<()> {
 pub fn plain_text<'r>(input: impl Read + 'r) -> io::Result<Box<dyn BufRead + 'r>> {
     let (head, input) = archive::decompressed(input)?;
     Ok(match wide::mark(&head) {
-        Some(mark) => Box::new(BufReader::new(wide::Converted::new(input, mark))),
+        Some(mark) => Box::new(BufReader::new(wide::Utf8Reader::new(input, mark))),
         None => Box::new(BufReader::with_capacity(BUFFER_BYTES, input)),
     })
 }
@@ -180,7 +180,7 @@ fn read_lines(
     number: &mut u64,
     sink: &mut dyn Sink,
 ) -> io::Result<()> {
-    let allowance = Allowance::new("a record", limit);
+    let budget = ReadBudget::new("a record", limit);
     let mut line = Vec::new();
     let mut is_first = true;
 
@@ -201,20 +201,20 @@ fn read_lines(
 
         // Until a line with a JSON object is seen, any line may start a JSON, YAML or CSV document.
         if is_first && *number <= TITLE_LINES_MAX {
-            if opens_document(text, is_cut) {
-                return document::read(unmarked.chain(input), &allowance, *number, sink);
+            if starts_json_document(text, is_cut) {
+                return document::read(unmarked.chain(input), &budget, *number, sink);
             }
-            if yaml::opens(text) {
-                return yaml::read(unmarked.chain(input), &allowance, *number, sink);
+            if yaml::starts_yaml(text) {
+                return yaml::read(unmarked.chain(input), &budget, *number, sink);
             }
             let first = unmarked.split(|byte| *byte == b'\r').next().unwrap_or_default();
             is_first = !first.windows(2).any(|pair| pair == b"{\"");
-            if is_first && let Some(header) = table::Header::parse(first) {
-                return header.read(unmarked.chain(input), &allowance, *number, sink);
+            if is_first && let Some(header) = table::CsvHeader::parse(first) {
+                return header.read(unmarked.chain(input), &budget, *number, sink);
             }
         }
 
-        if TEXT_ROWS.iter().any(|row| text.starts_with(row)) && !text.contains(&b'{') {
+        if NON_RECORD_PREFIXES.iter().any(|row| text.starts_with(row)) && !text.contains(&b'{') {
             continue;
         }
 
@@ -234,7 +234,7 @@ fn read_lines(
     Ok(())
 }
 
-fn opens_document(line: &[u8], is_cut: bool) -> bool {
+fn starts_json_document(line: &[u8], is_cut: bool) -> bool {
     match line {
         [b'[', rest @ ..] => {
             matches!(rest.trim_ascii().first(), None | Some(b'{' | b'[' | b']' | b'"'))

@@ -12,14 +12,14 @@ const PART_BYTES: usize = 256 << 10;
 
 /// A record under construction, as JSON text. A `Value` with many small nodes would be far larger.
 #[derive(Default)]
-pub(super) struct Json {
+pub(super) struct JsonBuilder {
     text: String,
-    open: Vec<Collection>,
+    open: Vec<OpenCollection>,
     /// Whether the record grew long without any sign of an event. It is then not split into parts.
-    is_foreign: bool,
+    has_no_events: bool,
 }
 
-struct Collection {
+struct OpenCollection {
     closer: char,
     /// The offset in the text at which the collection's content starts.
     start: usize,
@@ -29,7 +29,7 @@ struct Collection {
     values: usize,
 }
 
-impl Json {
+impl JsonBuilder {
     pub(super) fn bytes(&self) -> usize {
         self.text.len()
     }
@@ -44,7 +44,7 @@ impl Json {
 
     pub(super) fn value(&mut self, json: &str) {
         let is_key = self.is_at_key();
-        if let Some(Collection { closer, latest, values, .. }) = self.open.last_mut() {
+        if let Some(OpenCollection { closer, latest, values, .. }) = self.open.last_mut() {
             if *values > 0 {
                 self.text.push(if is_key || *closer == ']' { ',' } else { ':' });
             }
@@ -62,7 +62,7 @@ impl Json {
         self.value("");
         self.text.push(opener);
         let start = self.text.len();
-        self.open.push(Collection { closer, start, latest: start, values: 0 });
+        self.open.push(OpenCollection { closer, start, latest: start, values: 0 });
     }
 
     pub(super) fn end(&mut self) {
@@ -76,14 +76,16 @@ impl Json {
             [] => Some(std::mem::take(self).text),
             // The text before the list is repeated in each part, so wait until the list is longer
             // than that text.
-            [_, Collection { closer: ']', start, latest, values }]
+            [_, OpenCollection { closer: ']', start, latest, values }]
                 if self.text.len() - *start > PART_BYTES.max(*start) =>
             {
                 let lead = self.text[..*start].strip_suffix("\":[")?;
                 let is_key =
                     |key: &&str| lead.strip_suffix(*key).is_some_and(|it| it.ends_with('"'));
-                let part =
-                    envelope::LISTS.iter().any(is_key).then(|| format!("{}]}}", self.text))?;
+                let part = envelope::RECORD_LIST_FIELDS
+                    .iter()
+                    .any(is_key)
+                    .then(|| format!("{}]}}", self.text))?;
                 self.text.truncate(*start);
                 *latest = *start;
                 *values = 0;
@@ -98,14 +100,14 @@ impl Json {
     /// removed from the text. The members around the list stay, because they name the columns or
     /// the server of the elements that follow.
     pub(super) fn take_part(&mut self, limit: usize) -> Option<String> {
-        if self.is_foreign || self.text.len() < limit / 4 * 3 {
+        if self.has_no_events || self.text.len() < limit / 4 * 3 {
             return None;
         }
         let long = self.open.iter().position(|it| it.finished().len() > limit / 8)?;
 
         let lead = &self.text[..self.open[long].latest - ",".len()];
-        self.is_foreign = !envelope::has_mark(lead);
-        if self.is_foreign {
+        self.has_no_events = !envelope::has_event_marker(lead);
+        if self.has_no_events {
             return None;
         }
         let mut part = lead.to_owned();
@@ -124,7 +126,7 @@ impl Json {
     }
 }
 
-impl Collection {
+impl OpenCollection {
     /// The byte range of a list's elements before its latest one. It is empty for an object.
     fn finished(&self) -> Range<usize> {
         self.start..if self.closer == ']' { self.latest } else { self.start }

@@ -30,13 +30,13 @@ const NAMES: [&str; 16] = [
 pub(super) const LABELS: [&str; 3] = ["labels", "stream", "fields"];
 /// Words that `aws --output text`, container runtimes and syslog put before a line, and that are
 /// not a server's name.
-const FILLERS: [&str; 21] = [
+const NON_SERVER_WORDS: [&str; 21] = [
     "EVENTS", "RESULTS", "@message", "stdout", "stderr", "F", "UTC", "AM", "PM", "Jan", "Feb",
     "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
 ];
 
 /// The server's name, from the fields of an envelope.
-pub(super) fn of_members(all: &[Member<'_>]) -> Option<String> {
+pub(super) fn name_from_members(all: &[Member<'_>]) -> Option<String> {
     let within = |field, names: &[&str]| first(&members(get(all, field)?.get()).ok()?, names);
     first(all, &NAMES)
         .or_else(|| within("host", &["name", "hostname"]))
@@ -58,8 +58,8 @@ fn text(value: &RawValue) -> Option<String> {
 }
 
 /// The server's name, from the text before an event in its line. It is a label in Loki's
-/// `{host="a"}`, or else the first word that is not a time, a number or one of `FILLERS`.
-pub(super) fn of_lead(lead: &str) -> Option<&str> {
+/// `{host="a"}`, or else the first word that is not a time, a number or one of `NON_SERVER_WORDS`.
+pub(super) fn name_from_line_prefix(lead: &str) -> Option<&str> {
     if let Some((_, labels)) = lead.split_once('{') {
         return NAMES.iter().find_map(|name| {
             let mut labels = labels.split(',').map(str::trim);
@@ -74,6 +74,6 @@ pub(super) fn of_lead(lead: &str) -> Option<&str> {
         // `grep -n` prefixes a line with `FILE:LINE:`, so cut the word at its first colon.
         let word = word.split(':').next()?;
         let is_name = word.contains(|it: char| it.is_alphabetic() && !matches!(it, 'T' | 'Z'));
-        (is_name && !FILLERS.contains(&word)).then_some(word)
+        (is_name && !NON_SERVER_WORDS.contains(&word)).then_some(word)
     })
 }

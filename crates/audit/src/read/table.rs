@@ -5,15 +5,15 @@ use std::io::{self, Read};
 use csv::{ByteRecord, ReaderBuilder, Trim};
 use serde_json::Value;
 
-use super::bounds::Allowance;
-use super::envelope::{self, LINES};
+use super::bounds::ReadBudget;
+use super::envelope::{self, LOG_LINE_FIELDS};
 use super::{Position, Sink, columns, gke};
 
 /// A longer line is not treated as a header. The column names are copied for each row, so this
 /// limits the cost of a row.
 const HEADER_BYTES_MAX: usize = 64 << 10;
 
-pub(super) struct Header {
+pub(super) struct CsvHeader {
     delimiter: u8,
     names: Vec<String>,
 }
@@ -28,7 +28,7 @@ fn cells(row: &ByteRecord) -> impl Iterator<Item = String> {
     row.iter().map(|cell| String::from_utf8_lossy(cell).into_owned())
 }
 
-impl Header {
+impl CsvHeader {
     /// Parses a header line, and detects its delimiter. `None` unless the line names a column that
     /// events are read from.
     pub(super) fn parse(line: &[u8]) -> Option<Self> {
@@ -37,7 +37,7 @@ impl Header {
         }
 
         let has_events = |name: &String| {
-            LINES.iter().any(|known| known.eq_ignore_ascii_case(name))
+            LOG_LINE_FIELDS.iter().any(|known| known.eq_ignore_ascii_case(name))
                 || columns::prefix(name).is_some()
                 || name.starts_with(gke::PAYLOAD)
         };
@@ -53,16 +53,16 @@ impl Header {
     pub(super) fn read(
         &self,
         input: impl Read,
-        allowance: &Allowance,
+        budget: &ReadBudget,
         first_line: u64,
         sink: &mut dyn Sink,
     ) -> io::Result<()> {
-        let input = allowance.reader(input, Some(self.delimiter));
+        let input = budget.reader(input, Some(self.delimiter));
         let mut reader = reader(self.delimiter, input);
         let mut row = ByteRecord::new();
 
         while !sink.is_full() && reader.read_byte_record(&mut row).map_err(io_error)? {
-            allowance.renew(0);
+            budget.renew(0);
             // Skip the header, which concatenated exports repeat, and the `---` row of a Markdown
             // table.
             if row == self.names || row.as_slice().iter().all(|byte| *byte == b'-') {

@@ -11,7 +11,7 @@ use super::RecordError;
 const MONTH_FIRST: [&str; 2] = ["%m/%d/%Y, %I:%M:%S%.f %p", "%m/%d/%Y %I:%M:%S%.f %p"];
 /// The format of Kibana, and that of the Azure portal in locales with an unambiguous order of day
 /// and month.
-const OTHERS: [&str; 2] = ["%b %d, %Y @ %H:%M:%S%.f", "%d.%m.%Y, %H:%M:%S%.f"];
+const OTHER_FORMATS: [&str; 2] = ["%b %d, %Y @ %H:%M:%S%.f", "%d.%m.%Y, %H:%M:%S%.f"];
 
 /// Parses a time into microseconds since 1970. `field` names the value in an error.
 pub(super) fn micros(text: &str, field: &'static str) -> Result<i64, RecordError> {
@@ -28,7 +28,7 @@ pub(super) fn micros(text: &str, field: &'static str) -> Result<i64, RecordError
 fn without_zone(text: &str) -> Option<Timestamp> {
     // Browsers put a no-break space before `AM` and `PM`.
     let text = text.replace(['\u{202f}', '\u{a0}'], " ");
-    let formats = if text.ends_with('M') { MONTH_FIRST } else { OTHERS };
+    let formats = if text.ends_with('M') { MONTH_FIRST } else { OTHER_FORMATS };
     let formatted = || formats.iter().find_map(|format| DateTime::strptime(format, &text).ok());
     let time = text.parse().ok().filter(|_| text.contains(':')).or_else(formatted)?;
     Offset::UTC.to_timestamp(time).ok()

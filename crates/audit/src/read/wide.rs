@@ -19,13 +19,13 @@ pub(super) fn mark(head: &[u8]) -> Option<&'static [u8]> {
     }
 }
 
-pub(super) struct Converted<R> {
+pub(super) struct Utf8Reader<R> {
     input: R,
     mark: &'static [u8],
     chunk: Cursor<String>,
 }
 
-impl<R: Read> Converted<R> {
+impl<R: Read> Utf8Reader<R> {
     pub(super) fn new(input: R, mark: &'static [u8]) -> Self {
         Self { input, mark, chunk: Cursor::default() }
     }
@@ -48,7 +48,7 @@ impl<R: Read> Converted<R> {
     }
 }
 
-impl<R: Read> Read for Converted<R> {
+impl<R: Read> Read for Utf8Reader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.chunk.position() == self.chunk.get_ref().len() as u64 {
             let Some(chunk) = self.next_chunk()? else { return Ok(0) };

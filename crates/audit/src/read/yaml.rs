@@ -6,21 +6,22 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use libyaml_safer::{Encoding, EventData, Parser, ScalarStyle};
 
-use super::bounds::Allowance;
-use super::parts::Json;
+use super::bounds::ReadBudget;
+use super::parts::JsonBuilder;
 use super::{Position, RecordError, Sink, envelope};
 
 /// The maximum nesting, the same as `serde_json`'s limit.
 const DEPTH_MAX: usize = 128;
 
 /// Whether a file that starts with this line is YAML.
-pub(super) fn opens(line: &[u8]) -> bool {
+pub(super) fn starts_yaml(line: &[u8]) -> bool {
     let element = line.strip_prefix(b"- ");
     let mut parts = element.unwrap_or(line).splitn(2, |byte| *byte == b':');
     match (parts.next(), parts.next()) {
         (Some(b"---"), None) | (Some(b"insertId" | b"apiVersion" | b"kind"), Some(_)) => true,
         (Some(key), Some(value)) => {
-            let is_list = value.is_empty() && envelope::LISTS.iter().any(|it| it.as_bytes() == key);
+            let is_list = value.is_empty()
+                && envelope::RECORD_LIST_FIELDS.iter().any(|it| it.as_bytes() == key);
             is_list || (element.is_some() && key.iter().all(u8::is_ascii_alphabetic))
         }
         _ => false,
@@ -30,17 +31,17 @@ pub(super) fn opens(line: &[u8]) -> bool {
 /// Reads YAML documents until the end of the input or the first syntax error.
 pub(super) fn read(
     input: impl Read,
-    allowance: &Allowance,
+    budget: &ReadBudget,
     first_line: u64,
     sink: &mut dyn Sink,
 ) -> io::Result<()> {
     let mut parser = Parser::new();
     parser.set_encoding(Encoding::Utf8);
     // The parser needs a newline after the last line.
-    parser.set_input(BufReader::new(allowance.reader(input, None).chain(&b"\n"[..])));
+    parser.set_input(BufReader::new(budget.reader(input, None).chain(&b"\n"[..])));
 
     // The record so far, and its first line.
-    let mut json = Json::default();
+    let mut json = JsonBuilder::default();
     let mut line = 0;
 
     let problem = loop {
@@ -91,11 +92,11 @@ pub(super) fn read(
             _ => continue,
         }
 
-        let record = json.take().or_else(|| json.take_part(allowance.limit()));
+        let record = json.take().or_else(|| json.take_part(budget.limit()));
         if let Some(record) = record.filter(|record| !matches!(&**record, "" | "null")) {
             envelope::read(&record, None, Position::Line(first_line + line), sink);
         }
-        allowance.renew(json.bytes());
+        budget.renew(json.bytes());
     };
 
     let error = RecordError::Invalid("YAML", problem.to_owned());

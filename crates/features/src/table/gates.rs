@@ -1,22 +1,24 @@
 //! Every feature gate: whether this server implements it, and how its state changes across
 //! releases.
 
+use crate::gate::GateSupport::{Acts, Missing, Other, Restricts};
 use crate::gate::Stage::{Alpha, Beta, Deprecated, Ga};
-use crate::gate::Support::{Acts, Missing, Other, Restricts};
-use crate::gate::{Row, Spec, by_name};
+use crate::gate::{GateRow, GateState, by_name};
 
-const ALPHA: Option<Spec> = Some(Spec { stage: Alpha, default: false, locked: false });
-const BETA: Option<Spec> = Some(Spec { stage: Beta, default: true, locked: false });
-const BETA_OFF: Option<Spec> = Some(Spec { stage: Beta, default: false, locked: false });
-const GA: Option<Spec> = Some(Spec { stage: Ga, default: true, locked: false });
-const GA_LOCKED: Option<Spec> = Some(Spec { stage: Ga, default: true, locked: true });
-const DEPRECATED: Option<Spec> = Some(Spec { stage: Deprecated, default: false, locked: false });
-const DEPRECATED_LOCKED: Option<Spec> =
-    Some(Spec { stage: Deprecated, default: false, locked: true });
-const DEPRECATED_ON: Option<Spec> = Some(Spec { stage: Deprecated, default: true, locked: false });
-const DEPRECATED_ON_LOCKED: Option<Spec> =
-    Some(Spec { stage: Deprecated, default: true, locked: true });
-const REMOVED: Option<Spec> = None;
+const ALPHA: Option<GateState> = Some(GateState { stage: Alpha, default: false, locked: false });
+const BETA: Option<GateState> = Some(GateState { stage: Beta, default: true, locked: false });
+const BETA_OFF: Option<GateState> = Some(GateState { stage: Beta, default: false, locked: false });
+const GA: Option<GateState> = Some(GateState { stage: Ga, default: true, locked: false });
+const GA_LOCKED: Option<GateState> = Some(GateState { stage: Ga, default: true, locked: true });
+const DEPRECATED: Option<GateState> =
+    Some(GateState { stage: Deprecated, default: false, locked: false });
+const DEPRECATED_LOCKED: Option<GateState> =
+    Some(GateState { stage: Deprecated, default: false, locked: true });
+const DEPRECATED_ON: Option<GateState> =
+    Some(GateState { stage: Deprecated, default: true, locked: false });
+const DEPRECATED_ON_LOCKED: Option<GateState> =
+    Some(GateState { stage: Deprecated, default: true, locked: true });
+const REMOVED: Option<GateState> = None;
 
 /// Beta gates that are on by default only if `--min-compatibility-version` is at least the given
 /// minor version. Their rows below assume that flag's default, which is the previous release.
@@ -36,8 +38,8 @@ macro_rules! gates {
             pub const ALL: &[Self] = &by_name([$(Self::$name),*]);
         }
 
-        pub(crate) const ROWS: &[Row] = &[
-            $(Row { name: stringify!($name), support: $support, history: &[$(($since, $spec)),+] },)*
+        pub(crate) const ROWS: &[GateRow] = &[
+            $(GateRow { name: stringify!($name), support: $support, history: &[$(($since, $spec)),+] },)*
         ];
     };
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::format::{Format, LATER_FORMATS};
-use crate::table::{Arguments, PayloadKind, Scope, TAGS, TagInfo, VALUES};
+use crate::table::{ANYWHERE, Arguments, PayloadKind, Scope, TAGS, TagInfo};
 
 const HEAD: &str = "\
 # Validation tags
@@ -75,7 +75,7 @@ fn usage(info: &TagInfo) -> String {
 }
 
 fn scopes(scopes: &[Scope]) -> String {
-    if scopes == VALUES {
+    if scopes == ANYWHERE {
         return "anywhere".to_owned();
     }
     scopes.iter().map(|scope| scope.plural()).collect::<Vec<_>>().join(", ")

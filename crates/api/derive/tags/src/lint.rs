@@ -45,21 +45,21 @@ pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
                 text,
             }));
         };
-        found(None, named.rules.iter().flat_map(|tag| check_chain(tag, level)).collect());
+        found(None, named.rules.iter().flat_map(|tag| check_stability(tag, level)).collect());
 
         let Definition::Struct(fields) = &named.definition else { continue };
         for field in fields {
             let mut texts: Vec<String> =
-                field.rules.iter().flat_map(|tag| check_chain(tag, level)).collect();
+                field.rules.iter().flat_map(|tag| check_stability(tag, level)).collect();
 
             let kind = model.kind(&field.value_type);
-            let asks = |tag: &Tag| {
+            let declares_presence = |tag: &Tag| {
                 tag.chain()
                     .any(|tag| matches!(tag.name.as_str(), "optional" | "required" | "forbidden"))
             };
             let exempt = matches!(kind, Kind::Struct(_))
                 || (matches!(kind, Kind::Unknown) && field.rules.is_empty());
-            if !exempt && !field.rules.iter().any(asks) && is_validated(model, field) {
+            if !exempt && !field.rules.iter().any(declares_presence) && is_validated(model, field) {
                 texts.push(
                     "field with validation must have +k8s:optional, +k8s:required or \
                      +k8s:forbidden"
@@ -76,17 +76,23 @@ pub fn lint(model: &Model<Tag>, level: PackageLevel) -> Vec<Finding> {
 fn is_validated(model: &Model<Tag>, field: &crate::model::Field<Tag>) -> bool {
     // An `apf:` tag needs no `optional` or `required`, because the engine for `k8s:` tags skips it.
     field.rules.iter().any(|tag| !tag.is_apf())
-        || mentions(model, &field.value_type, &mut Vec::new())
+        || contains_tagged_type(model, &field.value_type, &mut Vec::new())
 }
 
 /// Whether the type is or contains a named type that has tags, on itself or on a field.
-fn mentions(model: &Model<Tag>, value_type: &crate::model::Type, seen: &mut Vec<TypeId>) -> bool {
+fn contains_tagged_type(
+    model: &Model<Tag>,
+    value_type: &crate::model::Type,
+    seen: &mut Vec<TypeId>,
+) -> bool {
     use crate::model::Type;
     match value_type {
         Type::Pointer(inner) | Type::List(inner) | Type::Array(_, inner) => {
-            mentions(model, inner, seen)
+            contains_tagged_type(model, inner, seen)
         }
-        Type::Map(key, value) => mentions(model, key, seen) || mentions(model, value, seen),
+        Type::Map(key, value) => {
+            contains_tagged_type(model, key, seen) || contains_tagged_type(model, value, seen)
+        }
         Type::Named(id) => {
             if seen.contains(id) {
                 return false;
@@ -96,9 +102,10 @@ fn mentions(model: &Model<Tag>, value_type: &crate::model::Type, seen: &mut Vec<
             !named.rules.is_empty()
                 || match &named.definition {
                     Definition::Struct(fields) => fields.iter().any(|field| {
-                        !field.rules.is_empty() || mentions(model, &field.value_type, seen)
+                        !field.rules.is_empty()
+                            || contains_tagged_type(model, &field.value_type, seen)
                     }),
-                    Definition::Alias(target) => mentions(model, target, seen),
+                    Definition::Alias(target) => contains_tagged_type(model, target, seen),
                     Definition::Unknown => false,
                 }
         }
@@ -106,7 +113,7 @@ fn mentions(model: &Model<Tag>, value_type: &crate::model::Type, seen: &mut Vec<
     }
 }
 
-fn check_chain(tag: &Tag, PackageLevel(level): PackageLevel) -> Vec<String> {
+fn check_stability(tag: &Tag, PackageLevel(level): PackageLevel) -> Vec<String> {
     let mut texts = Vec::new();
     let misplaced = tag.chain().skip(1).filter(|tag| matches!(tag.name.as_str(), "alpha" | "beta"));
     texts.extend(misplaced.map(|tag| format!("tag \"k8s:{}\" can't be used in between", tag.name)));
@@ -128,8 +135,9 @@ fn check_chain(tag: &Tag, PackageLevel(level): PackageLevel) -> Vec<String> {
         needed = needed.min(Stability::Beta);
     }
 
-    let unsettled = chain.filter_map(|tag| info(&tag.name)).filter(|info| info.stability < needed);
-    texts.extend(unsettled.map(|info| {
+    let too_unstable =
+        chain.filter_map(|tag| info(&tag.name)).filter(|info| info.stability < needed);
+    texts.extend(too_unstable.map(|info| {
         let name = info.name;
         let stability = info.stability;
         format!(

@@ -8,7 +8,7 @@ impl FromStr for Tag {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        let mut reader = Reader { rest: text.trim() };
+        let mut reader = TagParser { rest: text.trim() };
         let tag = reader.tag()?;
         match reader.rest {
             "" => Ok(tag),
@@ -17,11 +17,11 @@ impl FromStr for Tag {
     }
 }
 
-struct Reader<'a> {
+struct TagParser<'a> {
     rest: &'a str,
 }
 
-impl Reader<'_> {
+impl TagParser<'_> {
     fn tag(&mut self) -> Result<Tag, ParseError> {
         if !self.skip("+") {
             return Err(ParseError::Prefix);

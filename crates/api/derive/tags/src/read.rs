@@ -6,11 +6,11 @@ use crate::syntax::{Argument, Literal, Payload, Tag};
 use crate::table::{Arguments, PayloadKind, TagInfo};
 
 /// Reads the arguments and payload of one tag.
-pub(crate) struct Reader<'a> {
+pub(crate) struct RuleReader<'a> {
     pub(crate) tag: &'a Tag,
 }
 
-impl Reader<'_> {
+impl RuleReader<'_> {
     pub(crate) fn read(
         &self,
         info: &TagInfo,
@@ -269,7 +269,7 @@ mod tests {
     fn a_row_without_a_variant_is_checked_and_read_as_a_custom_rule() {
         let row = TagInfo { name: "multipleOf", ..*info("minimum").unwrap() };
         let read = |text: &str| {
-            Reader { tag: &text.parse().unwrap() }.read(&row, &mut |_| Err(RuleError::Unknown))
+            RuleReader { tag: &text.parse().unwrap() }.read(&row, &mut |_| Err(RuleError::Unknown))
         };
         let text = "+k8s:multipleOf=6";
         assert_eq!(read(text), Ok(Rule::Custom(text.parse().unwrap())));

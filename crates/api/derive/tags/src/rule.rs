@@ -1,7 +1,7 @@
 //! Rules: tags whose arguments and payload have been interpreted.
 
 use crate::format::Format;
-use crate::read::Reader;
+use crate::read::RuleReader;
 use crate::syntax::{Literal, Payload, Tag};
 use crate::table::info;
 
@@ -161,7 +161,7 @@ impl Rule {
             };
         }
         let info = info(&tag.name).ok_or(RuleError::Unknown)?;
-        Reader { tag }.read(info, inner)
+        RuleReader { tag }.read(info, inner)
     }
 
     /// The tag's name, by which the rules of a field or type are ordered.

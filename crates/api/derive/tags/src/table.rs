@@ -132,7 +132,7 @@ use Arguments::{Keys, Named, One, OneOrNamed};
 use Scope::{Constant, Field, ListValue, MapKey, MapValue, Type};
 use Stability::{Alpha, Beta, Stable};
 
-pub(crate) const VALUES: &[Scope] = &[Field, Type, ListValue, MapKey, MapValue];
+pub(crate) const ANYWHERE: &[Scope] = &[Field, Type, ListValue, MapKey, MapValue];
 
 /// A row with default settings, which the builder methods override.
 const fn tag(name: &'static str, scopes: &'static [Scope], meaning: &'static str) -> TagInfo {
@@ -149,7 +149,7 @@ const fn tag(name: &'static str, scopes: &'static [Scope], meaning: &'static str
 }
 
 impl TagInfo {
-    const fn settled(self, stability: Stability) -> Self {
+    const fn with_stability(self, stability: Stability) -> Self {
         Self { stability, ..self }
     }
 
@@ -172,36 +172,36 @@ impl TagInfo {
 
 /// Every tag, sorted by name.
 pub static TAGS: &[TagInfo] = &[
-    tag("alpha", VALUES, "The inner tag is only compared with the handwritten rule, and never enforced.")
-        .settled(Beta)
+    tag("alpha", ANYWHERE, "The inner tag is only compared with the handwritten rule, and never enforced.")
+        .with_stability(Beta)
         .arguments(Named(&["since"]))
         .takes(PayloadKind::Tag),
-    tag("beta", VALUES, "The inner tag is enforced if the feature gate `DeclarativeValidationBeta` is on.")
-        .settled(Beta)
+    tag("beta", ANYWHERE, "The inner tag is enforced if the feature gate `DeclarativeValidationBeta` is on.")
+        .with_stability(Beta)
         .arguments(Named(&["since"]))
         .takes(PayloadKind::Tag),
-    tag("customUnique", VALUES, "Uniqueness of list items is checked by handwritten code."),
+    tag("customUnique", ANYWHERE, "Uniqueness of list items is checked by handwritten code."),
     tag("customValidation", &[Field, Type], "Is checked by a handwritten function."),
     tag("dependentForbidden", &[Field], "If this field is set, the named one must not be.")
-        .settled(Alpha)
+        .with_stability(Alpha)
         .arguments(One)
         .error("Forbidden, `may not be set when T is set`, dependentForbidden"),
     tag("dependentRequired", &[Field], "If this field is set, the named one must be too.")
-        .settled(Alpha)
+        .with_stability(Alpha)
         .arguments(One)
         .error("Required, `must be set when T is set`, dependentRequired"),
-    tag("eachKey", VALUES, "Applies the inner tag to every key of a map.").takes(PayloadKind::Tag),
-    tag("eachVal", VALUES, "Applies the inner tag to every item of a list or value of a map.")
+    tag("eachKey", ANYWHERE, "Applies the inner tag to every key of a map.").takes(PayloadKind::Tag),
+    tag("eachVal", ANYWHERE, "Applies the inner tag to every item of a list or value of a map.")
         .takes(PayloadKind::Tag),
     tag("enum", &[Type], "Must be one of the type's constants.")
         .error("NotSupported, `supported values: …`"),
-    tag("enumExclude", &[Constant], "Excludes a constant from the enum.").settled(Alpha),
-    tag("eq", VALUES, "Must equal V.")
-        .settled(Alpha)
+    tag("enumExclude", &[Constant], "Excludes a constant from the enum.").with_stability(Alpha),
+    tag("eq", ANYWHERE, "Must equal V.")
+        .with_stability(Alpha)
         .takes(PayloadKind::Any)
         .error("NotSupported, `supported values: V`"),
-    tag("forbidden", &[Field], "Must not be set.").settled(Beta).error("Forbidden").stops(),
-    tag("format", VALUES, "Must have the named format.")
+    tag("forbidden", &[Field], "Must not be set.").with_stability(Beta).error("Forbidden").stops(),
+    tag("format", ANYWHERE, "Must have the named format.")
         .takes(PayloadKind::Text)
         .error("Invalid, the format's message, format=F"),
     tag(
@@ -233,66 +233,66 @@ pub static TAGS: &[TagInfo] = &[
         .stops(),
     tag("isSubresource", &[Type], "The type is a subresource's, not a resource's.")
         .takes(PayloadKind::Text),
-    tag("item", VALUES, "Applies the inner tag to the list item with those keys.")
+    tag("item", ANYWHERE, "Applies the inner tag to the list item with those keys.")
         .arguments(Keys)
         .takes(PayloadKind::Tag),
-    tag("listMapKey", VALUES, "A key field that identifies list items.").takes(PayloadKind::Text),
-    tag("listType", VALUES, "How list items are identified: `atomic`, `set` or `map`.")
+    tag("listMapKey", ANYWHERE, "A key field that identifies list items.").takes(PayloadKind::Text),
+    tag("listType", ANYWHERE, "How list items are identified: `atomic`, `set` or `map`.")
         .takes(PayloadKind::Text)
         .error("Duplicate, for `set` and `map`"),
-    tag("maxBytes", VALUES, "Must have at most N bytes.")
+    tag("maxBytes", ANYWHERE, "Must have at most N bytes.")
         .takes(PayloadKind::Int)
         .error("TooLong, `may not be more than N bytes`, maxBytes"),
     tag("maxItems", &[Field, Type, ListValue, MapValue], "Must have at most N items.")
         .takes(PayloadKind::Int)
         .error("TooMany, `must have at most N items`, maxItems")
         .stops(),
-    tag("maxLength", VALUES, "Must have at most N characters.")
+    tag("maxLength", ANYWHERE, "Must have at most N characters.")
         .takes(PayloadKind::Int)
         .error("TooLong, `may not be more than N characters`, maxLength"),
     tag("maxProperties", &[Field, Type], "Must have at most N entries.")
         .takes(PayloadKind::Int)
         .error("TooMany, `must have at most N items`, maxProperties")
         .stops(),
-    tag("maximum", VALUES, "Must be at most N.")
+    tag("maximum", ANYWHERE, "Must be at most N.")
         .takes(PayloadKind::Int)
         .error("Invalid, `must be less than or equal to N`, maximum"),
     tag("minItems", &[Field, Type, ListValue, MapValue], "Must have at least N items.")
         .takes(PayloadKind::Int)
         .error("TooFew, `must have at least N items`, minItems"),
-    tag("minLength", VALUES, "Must have at least N characters.")
+    tag("minLength", ANYWHERE, "Must have at least N characters.")
         .takes(PayloadKind::Int)
         .error("TooShort, `must be at least N characters`, minLength"),
     tag("minProperties", &[Field, Type], "Must have at least N entries.")
         .takes(PayloadKind::Int)
         .error("TooFew, `must have at least N items`, minProperties"),
-    tag("minimum", VALUES, "Must be at least N.")
+    tag("minimum", ANYWHERE, "Must be at least N.")
         .takes(PayloadKind::Int)
         .error("Invalid, `must be greater than or equal to N`, minimum"),
     tag("modeDiscriminator", &[Field], "The field whose value is the mode of `ifMode`.")
         .arguments(Named(&["modality"])),
     tag("monotonic", &[Field, Type], "Must not decrease.")
-        .settled(Alpha)
+        .with_stability(Alpha)
         .error("Invalid, `may not be decreased from N`, monotonic"),
-    tag("neq", VALUES, "Must not equal V.")
-        .settled(Alpha)
+    tag("neq", ANYWHERE, "Must not equal V.")
+        .with_stability(Alpha)
         .takes(PayloadKind::Any)
         .error("Invalid, `must not be equal to V`, neq"),
-    tag("opaqueType", VALUES, "The rules of the field's type are not applied."),
+    tag("opaqueType", ANYWHERE, "The rules of the field's type are not applied."),
     tag("optional", &[Field], "May be left out. If it is, no other tag of the field is checked.").stops(),
     tag("required", &[Field], "Must be set.").error("Required").stops(),
-    tag("subfield", VALUES, "Applies the inner tag to a field of the struct.")
+    tag("subfield", ANYWHERE, "Applies the inner tag to a field of the struct.")
         .arguments(One)
         .takes(PayloadKind::Tag),
     tag("supportsSubresource", &[Type], "The type is also written through that subresource.")
         .takes(PayloadKind::Text),
     tag("unionDiscriminator", &[Field, ListValue], "The field that names the union's member.")
-        .settled(Beta)
+        .with_stability(Beta)
         .arguments(Named(&["union"])),
     tag("unionMember", &[Field, ListValue], "One of these must be set, and only one.")
         .arguments(Named(&["union", "memberName"]))
         .error("Invalid, ``must specify exactly one of: `a`, `b` `` and the like, union"),
-    tag("unique", VALUES, "Items of an atomic list must be unique, as in a `set` or `map`.")
+    tag("unique", ANYWHERE, "Items of an atomic list must be unique, as in a `set` or `map`.")
         .takes(PayloadKind::Text)
         .error("Duplicate"),
     tag(

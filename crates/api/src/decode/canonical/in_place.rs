@@ -4,7 +4,7 @@
 use serde_json::{Map, Value};
 
 use super::{
-    DELETION_TIME, Decoded, Mismatch, Reader, STRUCTS_MAX, Step, canonical_members,
+    DELETION_TIME, Decoded, Decoder, Mismatch, PathStep, STRUCTS_MAX, canonical_members,
     counts_as_absent, is_always_written,
 };
 use crate::json::find;
@@ -16,12 +16,12 @@ use crate::schema::{Shape, TypeDef};
 ///
 /// [`Mismatch`] where a value has the wrong type.
 pub fn decode_in_place(type_def: &TypeDef, mut value: Value) -> Result<Decoded, Mismatch> {
-    let mut reader = Reader::default();
+    let mut reader = Decoder::default();
     reader.structure_in_place(type_def, &mut value)?;
     reader.finish(value)
 }
 
-impl<'s> Reader<'s> {
+impl<'s> Decoder<'s> {
     fn value_in_place(&mut self, shape: &'s Shape, value: &mut Value) -> Result<(), Mismatch> {
         match (shape, &mut *value) {
             (Shape::Json(_), _) | (Shape::String(_), Value::String(_)) => {}
@@ -30,7 +30,7 @@ impl<'s> Reader<'s> {
             }
             (Shape::List(list), Value::Array(items)) => {
                 for (index, item) in items.iter_mut().enumerate() {
-                    self.path.push(Step::Item(index));
+                    self.path.push(PathStep::Item(index));
                     match &list.item {
                         Shape::Struct(type_def) => self.structure_in_place(type_def, item)?,
                         shape => *item = self.element(shape, item.take().into())?,
@@ -58,7 +58,7 @@ impl<'s> Reader<'s> {
             {
                 self.structs += 1;
                 if !self.fields_in_place(type_def, members)? {
-                    *members = rebuilt(type_def, std::mem::take(members));
+                    *members = rebuild_in_schema_order(type_def, std::mem::take(members));
                 }
             }
             _ => *value = self.structure(type_def, value.take().into())?,
@@ -85,7 +85,7 @@ impl<'s> Reader<'s> {
                 is_canonical = false;
                 continue;
             };
-            self.path.push(Step::Field(type_def, &field.name));
+            self.path.push(PathStep::Field(type_def, &field.name));
             self.value_in_place(&field.shape, member)?;
             self.path.pop();
             is_canonical &= may_skip(next, index) && !counts_as_absent(field, member);
@@ -96,7 +96,7 @@ impl<'s> Reader<'s> {
     }
 }
 
-fn rebuilt(type_def: &TypeDef, decoded: Map<String, Value>) -> Map<String, Value> {
+fn rebuild_in_schema_order(type_def: &TypeDef, decoded: Map<String, Value>) -> Map<String, Value> {
     let mut fields = type_def.cursor();
     let known =
         decoded.into_iter().filter_map(|(name, value)| Some((fields.find(&name)?.0, name, value)));

@@ -25,13 +25,13 @@ pub(super) fn check_pair<'a>(
 
 /// How the items of a list are identified, combined from all tags of the list.
 #[derive(Default)]
-struct Identity {
+struct ItemIdentity {
     list_type: Option<ListKind>,
     unique: Option<ListKind>,
     keys: Vec<String>,
 }
 
-impl Identity {
+impl ItemIdentity {
     fn of(rules: &[Rule]) -> Self {
         let mut identity = Self::default();
         for rule in rules {
@@ -63,7 +63,7 @@ pub(super) fn check(
 ) -> Result<(), String> {
     let Kind::List(item) = model.kind(value_type) else { return Ok(()) };
 
-    let identity = Identity::of(rules);
+    let identity = ItemIdentity::of(rules);
     if identity.is_map() && identity.keys.is_empty() {
         return Err("found listType=map or unique=map without listMapKey".to_owned());
     }
@@ -79,11 +79,11 @@ pub(super) fn check(
     }
 
     // A field of a named list type may inherit the identity from that type.
-    let elsewhere = scope == Scope::Field && matches!(value_type, Type::Named(_));
+    let may_inherit_identity = scope == Scope::Field && matches!(value_type, Type::Named(_));
     for rule in rules {
         match rule.without_level() {
             Rule::Update(Constraint::NoAddItem | Constraint::NoRemoveItem)
-                if !identity.is_map() && !identity.is_set() && !elsewhere =>
+                if !identity.is_map() && !identity.is_set() && !may_inherit_identity =>
             {
                 return Err(
                     "+k8s:update=NoAddItem/+k8s:update=NoRemoveItem require listType=set, \
@@ -91,14 +91,16 @@ pub(super) fn check(
                         .to_owned(),
                 );
             }
-            Rule::Item { .. } if !identity.is_map() && !elsewhere => {
+            Rule::Item { .. } if !identity.is_map() && !may_inherit_identity => {
                 return Err(
                     "found items with no list metadata - item tags require listType=map or \
                             unique=map with listMapKey"
                         .to_owned(),
                 );
             }
-            Rule::Item { keys, .. } if !elsewhere => check_item(model, item, &identity, keys)?,
+            Rule::Item { keys, .. } if !may_inherit_identity => {
+                check_item(model, item, &identity, keys)?
+            }
             _ => {}
         }
     }
@@ -108,7 +110,7 @@ pub(super) fn check(
 fn check_item(
     model: &Model<Tag>,
     item: &Type,
-    identity: &Identity,
+    identity: &ItemIdentity,
     keys: &[(String, Literal)],
 ) -> Result<(), String> {
     let given = keys.len();

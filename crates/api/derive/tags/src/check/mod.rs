@@ -13,7 +13,7 @@ use crate::rule::Rule;
 use crate::syntax::Tag;
 use crate::table::Scope;
 
-use site::Site;
+use site::TagSite;
 
 /// An invalid or misplaced tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,7 +83,7 @@ impl Checker<'_> {
     ) -> Result<NamedType<Rule>, CheckError> {
         let error = |tag, text| CheckError { type_index, field: None, tag, text };
         let itself = Type::Named(crate::model::TypeId(type_index));
-        let site = Site {
+        let site = TagSite {
             model: self.model,
             has_function: self.has_function,
             allows_later_forms: self.allows_later_forms,
@@ -95,11 +95,11 @@ impl Checker<'_> {
             .rules(&named.rules)
             .map_err(|(tag, text)| error(Some(tag), format!("{}: {text}", named.name)))?;
 
-        let late = |text| {
+        let deferred_error = |text| {
             let name = &named.name;
             error(None, format!("deferred validation callback failed for type {name}: {text}"))
         };
-        lists::check(self.model, &itself, &rules, Scope::Type).map_err(late)?;
+        lists::check(self.model, &itself, &rules, Scope::Type).map_err(deferred_error)?;
 
         let constants = named.constants.iter();
         let constants = constants.map(|constant| site.constant(constant));
@@ -130,7 +130,7 @@ impl Checker<'_> {
             let path = format!("{type_name}.{}", field.name);
             shapes::check(self.model, &path, field).map_err(|text| error(None, text))?;
 
-            let site = Site {
+            let site = TagSite {
                 model: self.model,
                 has_function: self.has_function,
                 allows_later_forms: self.allows_later_forms,
@@ -153,7 +153,7 @@ impl Checker<'_> {
         })?;
 
         for field in &checked {
-            let late = |text: String| CheckError {
+            let deferred_error = |text: String| CheckError {
                 type_index,
                 field: Some(field.name.clone()),
                 tag: None,
@@ -163,8 +163,8 @@ impl Checker<'_> {
                 ),
             };
             lists::check(self.model, &field.value_type, &field.rules, Scope::Field)
-                .map_err(late)?;
-            structs::check_modes(self.model, field, &checked).map_err(late)?;
+                .map_err(deferred_error)?;
+            structs::check_modes(self.model, field, &checked).map_err(deferred_error)?;
         }
         Ok(checked)
     }

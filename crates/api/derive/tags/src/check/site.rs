@@ -12,24 +12,24 @@ const CUSTOM_SCOPES: &[Scope] =
     &[Scope::Field, Scope::Type, Scope::ListValue, Scope::MapKey, Scope::MapValue];
 
 /// The field that has a tag: its struct's name, the field, and all fields of the struct.
-type Owner<'a> = (&'a str, &'a Field<Tag>, &'a [Field<Tag>]);
+type FieldInStruct<'a> = (&'a str, &'a Field<Tag>, &'a [Field<Tag>]);
 
 /// A field, type or nested value that tags apply to.
 #[derive(Clone, Copy)]
-pub(super) struct Site<'a> {
+pub(super) struct TagSite<'a> {
     pub(super) model: &'a Model<Tag>,
     pub(super) has_function: &'a dyn Fn(&str) -> bool,
     pub(super) allows_later_forms: bool,
     pub(super) scope: Scope,
     pub(super) value_type: &'a Type,
-    pub(super) owner: Option<Owner<'a>>,
+    pub(super) owner: Option<FieldInStruct<'a>>,
 }
 
-impl<'a> Site<'a> {
+impl<'a> TagSite<'a> {
     /// Converts the site's tags to rules. The error includes the tag's index.
     pub(super) fn rules(&self, tags: &[Tag]) -> Result<Vec<Rule>, (usize, String)> {
         let mut rules: Vec<(usize, Rule)> = Vec::with_capacity(tags.len());
-        for (index, tag) in in_order(tags) {
+        for (index, tag) in sorted_by_name(tags) {
             let fail = |text| (index, text);
             let rule = self.rule(tag).map_err(fail)?;
             let before = rules.iter().map(|(_, rule)| rule.without_level());
@@ -61,7 +61,7 @@ impl<'a> Site<'a> {
             return Err(format!("tag \"{name}\" cannot be specified on {scope}"));
         }
 
-        self.applies(tag).map_err(prefixed)?;
+        self.check_value_kind(tag).map_err(prefixed)?;
         let mut inner = |payload: &Tag| {
             self.payload_site(tag).and_then(|site| site.rule(payload)).map_err(RuleError::Other)
         };
@@ -96,7 +96,7 @@ impl<'a> Site<'a> {
     }
 
     /// Checks that a tag applies to this type. Runs before its payload is read.
-    fn applies(&self, tag: &Tag) -> Result<(), String> {
+    fn check_value_kind(&self, tag: &Tag) -> Result<(), String> {
         let kind = self.model.target_kind(self.value_type);
         let wants = match tag.name.as_str() {
             _ if matches!(kind, Kind::Unknown) => return Ok(()),
@@ -328,7 +328,7 @@ impl<'a> Site<'a> {
 }
 
 /// The tags with their original indexes, in the order of checking: stably sorted by name.
-fn in_order(tags: &[Tag]) -> Vec<(usize, &Tag)> {
+fn sorted_by_name(tags: &[Tag]) -> Vec<(usize, &Tag)> {
     let mut tags: Vec<(usize, &Tag)> = tags.iter().enumerate().collect();
     tags.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
     tags
