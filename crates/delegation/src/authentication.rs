@@ -73,6 +73,7 @@ fn user(status: &Value, asked: &[String], implicit: &[String]) -> Result<Option<
             Err(status.text("error").to_owned())
         };
     }
+
     let info =
         Option::<UserInfo>::deserialize(status.member("user")).map_err(|why| why.to_string())?;
     let UserInfo { username: name, uid, groups, extra } = info.unwrap_or_default();

@@ -63,27 +63,32 @@ impl AccessWebhook {
 
     async fn try_ask(&self, attributes: &Attributes<'_>) -> Result<Verdict, String> {
         let mut spec = spec(attributes);
+
         // A condition that is false wins over one that fails.
         let outcomes: Vec<_> =
             self.policy.conditions.iter().map(|condition| condition.holds(&spec)).collect();
         if outcomes.contains(&Ok(false)) {
             return Ok(Verdict::new(Authorization::NO_OPINION, None));
         }
+
         let mut failures = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
         if let Some(why) = failures.find(|why| is_own_limit(why)) {
             return Ok(denial_for_restriction(why.clone()));
         }
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
+
         let endpoint = match &self.endpoint {
             Ok(endpoint) => endpoint,
             Err(why) => return Ok(denial_for_restriction(why.clone())),
         };
+
         drop_empty(&mut spec);
         if let Some(groups) =
             (endpoint.version == Version::V1beta1).then(|| spec.take_member("groups")).flatten()
         {
             spec.set("group", groups);
         }
+
         let call = async {
             let status =
                 endpoint.review("authorization.k8s.io", "SubjectAccessReview", spec.clone()).await;
@@ -98,6 +103,7 @@ impl AccessWebhook {
                 }
                 Err(failure) => return Err(failure.why),
             };
+
             let Policy { authorized_ttl, unauthorized_ttl, .. } = self.policy;
             let allowed = status.flag("allowed");
             let denied = status.flag("denied");
@@ -112,6 +118,7 @@ impl AccessWebhook {
             let verdict = Verdict::new(Authorization { decision, reason }, failure);
             Ok((verdict, is_cacheable(attributes).then_some(lasts)))
         };
+
         // The spec is the key, so a decision about one selector is never used for another.
         self.cache.get(&spec, call).await
     }

@@ -61,6 +61,7 @@ impl<T: Clone> Cache<T> {
     ) -> Result<T, String> {
         let key = Sha256::digest(question.to_string()).into();
         let entry = self.entry(key);
+
         let mut call = pin!(call);
         let mut has_called = false;
         let first = async {
@@ -74,6 +75,7 @@ impl<T: Clone> Cache<T> {
             }
             (Expiry::after(lasts.unwrap_or_default()), called.map(|(value, _)| value))
         };
+
         let (end, result) = entry.get_or_init(|| first).await;
         if has_called || self.sharing == Sharing::All || end.is_ahead() {
             return result.clone();
@@ -88,11 +90,13 @@ impl<T: Clone> Cache<T> {
         {
             return Arc::clone(entry);
         }
+
         if entries.len() >= ENTRIES_MAX {
             // Evicts the entry next to the new hash, which is as good as a random one.
             let victim = entries.range(key..).chain(&*entries).next().map(|(key, _)| *key);
             victim.into_iter().for_each(|victim| drop(entries.remove(&victim)));
         }
+
         let entry = Entry::default();
         entries.insert(key, Arc::clone(&entry));
         entry

@@ -176,6 +176,7 @@ mod tests {
                 drop(socket.read_to_end(&mut Vec::new()).await);
             }
         });
+
         let config = json!({"current-context": "c", "clusters": [{"name": "c", "cluster": {"server": server}}],
             "contexts": [{"name": "c", "context": {"cluster": "c"}}]});
         let file = tempfile::NamedTempFile::new().unwrap();

@@ -165,6 +165,7 @@ fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
     {
         return Err(Problem::OtherKind);
     }
+
     let credentials = |user: &Value| {
         check_supported(user)?;
         Ok(Credentials::new(identity(user, directory)?, token(user, directory)?))
@@ -178,6 +179,7 @@ fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
             return Err(Problem::Duplicate(name.to_owned()));
         }
     }
+
     let mut contexts = config.items("contexts").iter().filter(|each| !each.is_blank("name"));
     let current = contexts.find(|each| each.text("name") == config.text("current-context"));
     let current_user = current.map(|each| each.member("context").text("user").to_owned());
@@ -191,6 +193,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
         let found = all.find(|each| each.text("name") == name).map(|each| each.member(kind));
         found.ok_or_else(|| Problem::Missing(kind, name.to_owned()))
     };
+
     let current = config.text("current-context");
     let context = match named("context", current) {
         // Without a current context, client-go takes the cluster that has no name.
@@ -199,14 +202,17 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
         }
         context => context?,
     };
+
     let cluster = named("cluster", context.text("cluster"))?;
     let user =
         if context.is_blank("user") { &Value::Null } else { named("user", context.text("user"))? };
     [user, cluster].into_iter().try_for_each(check_supported)?;
+
     let server = cluster.text("server");
     let url =
         server.parse::<Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
     let url = url.ok_or_else(|| Problem::Server(without_password(server)))?;
+
     let directory = path.parent().unwrap_or(path);
     let identity = identity(user, directory)?;
     let name = Some(cluster.text("tls-server-name").to_owned()).filter(|name| !name.is_empty());
@@ -214,6 +220,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
         .map(ServerName::try_from)
         .transpose()
         .map_err(|why| Problem::Member("tls-server-name", why.to_string()))?;
+
     let (roots, ca_file) =
         if reloads_ca && is_file(cluster, CA) && !cluster.flag("insecure-skip-tls-verify") {
             let file = watch(cluster, CA, directory)?;
@@ -223,6 +230,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
         };
     let client =
         Mutex::new(ReloadingClient::new(ClientSettings { identity, name }, roots, ca_file)?);
+
     // As in client-go, the user's credentials are never sent in clear.
     let token =
         token(if url.scheme_str() == Some("https") { user } else { &Value::Null }, directory)?;
@@ -284,10 +292,12 @@ fn token(user: &Value, directory: &Path) -> Result<Token, Problem> {
         Value::Null | Value::String(_) => Ok(user.text(member)),
         _ => Err(Problem::Member(member, "it must be a string".to_owned())),
     };
+
     let bearer = |member, token: &str| {
         Token::bearer(token)
             .ok_or_else(|| Problem::Member(member, "it must be one line with a token".to_owned()))
     };
+
     match (text("tokenFile")?, text("token")?, text("username")?, text("password")?) {
         ("", "", "", "") => Ok(Token::default()),
         ("", "", name, password) => Ok(Token::basic(format!("{name}:{password}").as_bytes())),

@@ -17,6 +17,7 @@ pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Res
     let wrong = |why: &dyn std::fmt::Display| format!("the response is not a {kind}: {why}");
     let review = https::webhook::decode(body).map_err(|why| wrong(&why))?;
     let fields = review.as_object().ok_or_else(|| wrong(&"it is not an object"))?;
+
     if !fields.is_empty() && !FIELDS.iter().any(|field| fields.contains_key(*field)) {
         return Err(wrong(&"it has none of its fields"));
     }
@@ -28,6 +29,7 @@ pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Res
             return Err(wrong(&format_args!("its {field} is {}", go_quote(review.text(field)))));
         }
     }
+
     // The status is the same in v1beta1.
     let type_def = known::type_of(&GroupVersionKind::new(group, "v1", kind));
     let type_def = type_def.ok_or_else(|| wrong(&"the kind is unknown"))?;
@@ -83,6 +85,7 @@ mod tests {
                 "{body}: {why}"
             );
         }
+
         let failure = r#"{"kind": "Status", "status": "Failure", "message": "no database"}"#;
         assert_eq!(allowed(failure), Err("no database".to_owned()));
     }

@@ -74,6 +74,7 @@ impl ReloadingClient {
         if !watched.refresh() {
             return;
         }
+
         let file = watched.path().display();
         // kube-apiserver has no such limit, so the former CAs must not stay.
         if watched.content().is_err_and(|why| why.kind() == ErrorKind::FileTooLarge) {
@@ -81,6 +82,7 @@ impl ReloadingClient {
             self.last_good = None;
             return;
         }
+
         let roots = match roots_in(watched) {
             // kube-apiserver may load these, and then no longer trusts the former ones.
             Err(CaFileError::Unsupported(bundle)) => {
@@ -89,6 +91,7 @@ impl ReloadingClient {
             }
             read => read,
         };
+
         let client = roots.and_then(|it| self.settings.trusting(it).map_err(CaFileError::Tls));
         match client {
             Ok(client) => {

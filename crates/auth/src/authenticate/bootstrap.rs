@@ -61,6 +61,7 @@ impl<L: SecretLookup> BootstrapTokens<L> {
         // An expiration that does not parse counts as expired.
         let is_expired = !expires.is_empty()
             && self.secrets.unix_seconds(expires).is_none_or(|time| time <= now_unix_seconds);
+
         let is_good = !secret.is_being_deleted
             && secret.secret_type == SECRET_TYPE
             && verify_slices_are_equal(stored, key.as_bytes()).is_ok()

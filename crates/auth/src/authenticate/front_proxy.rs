@@ -40,10 +40,12 @@ impl FrontProxy {
         if !is_allowed && !self.allowed_names.is_empty() {
             return Err(NameNotAllowed(common_name.to_owned()));
         }
+
         let name = first_value(headers, &self.username_headers);
         if name.is_empty() {
             return Ok(None);
         }
+
         let mut user = User::new(name).with_groups(all_values(headers, &self.group_headers));
         user.uid = first_value(headers, &self.uid_headers);
         for (key, value) in self.extras(headers) {
@@ -59,6 +61,7 @@ impl FrontProxy {
         for name in named.into_iter().flatten() {
             headers.remove(name.trim());
         }
+
         let is_extra = |name: &&HeaderName| {
             let mut prefixes =
                 self.extra_header_prefixes.iter().map(|it| it.trim().to_ascii_lowercase());

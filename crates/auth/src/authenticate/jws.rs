@@ -30,6 +30,7 @@ pub(super) fn unverified<T: DeserializeOwned>(token: &str) -> Option<(Header, T)
     fn part<T: DeserializeOwned>(encoded: &str) -> Option<T> {
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()
     }
+
     let mut parts = token.split('.');
     let (Some(header), Some(payload), Some(_), None) =
         (parts.next(), parts.next(), parts.next(), parts.next())
@@ -97,6 +98,7 @@ impl Material {
         if !header.crit.is_empty() {
             return false;
         }
+
         let key = match self {
             Self::Rsa { .. } if CURVES.iter().any(|curve| curve.algorithm == algorithm) => {
                 return false;
@@ -113,6 +115,7 @@ impl Material {
                 DecodingKey::from_ec_der(&point)
             }
         };
+
         algorithm.jwt().is_some_and(|algorithm| {
             jsonwebtoken::crypto::verify(signature, message.as_bytes(), &key, algorithm)
                 .unwrap_or(false)

@@ -174,12 +174,14 @@ impl Authenticator {
         let mut error = AuthenticationError::default();
         let bearer = Bearer::read(credentials.headers);
         let warnings = bearer.warning().into_iter().collect();
+
         let found = self
             .try_front_proxy(credentials, &mut error)
             .map(|user| TokenUser::without_audiences(user).into())
             .or_else(|| self.try_certificate(credentials, &mut error))
             .or_else(|| self.try_bearer(bearer.token()?, now_unix_seconds, &mut error))
             .or_else(|| self.try_web_socket(credentials.headers, now_unix_seconds, &mut error));
+
         let Some(Known { user, audiences }) = found else {
             let outcome = self.without_user(credentials.path, error);
             return Authentication { outcome, audiences: Arc::default(), warnings };
@@ -235,6 +237,7 @@ impl Authenticator {
             error.push(UNKNOWN_AUTHORITY);
             return None;
         }
+
         let name = certificate.holder.common_name.as_ref();
         name.map_err(ToString::to_string)
             .and_then(|name| front_proxy.user(name, credentials.headers).map_err(|e| e.to_string()))
@@ -302,6 +305,7 @@ impl Authenticator {
         if let Some(found) = self.cache.get(token, audiences, now_unix_seconds) {
             return Ok(found);
         }
+
         // The first error is that of the loopback authenticator, which kube-apiserver tries first.
         let mut error = AuthenticationError { errors: vec![INVALID_BEARER_TOKEN.to_owned()] };
         let external = self.external.iter().map(|external| external as &dyn TokenAuthenticator);

@@ -126,6 +126,7 @@ fn likely_mistakes(fields: &[String]) -> Vec<&'static str> {
     let Some(token) = fields.first().filter(|token| !token.is_empty()) else {
         return vec!["the token is empty, so the line is ignored"];
     };
+
     let mut mistakes = Vec::new();
     if token.starts_with('#') {
         mistakes
@@ -133,6 +134,7 @@ fn likely_mistakes(fields: &[String]) -> Vec<&'static str> {
     } else if TOKEN_HEADINGS.contains(&token.replace([' ', '-', '_'], "").to_lowercase().as_str()) {
         mistakes.push("this looks like a header row, but its first column is a working token; remove the line");
     }
+
     let mut values = fields.iter().take(4).flat_map(|field| field.split(','));
     if values.any(|value| value != value.trim()) {
         mistakes.push("spaces around a token, name, uid or group are part of it; remove them");

@@ -28,12 +28,14 @@ pub(super) fn token(headers: &HeaderMap) -> Result<Option<String>, WebSocketToke
     if !is_web_socket(headers) {
         return Ok(None);
     }
+
     let protocols = protocols(headers);
     let mut tokens = protocols.iter().filter_map(|protocol| protocol.strip_prefix(TOKEN_PREFIX));
     let Some(encoded) = tokens.next() else { return Ok(None) };
     if tokens.next().is_some() {
         return Err(WebSocketTokenError::Several);
     }
+
     let bytes = URL_SAFE_NO_PAD.decode(encoded).map_err(|_| WebSocketTokenError::Encoding)?;
     let token = String::from_utf8(bytes).map_err(|_| WebSocketTokenError::Encoding)?;
     match (token.is_empty(), protocols.len()) {

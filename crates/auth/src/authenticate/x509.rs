@@ -46,6 +46,7 @@ impl Holder {
             user: certificate_user(der, reads_uid).map(|user| user.map(known)),
             without_uid: None,
         };
+
         let holder = read(true);
         let has_uid = !holder
             .user

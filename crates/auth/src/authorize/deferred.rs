@@ -97,6 +97,7 @@ impl<'a> Deferred<'a> {
                     None => return result,
                 }
             };
+
             // The run assumed Allow. After a denial it may ask different questions, so stop.
             for question in open {
                 if !Box::pin(self.ask(remote, question)).await {
@@ -123,11 +124,13 @@ impl<'a> Deferred<'a> {
         if self.authorizer.remote().is_none() {
             return Verdict::new(self.authorizer.authorize(attributes), None);
         }
+
         let mut state = self.state.lock();
         let question = state.question(attributes);
         if let Some(verdict) = state.decided.get(&question) {
             return verdict.clone();
         }
+
         let decision = state.open.as_mut().map_or(Decision::Deny, |open| {
             open.push(question);
             Decision::Allow
@@ -152,6 +155,7 @@ impl State {
             self.users.push((*user).clone());
             self.users.len() - 1
         });
+
         let target = match *target {
             Target::NonResource { path } => vec![path],
             Target::Resource(it) => vec![

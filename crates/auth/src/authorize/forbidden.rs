@@ -66,6 +66,7 @@ fn sentence(attributes: &Attributes<'_>) -> String {
             return format!("User {user} cannot {verb} path {}", go_quote(path));
         }
     };
+
     let resource = match target.subresource {
         "" => target.resource.to_owned(),
         subresource => format!("{}/{subresource}", target.resource),
@@ -74,6 +75,7 @@ fn sentence(attributes: &Attributes<'_>) -> String {
         "" => "at the cluster scope".to_owned(),
         namespace => format!("in the namespace {}", go_quote(namespace)),
     };
+
     let resource = go_quote(&resource);
     let group = go_quote(target.group);
     format!("User {user} cannot {verb} resource {resource} in API group {group} {scope}")

@@ -108,6 +108,7 @@ impl Authorizer for Union {
         if attributes.user.is_in(MASTERS_GROUP) {
             return Authorization::ALLOW;
         }
+
         let mut reasons = Vec::new();
         for authorizer in &self.authorizers {
             let authorization = authorizer.authorize(attributes);
@@ -118,6 +119,7 @@ impl Authorizer for Union {
                 reasons.push(authorization.reason);
             }
         }
+
         let reason = match reasons.len() {
             0 | 1 => reasons.pop().unwrap_or_default(),
             _ => reasons.join("\n").into(),

@@ -42,6 +42,7 @@ fn validate_key(key: &str) -> Result<(), String> {
             return Err(invalid(key, detail));
         }
     };
+
     let mut errors: Vec<String> =
         dns_subdomain(host, Unit::Characters).iter().map(|detail| invalid(host, detail)).collect();
     let is_path = |c: char| c.is_ascii_alphanumeric() || PATH_PUNCTUATION.contains(c);
@@ -49,6 +50,7 @@ fn validate_key(key: &str) -> Result<(), String> {
         let detail = format!("Invalid path (regex used for validation is '{PATH_PATTERN}')");
         errors.push(invalid(path, &detail));
     }
+
     match errors.as_slice() {
         [] => Ok(()),
         [only] => Err(only.clone()),

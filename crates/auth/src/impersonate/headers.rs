@@ -26,6 +26,7 @@ pub fn requested_user(headers: &HeaderMap) -> Result<Option<User>, NoUserName> {
     if !headers.keys().any(is_ours) {
         return Ok(None);
     }
+
     let first = |name: &str| headers.get(name).map(header_text).unwrap_or_default();
     let mut user = User { name: first(USER), uid: first(UID), ..User::default() };
     user.groups = headers.get_all(GROUP).iter().map(header_text).collect();
@@ -34,6 +35,7 @@ pub fn requested_user(headers: &HeaderMap) -> Result<Option<User>, NoUserName> {
             user.extra.entry(extra_key(key)).or_default().push(header_text(value));
         }
     }
+
     let asks = !user.uid.is_empty() || !user.groups.is_empty() || !user.extra.is_empty();
     match (user.name.is_empty(), asks) {
         (false, _) => Ok(Some(user)),

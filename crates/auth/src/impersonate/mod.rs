@@ -77,6 +77,7 @@ pub fn impersonate(
             }
         }
     }
+
     match Permission::classic(authorizer, attributes.user).check(wanted) {
         Ok(user) => Ok(Impersonated { user: complete(user), constraint: None }),
         Err(refusal) => Err(first_refusal.unwrap_or(refusal)),

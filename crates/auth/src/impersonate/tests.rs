@@ -227,7 +227,9 @@ fn constrained_modes_take_well_formed_extras_only() {
         let values = values.iter().map(|&value| value.to_owned()).collect();
         User { extra: BTreeMap::from([(key.to_owned(), values)]), ..User::new("bob") }
     };
+
     assert!(get_api(&allowed, &alice(), &bob("a.io/x", &["1"])).is_ok());
+
     for (key, values, expected) in [
         (
             "scopes",
@@ -243,6 +245,7 @@ fn constrained_modes_take_well_formed_extras_only() {
         let refusal = get_api(&allowed, &alice(), &bob(key, values)).unwrap_err();
         assert!(refusal.ends_with(expected), "{refusal}");
     }
+
     let refusal = get_api(&allowed, &alice(), &bob("a.io/x y", &["1"])).unwrap_err();
     assert!(
         refusal.contains("extra.key: Invalid value: \"x y\": Invalid path (regex"),
@@ -258,12 +261,14 @@ fn service_accounts_and_nodes_get_their_groups() {
         "impersonate-on:serviceaccount:get /api",
         "impersonate:serviceaccount authentication.k8s.io/serviceaccounts ns1/sa1",
     ]);
+
     for authorizer in [classic, constrained] {
         assert_eq!(
             get_api(&authorizer, &alice(), &account).unwrap().user.groups,
             ["system:serviceaccounts", "system:serviceaccounts:ns1", "system:authenticated"]
         );
     }
+
     let node = only(&[
         "impersonate-on:arbitrary-node:get /api",
         "impersonate:arbitrary-node authentication.k8s.io/nodes n1",
@@ -272,6 +277,7 @@ fn service_accounts_and_nodes_get_their_groups() {
         get_api(&node, &alice(), &User::new("system:node:n1")).unwrap().user.groups,
         ["system:nodes", "system:authenticated"]
     );
+
     let classic_node = only(&["impersonate /users system:node:n1"]);
     assert_eq!(
         get_api(&classic_node, &alice(), &User::new("system:node:n1")).unwrap().user.groups,

@@ -79,6 +79,7 @@ impl<'a> Subtree<'a> {
             let below = |text: &'a str| text.strip_prefix('.').filter(|rest| !rest.is_empty());
             ascii(base).filter(|text| is_domain(below(text).unwrap_or(text)))
         };
+
         Some(match base.tag {
             DNS => Self::Dns(domain()?),
             EMAIL if base.value.contains(&b'@') => Self::Mailbox(Mailbox::parse(ascii(base)?)?),
@@ -109,6 +110,7 @@ impl<'a> Mailbox<'a> {
         let quoted = text.strip_prefix('"');
         let mut rest = quoted.unwrap_or(text).chars();
         let mut local = String::new();
+
         let domain = loop {
             let character = match (rest.next()?, quoted) {
                 ('"', Some(_)) => break rest.as_str().strip_prefix('@')?,
@@ -121,6 +123,7 @@ impl<'a> Mailbox<'a> {
             };
             local.push(Some(character).filter(|it| !matches!(it, '\0' | '\n' | '\r'))?);
         };
+
         let is_valid = quoted.is_some() || !local.split('.').any(str::is_empty);
         (is_valid && is_domain(domain)).then_some(Self { local, domain })
     }
@@ -153,10 +156,12 @@ fn uri_host(uri: &str) -> Option<&str> {
         let is_hex = |digits: &str| digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         text.split('%').skip(1).all(|rest| rest.get(..2).is_some_and(is_hex))
     };
+
     let (rest, fragment) = uri.split_once('#').unwrap_or((uri, ""));
     if uri.bytes().any(|byte| byte.is_ascii_control()) || !is_escaped(fragment) {
         return None;
     }
+
     let rest = rest.split_once('?').map_or(rest, |(rest, _query)| rest);
     let rest = match rest.split_once(':').filter(|(scheme, _)| !scheme.contains('/')) {
         None => rest,
@@ -168,9 +173,11 @@ fn uri_host(uri: &str) -> Option<&str> {
             rest
         }
     };
+
     let below = Some(rest).filter(|rest| is_escaped(rest))?.strip_prefix("//");
     let authority = below.and_then(|below| below.split('/').next()).unwrap_or_default();
     let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+
     let port = match host.strip_prefix('[') {
         Some(rest) => rest.split_once(']').filter(|(ip, _)| ip.parse::<Ipv6Addr>().is_ok())?.1,
         None => {
@@ -178,6 +185,7 @@ fn uri_host(uri: &str) -> Option<&str> {
             only(name, "-._~!$&'()*+,;=]<>\"").then_some(port)?
         }
     };
+
     let has_port = port.is_empty() || port.strip_prefix(':')?.bytes().all(|it| it.is_ascii_digit());
     (has_port && only(user, "-._~!$&'()*+,;=:%@")).then_some(host)
 }

@@ -40,11 +40,13 @@ impl<'a> Certificate<'a> {
                     "inner and outer signature algorithm identifiers don't match",
                 ));
             }
+
             let issuer = Name::read(fields.any())?;
             let (not_before, not_after) =
                 validity(fields).ok_or(Malformed("malformed validity"))?;
             let subject = Name::read(fields.any())?;
             let key_info = KeyInfo::read(fields.next(SEQUENCE))?;
+
             if version > 1 {
                 let _unique_ids = (fields.next(PRIMITIVE + 1), fields.next(PRIMITIVE + 2));
             }
@@ -56,6 +58,7 @@ impl<'a> Certificate<'a> {
                 // Go ignores extensions before version 3, which would drop their restrictions.
                 Some(_) => return Err(Malformed("extensions require version 3")),
             };
+
             Ok(Self {
                 version,
                 issuer,

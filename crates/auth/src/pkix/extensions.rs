@@ -195,6 +195,7 @@ impl<'a> Extensions<'a> {
             }
             _ => return Ok(false),
         }
+
         Ok(true)
     }
 }

@@ -70,6 +70,7 @@ impl<'a> KeyInfo<'a> {
             info.fields(|it| Some((info.der, it.algorithm()?, it.next(BIT_STRING)?.bytes()?)))
         };
         let (der, algorithm, bytes) = read().ok_or(Malformed("malformed spki"))?;
+
         let key = match algorithm {
             (RSA, Some(Element { der: NULL, .. })) => Key::parse_rsa(bytes)?,
             (RSA, _) => return Err(Malformed("RSA key missing NULL parameters")),
@@ -131,11 +132,13 @@ pub fn rsa_modulus(der: &[u8]) -> Option<&[u8]> {
     fn fields(der: &[u8]) -> Option<Vec<Element<'_>>> {
         Element::only(der, SEQUENCE)?.items(Some)
     }
+
     if let Ok(Key::Rsa { modulus, .. }) =
         KeyInfo::parse(der).map(|info| info.key).or_else(|_| Key::parse_rsa(der))
     {
         return Some(modulus);
     }
+
     let private = match fields(der)?[..] {
         // PKCS#8 wraps PKCS#1.
         [_, algorithm, wrapped @ Element { tag: OCTET_STRING, .. }, ..] => {

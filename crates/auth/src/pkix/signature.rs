@@ -189,6 +189,7 @@ fn pss_hash(parameters: Element<'_>) -> Option<Hash> {
             _ => None,
         }
     }
+
     let number = |field: Element<'_>| Element::only(field.value, INTEGER)?.number();
     parameters.tagged(SEQUENCE)?.fields(|fields| {
         let own = Element::only(fields.next(CONSTRUCTED)?.value, SEQUENCE)?.fields(hash)?;

@@ -21,6 +21,7 @@ pub(super) fn seconds(time: Element<'_>) -> Option<i64> {
         }
         _ => return None,
     };
+
     let mut numbers = pairs(digits)?;
     match (time.tag, numbers.len()) {
         (GENERALIZED_TIME, 7) => {}
@@ -30,6 +31,7 @@ pub(super) fn seconds(time: Element<'_>) -> Option<i64> {
         }
         _ => return None,
     }
+
     let [century, year, month, day, hour, minute, second] = numbers[..] else { return None };
     let year = 100 * i16::from(century) + i16::from(year);
     let time = DateTime::new(year, month, day, hour, minute, second, 0).ok()?;

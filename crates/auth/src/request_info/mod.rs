@@ -76,22 +76,26 @@ impl RequestInfo {
     ) -> Result<Self, RequestInfoError> {
         let decoded = decode_path(path)?;
         let mut info = Self { path: decoded.clone().into_owned(), ..Self::default() };
+
         let trimmed = decoded.trim_matches('/');
         let segments: Vec<&str> = trimmed.split(['/']).collect();
         let Some(segments) = info.take_group_version(&segments) else {
             info.verb = method.to_ascii_lowercase();
             return Ok(info);
         };
+
         let (special_verb, segments) = split_special_verb(segments);
         let Some((&first, _)) = segments.split_first() else {
             return Err(RequestInfoError::NoResource { url: url(path, query) });
         };
+
         special_verb.unwrap_or_else(|| verb_of_method(method)).clone_into(&mut info.verb);
         info.take_names(first, segments);
         info.refine_collection_verb(query.unwrap_or_default());
         if special_verb.is_none() {
             info.take_selectors(query.unwrap_or_default());
         }
+
         Ok(info)
     }
 

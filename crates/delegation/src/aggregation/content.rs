@@ -118,6 +118,7 @@ impl RemoteNamespace<'_> {
         if self.services.has_simulated_pod(service.text("namespace"), service.text("name"), port) {
             return Some(Vec::new());
         }
+
         let resources = self.remote.resources()?;
         let matching = resources.iter().filter(|it| {
             (self.name.is_empty() || it.text("scope") == "Namespaced")
@@ -181,6 +182,7 @@ impl RemoteNamespace<'_> {
             if response.status().as_u16() != 200 {
                 return Err(ContentError::Failed(response.status().as_u16()));
             }
+
             let (items, token) = read_list(response.body())?;
             for item in items {
                 let metadata = item.member("metadata");
@@ -189,6 +191,7 @@ impl RemoteNamespace<'_> {
                     owned.push(item);
                 }
             }
+
             match token.as_str() {
                 "" => return Ok(owned),
                 token => path = format!("{first}&continue={}", utf8_percent_encode(token, ESCAPED)),
@@ -214,6 +217,7 @@ impl RemoteNamespace<'_> {
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
         let response = Box::pin(stream_to_any(client, &addresses, |_| request.clone())).await;
         let response = response.map_err(|cause| ForwardError::Unreachable(cause.to_string()))?;
+
         if response.status().as_u16() != 200 {
             return Err(ContentError::Failed(response.status().as_u16()));
         }
@@ -323,6 +327,7 @@ impl RemoteNamespace<'_> {
         let client = self.remote.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
         let client = &with_response_limit(client, RESPONSE_BYTES_MAX);
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
+
         let mut failure = ForwardError::Unavailable;
         for address in client.order(&addresses) {
             // No redirect is followed: the request carries the front proxy's credentials.

@@ -92,8 +92,10 @@ impl Listing {
         };
         let rank =
             |name: String| (name != OWN_GROUP, Reverse(self.priorities.get(&name).copied()), name);
+
         let mut remotes: Vec<_> = self.remotes.values().collect();
         remotes.sort_by_key(|remote| Reverse(remote.spec.int("versionPriority")));
+
         // A remote version can change the priority of a local group, which is then inserted anew.
         let mut moved = BTreeMap::new();
         for name in remotes.iter().map(|remote| remote.spec.text("group")) {
@@ -101,6 +103,7 @@ impl Listing {
                 moved.insert(name, groups.remove(at));
             }
         }
+
         for remote in &remotes {
             let name = remote.spec.text("group");
             let at = groups.iter().position(|group| name_of(group) == name).unwrap_or_else(|| {
@@ -112,6 +115,7 @@ impl Listing {
                 groups.insert(at, moved.remove(name).unwrap_or_else(|| new_group(name)));
                 at
             });
+
             let versions = groups[at]["versions"].as_array_mut();
             let is_new = |versions: &&mut Vec<Value>| {
                 versions.iter().all(|it| it["version"] != remote.spec["version"])
@@ -130,9 +134,11 @@ pub(super) fn resources(list: &Value, spec: &Value) -> Vec<Value> {
         let kind = json!({"group": own_or("group"), "version": own_or("version"), "kind": listed.text("kind")});
         let (name, subresource) =
             listed.text("name").split_once('/').unwrap_or((listed.text("name"), ""));
+
         let scope = if listed.flag("namespaced") { "Namespaced" } else { "Cluster" };
         let new = || json!({"resource": name, "scope": scope, "singularResource": "", "verbs": []});
         let resource = resources.entry(name).or_insert_with(new);
+
         if subresource.is_empty() {
             resource.set("responseKind", kind);
             for (member, from) in [
@@ -167,6 +173,7 @@ mod tests {
             json!({"metadata": {"name": format!("{version}.{group}")},
             "spec": {"group": group, "version": version, "groupPriorityMinimum": priority, "versionPriority": priority, "service": service}})
         };
+
         let aggregator = Aggregator::new(None, true);
         let service = json!({"namespace": "a", "name": "b"});
         aggregator.set(&[
@@ -178,9 +185,11 @@ mod tests {
             api_service("mixed.io", "v2", 1500, service.clone()),
             api_service("low.io", "v1", 100, service),
         ]);
+
         let local = |name| json!({"name": name, "versions": [{"groupVersion": format!("{name}/v1"), "version": "v1"}]});
         let mut list = json!({"groups": [local(OWN_GROUP), local("apps"), local("crd.io"), local("mixed.io")]});
         aggregator.listing().add_to_groups(&mut list);
+
         let preferred: Vec<_> = list
             .items("groups")
             .iter()

@@ -83,8 +83,10 @@ impl Remote {
         if request.headers().contains_key(UPGRADE) {
             return Err(ForwardError::Upgrade);
         }
+
         let addresses = self.readdress(services, sender, &mut request)?;
         request.extensions_mut().insert(self.proxy_target(services));
+
         let request_for = |address: &Address| {
             let mut request = request.clone();
             name_replica(request.headers_mut(), address);
@@ -97,6 +99,7 @@ impl Remote {
             }
             ForwardError::Unreachable(why.to_string())
         })?;
+
         if self.rejects_redirects
             && response.status().is_redirection()
             && response.headers().contains_key(LOCATION)
@@ -118,16 +121,19 @@ impl Remote {
         let config = self.tls.as_ref().filter(|_| self.is_available());
         let config = Arc::clone(config.ok_or(ForwardError::Unavailable)?);
         let client = self.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
+
         let addresses = self.readdress(services, sender, request)?;
         let mut replicas = client.order(&addresses).into_iter();
         let first = replicas.next().ok_or(ForwardError::Unavailable)?;
         name_replica(request.headers_mut(), first);
         let Address(address) = first;
+
         let url = std::mem::take(request.uri_mut());
         *request.uri_mut() = url.path_and_query().cloned().map(Uri::from).unwrap_or_default();
         if let Some(authority) = url.authority() {
             request.headers_mut().insert(HOST, authority.as_str().parse()?);
         }
+
         Ok(Backend {
             host: address.host().trim_matches(['[', ']']).to_owned(),
             port: address.port_u16().unwrap_or(443),
@@ -177,6 +183,7 @@ fn rewrite(
 /// Sets the `X-Remote-*` headers, the usual values of `--requestheader-*`.
 pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), InvalidHeaderValue> {
     static LEFT_OUT: LogLimit = LogLimit::new();
+
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
     // No header can hold a line break, so such a name is an error too.
     let name = if arrives_unchanged(&user.name) { &user.name } else { "\n" };
@@ -184,6 +191,7 @@ pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), Inval
     if !user.uid.is_empty() {
         headers.insert("x-remote-uid", value(&user.uid)?);
     }
+
     // In RBAC, groups only add permissions, so the user is served without one that cannot be sent.
     for group in &user.groups {
         if arrives_unchanged(group) {
@@ -195,6 +203,7 @@ pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), Inval
             );
         }
     }
+
     for (key, values) in &user.extra {
         let Ok(name) =
             HeaderName::try_from(format!("x-remote-extra-{}", utf8_percent_encode(key, RESERVED)))
@@ -235,10 +244,12 @@ mod tests {
             ("x-original-url", "/other"),
             ("accept", "*/*"),
         ];
+
         let mut headers: HeaderMap = sent
             .into_iter()
             .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()))
             .collect();
+
         let mut user = User::new("zoë").with_groups(["a", "b"]);
         user.extra.insert("example.com/k".to_owned(), vec!["v".to_owned()]);
         rewrite(
@@ -248,6 +259,7 @@ mod tests {
         )
         .unwrap();
         name_replica(&mut headers, &Address("b:1".parse().unwrap()));
+
         let mut found: Vec<_> = headers
             .iter()
             .map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value.as_bytes())))

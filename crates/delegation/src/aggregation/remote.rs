@@ -149,10 +149,12 @@ impl Remote {
     /// The message for the APIService's `Available` condition.
     pub async fn check(&self, services: &dyn Services) -> Result<(), String> {
         let addresses = self.addresses(services).inspect_err(|_| self.forget())?;
+
         let is_fresh = |checked: &Checked| {
             let before = checked.addresses.iter().map(|address| &address.0);
             before.eq(addresses.iter().map(|address| &address.0)) && Instant::now() < checked.due
         };
+
         if !self.checked.lock().as_ref().is_some_and(is_fresh) {
             let found = self.discover(&addresses, &self.proxy_target(services)).await;
             let due = Instant::now() + if found.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
@@ -160,6 +162,7 @@ impl Remote {
             let resources = found.map(|(resources, _)| resources);
             *self.checked.lock() = Some(Checked { addresses, due, resources, has_openapi });
         }
+
         let checked = self.checked.lock();
         checked
             .as_ref()
@@ -178,6 +181,7 @@ impl Remote {
             Err(_) => Vec::from_iter(addresses),
         };
         replicas.truncate(CHECKED_REPLICAS_MAX);
+
         let mut checks = Vec::new();
         for address in replicas {
             checks.push(Box::pin(self.discover_at(address, target)));
@@ -216,6 +220,7 @@ impl Remote {
         let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
         identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
         request.extensions_mut().insert(target.clone());
+
         let client = self.client.clone()?;
         let replica = address.clone();
         // No redirect is followed: the request carries the front proxy's credentials.
@@ -223,6 +228,7 @@ impl Remote {
         let response = self.threads.call_within(CHECK_MAX, exchange).await;
         let response =
             response.unwrap_or(Err(Cause::Deadline)).map_err(|cause| cause.to_string())?;
+
         if !response.status().is_success() {
             return Err(format!(
                 "bad status from https://{}{path}: {}",

@@ -32,14 +32,17 @@ impl ClaimSource {
             endpoint: String,
             access_token: String,
         }
+
         let Some(names) = claims.get("_claim_names").filter(|_| !claims.has(claim)) else {
             return Ok(None);
         };
+
         let names = Option::<BTreeMap<String, String>>::deserialize(names)
             .map_err(|why| format!("oidc: error parsing distributed claim names: {why}"))?;
         let sources = claims.get("_claim_sources").ok_or("oidc: no claim sources")?;
         let sources = Option::<BTreeMap<String, Endpoint>>::deserialize(sources)
             .map_err(|why| format!("oidc: could not parse claim sources: {why}"))?;
+
         let Some(name) = names.unwrap_or_default().remove(claim) else { return Ok(None) };
         let source = sources.unwrap_or_default().remove(&name);
         let Endpoint { endpoint, access_token } = source.ok_or("oidc: source does not exist")?;

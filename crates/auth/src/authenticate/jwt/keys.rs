@@ -87,6 +87,7 @@ impl Key {
             let text = key[field].as_str()?.trim_end_matches('=');
             URL_SAFE_NO_PAD.decode(text.replace('+', "-").replace('/', "_")).ok()
         };
+
         if key["use"] == "enc" {
             return None;
         }

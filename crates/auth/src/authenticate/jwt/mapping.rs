@@ -16,18 +16,21 @@ impl JwtIssuer {
             user.extra.insert(CREDENTIAL_ID_KEY.to_owned(), vec![format!("JTI={token}")]);
         }
         self.add_extra(claims, &mut user)?;
+
         self.check_required(claims)?;
         if !self.claim_rules.is_empty() {
             check(&self.claim_rules, claims.seen()).map_err(|why| {
                 format!("oidc: error evaluating claim validation expression: {why}")
             })?;
         }
+
         if !self.user_rules.is_empty() {
             let seen = Seen::user(&user.name, &user.uid, &user.groups, &user.extra);
             check(&self.user_rules, &seen).map_err(|why| {
                 format!("oidc: error evaluating user info validation rule: {why}")
             })?;
         }
+
         Ok(user)
     }
 

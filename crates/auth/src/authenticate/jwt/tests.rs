@@ -181,6 +181,7 @@ fn keys_are_read_in_the_forms_that_issuers_publish() {
     let token = pair.sign(&claims(json!({})));
     let modulus = pair.jwk()["n"].clone();
     let modulus = URL_SAFE_NO_PAD.decode(modulus.as_str().unwrap()).unwrap();
+
     let with = |field: &str, value: Value| {
         let mut key = pair.jwk();
         key[field] = value;
@@ -190,6 +191,7 @@ fn keys_are_read_in_the_forms_that_issuers_publish() {
         tokens.replace(vec![JwtTokens { issuer: issuer(), keys }]);
         ask(&tokens, &token).map(drop)
     };
+
     for (field, value) in [
         ("n", json!(URL_SAFE_NO_PAD.encode([&[0], modulus.as_slice()].concat()))),
         ("n", json!(STANDARD.encode(&modulus))),
@@ -201,6 +203,7 @@ fn keys_are_read_in_the_forms_that_issuers_publish() {
     ] {
         assert_eq!(with(field, value), Ok(()), "{field}");
     }
+
     let short = with("n", json!(URL_SAFE_NO_PAD.encode(&modulus[..128]))).unwrap_err();
     assert!(short.ends_with("the issuer's RSA key has 1024 bits, and at least 2048 are required"));
 }
@@ -213,6 +216,7 @@ fn forged_tokens_are_rejected() {
     let wrong = "oidc: verify token: failed to verify signature: failed to verify id token \
                  signature";
     assert_eq!(error, wrong);
+
     // The claims of one token with the signature of another.
     let one = pair.sign(&claims(json!({})));
     let other = pair.sign(&claims(json!({ "sub": "root" })));
@@ -318,12 +322,14 @@ fn expressions_map_claims_to_a_user() {
         ],
         ..issuer()
     };
+
     let user =
         user_of(issuer.clone(), json!({ "roles": "dev,ops", "tenant": ["a", "b"] })).unwrap();
     assert_eq!((user.name.as_str(), user.uid.as_str()), ("x:alice", ""));
     assert_eq!(user.groups, ["dev", "ops"]);
     assert_eq!(user.extra["example.org/tenant"], ["a", "b"]);
     assert!(!user.extra.contains_key("example.org/none"));
+
     assert_eq!(
         user_of(issuer.clone(), json!({ "roles": 5, "tenant": "a" })).unwrap_err(),
         "oidc: error evaluating group claim expression: expression 'claims.roles.split(',')' \
@@ -334,6 +340,7 @@ fn expressions_map_claims_to_a_user() {
         "oidc: error evaluating extra claim expression: claims.tenant: expression must return a \
          string or a list of strings"
     );
+
     let nameless = JwtIssuer { username: Source::Expression(expression("''")), ..self::issuer() };
     assert_eq!(
         user_of(nameless, json!({})).unwrap_err(),
@@ -366,6 +373,7 @@ fn rules_about_claims_and_users_must_hold() {
 fn keys_on_p521_verify_es512() {
     use aws_lc_rs::rand::SystemRandom;
     use aws_lc_rs::signature::{ECDSA_P521_SHA512_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
+
     let random = SystemRandom::new();
     let signing = &ECDSA_P521_SHA512_FIXED_SIGNING;
     let pkcs8 = EcdsaKeyPair::generate_pkcs8(signing, &random).unwrap();
@@ -374,19 +382,23 @@ fn keys_on_p521_verify_es512() {
     let coordinate = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     let jwk = json!({ "kty": "EC", "crv": "P-521", "kid": "k", "alg": "ES512", "use": "sig",
         "x": coordinate(&point[1..67]), "y": coordinate(&point[67..]) });
+
     let sign = |claims: Value| {
         let part = |value: Value| URL_SAFE_NO_PAD.encode(value.to_string());
         let text = format!("{}.{}", part(json!({ "alg": "ES512", "kid": "k" })), part(claims));
         let signature = pair.sign(&random, text.as_bytes()).unwrap();
         format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature.as_ref()))
     };
+
     let keys = IssuerKeys::default();
     let set = json!({ "keys": [jwk] }).to_string();
     keys.replace(KeySet::from_json(set.as_bytes()).unwrap());
     let tokens = ExternalTokens::new(vec!["api".to_owned()]);
     tokens.replace(vec![JwtTokens { issuer: issuer(), keys: Arc::new(keys) }]);
+
     let token = sign(claims(json!({})));
     assert_eq!(ask(&tokens, &token).unwrap().unwrap().user.name, "ext:alice");
+
     let (head, _) = token.rsplit_once('.').unwrap();
     let other = sign(claims(json!({ "sub": "bob" })));
     let forged = format!("{head}.{}", other.rsplit_once('.').unwrap().1);

@@ -68,6 +68,7 @@ impl JwtTokens {
         check_times(claims, now)?;
         self.check_algorithm(&header.alg)?;
         self.check_signature(header, token)?;
+
         let own = claims.texts("aud").unwrap_or_default();
         let audiences = &self.issuer.audiences;
         if !audiences.iter().any(|audience| own.contains(&audience.as_str())) {
@@ -191,15 +192,18 @@ impl TokenAuthenticator for ExternalTokens {
         let Some(audiences) = implicit_audiences(&self.api_audiences, audiences) else {
             return Ok(None);
         };
+
         issuer
             .verify(&header, &claims, token, now_unix_seconds)
             .map_err(|why| format!("oidc: verify token: {why}"))?;
+
         let not_expanded = |why| format!("oidc: could not expand distributed claims: {why}");
         if let Some(source) = issuer.groups_source(&claims).map_err(not_expanded)? {
             let value = self.fetched.get(token, now_unix_seconds);
             let value = value.unwrap_or_else(|| Err("they were not fetched".to_owned()));
             claims.insert(source.claim, value.map_err(not_expanded)?);
         }
+
         Ok(Some(TokenUser { user: issuer.issuer.user(&claims)?, audiences }))
     }
 }

@@ -86,6 +86,7 @@ impl TokenIssuer {
             warnafter: spec.warn_after_seconds.map(|seconds| now.saturating_add(seconds)),
             ..PrivateClaims::default()
         };
+
         match spec.bound.clone() {
             Some(BoundObject::Pod { pod, node }) => {
                 (kubernetes.pod, kubernetes.node) = (Some(pod), node);
@@ -94,6 +95,7 @@ impl TokenIssuer {
             Some(BoundObject::Node(node)) => kubernetes.node = Some(node),
             None => {}
         }
+
         Claims {
             aud: Audiences(spec.audiences.clone()),
             exp: Some(now.saturating_add(spec.lifetime_seconds)),

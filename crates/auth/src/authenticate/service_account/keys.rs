@@ -200,11 +200,13 @@ impl SigningKey {
     /// The label is not trusted to name the format, since tools mix them up.
     fn from_block(block: &Block) -> Option<Self> {
         let der = block.is_private_key().then_some(block.der.as_slice())?;
+
         if let Ok(pair) = RsaKeyPair::from_der(der).or_else(|_| RsaKeyPair::from_pkcs8(der)) {
             let spki: PublicKeyX509Der<'_> = pair.public_key().as_der().ok()?;
             let public = PublicKey::from_spki(spki.as_ref())?;
             return Some(Self { public, signer: Arc::new(Signer::rsa(pair, der)) });
         }
+
         let curves = [
             &ECDSA_P256_SHA256_FIXED_SIGNING,
             &ECDSA_P384_SHA384_FIXED_SIGNING,

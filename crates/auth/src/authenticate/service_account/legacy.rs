@@ -116,8 +116,10 @@ impl TokenAuthenticator for LegacyTokens {
         if SecretClaims::of(token).is_none() {
             return Ok(None);
         }
+
         let claims: Claims = verify_signature(&self.keys, token)?;
         let audiences = shared_audiences(&claims.aud, &self.api_audiences, asked)?;
+
         let Claims { sub, namespace, secret, name, uid, .. } = &claims;
         let required = [
             ("sub", sub),
@@ -129,10 +131,12 @@ impl TokenAuthenticator for LegacyTokens {
         if let Some((claim, _)) = required.iter().find(|(_, value)| value.is_empty()) {
             return Err(format!("{claim} claim is missing"));
         }
+
         let account = ServiceAccountName { namespace, name };
         if ServiceAccountName::from_user_name(sub) != Some(account) {
             return Err("sub claim is invalid".to_owned());
         }
+
         if let Some(objects) = &self.objects {
             look_up(&**objects, &claims, token)?;
             objects.note_use(namespace, secret, now_unix_seconds);
@@ -145,6 +149,7 @@ impl TokenAuthenticator for LegacyTokens {
                 ));
             }
         }
+
         let user = User { uid: claims.uid.clone(), ..User::new(sub).with_groups(account.groups()) };
         Ok(Some(TokenUser { user, audiences }))
     }

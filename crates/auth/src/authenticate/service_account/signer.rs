@@ -42,6 +42,7 @@ impl Signer {
     pub(super) fn sign(&self, message: &[u8]) -> Result<String, Error> {
         let random = SystemRandom::new();
         let aws_random = aws_lc_rs::rand::SystemRandom::new();
+
         let signature = match self {
             Self::Ecdsa(key) => key
                 .sign(&random, message)
@@ -65,6 +66,7 @@ impl Signer {
                 signature
             }
         };
+
         Ok(URL_SAFE_NO_PAD.encode(signature))
     }
 }

@@ -217,12 +217,14 @@ fn forged_tokens_are_rejected() {
         verifier.authenticate_token(&forged, &[], NOW),
         Err("go-jose/go-jose: error in cryptographic primitive".to_owned())
     );
+
     let token = ours.issue(&spec(), "id", NOW).unwrap();
     let (head, signature) = token.rsplit_once('.').unwrap();
     let (header, _) = head.split_once('.').unwrap();
     let payload = URL_SAFE_NO_PAD.encode(part(&token, 1).replace("sa-uid", "so-uid"));
     let changed = format!("{header}.{payload}.{signature}");
     assert!(verifier.authenticate_token(&changed, &[], NOW).is_err());
+
     let none = URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);
     let unsigned = format!("{none}.{payload}.");
     assert!(verifier.authenticate_token(&unsigned, &[], NOW).is_err());

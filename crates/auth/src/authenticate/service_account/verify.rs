@@ -104,11 +104,13 @@ impl ServiceAccountTokens {
         let kubernetes = &claims.kubernetes;
         let account = &kubernetes.serviceaccount;
         let namespace = kubernetes.namespace.as_str();
+
         let name = go_quote(&account.name);
         let found = self
             .objects
             .find(ObjectKind::ServiceAccount, namespace, &account.name)
             .ok_or_else(|| format!("serviceaccounts {name} not found"))?;
+
         if is_gone(&found, now) {
             return Err(format!("service account {namespace}/{} has been deleted", account.name));
         }
@@ -117,6 +119,7 @@ impl ServiceAccountTokens {
             let claimed = &account.uid;
             return Err(format!("service account UID ({found}) does not match claim ({claimed})"));
         }
+
         // With a pod, the node claim is informational: the token is bound only to the pod.
         let node = kubernetes.node.as_ref().filter(|_| kubernetes.pod.is_none());
         self.check_bound(ObjectKind::Secret, namespace, kubernetes.secret.as_ref(), now)?;
@@ -170,6 +173,7 @@ pub(super) fn verify_signature<T: DeserializeOwned>(
     if keys.is_empty() {
         return Err("invalid signature, no keys found".to_owned());
     }
+
     let is_named = |key: &PublicKey| Some(key.id()) == header.kid.as_deref();
     let names_one = keys.iter().any(is_named);
     let is_signed = keys
@@ -204,6 +208,7 @@ fn user(claims: &Claims) -> User {
     let name = ServiceAccountName { namespace: &kubernetes.namespace, name: &account.name };
     let mut user = User::new(name.user_name()).with_groups(name.groups());
     user.uid.clone_from(&account.uid);
+
     let mut add = |key: &str, value: &str| {
         user.extra.insert(key.to_owned(), vec![value.to_owned()]);
     };
@@ -220,5 +225,6 @@ fn user(claims: &Claims) -> User {
             add(NODE_UID_KEY, &node.uid);
         }
     }
+
     user
 }

@@ -93,6 +93,7 @@ fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
     if !pod["metadata"]["annotations"][MIRROR].is_null() {
         return edges;
     }
+
     let mut needs = needs(name, pod);
     needs.sort_unstable();
     needs.dedup();
@@ -112,15 +113,18 @@ pub(super) fn needs(name: &str, pod: &Value) -> Needs {
     for secret in items(&spec["imagePullSecrets"]) {
         need(&mut needs, VertexKind::Secret, &secret["name"]);
     }
+
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         items(&spec[list]).for_each(|container| environment(&mut needs, container));
     }
+
     for volume in items(&spec["volumes"]) {
         mounted(&mut needs, volume);
         if let (Some(volume), true) = (text(&volume["name"]), volume["ephemeral"].is_object()) {
             needs.push((VertexKind::Claim, format!("{name}-{volume}")));
         }
     }
+
     for claim in items(&spec["resourceClaims"])
         .chain(items(&pod["status"]["resourceClaimStatuses"]))
         .chain([&pod["status"]["extendedResourceClaimStatus"]])
@@ -166,12 +170,14 @@ fn volume(own: &Vertex, spec: &Value) -> Vec<Edge> {
     let (Some(namespace), Some(name)) = (text(&claim["namespace"]), text(&claim["name"])) else {
         return Vec::new();
     };
+
     let mut edges = vec![(own.clone(), Vertex::new(VertexKind::Claim, namespace, name))];
     let mut secret = |reference: &Value, name: &str, place: &str| {
         let Some(name) = text(&reference[name]) else { return };
         let namespace = text(&reference[place]).unwrap_or(namespace);
         edges.push((Vertex::new(VertexKind::Secret, namespace, name), own.clone()));
     };
+
     secret(&spec["azureFile"], "secretName", "secretNamespace");
     for driver in ["cephfs", "cinder", "flexVolume", "rbd", "scaleIO", "iscsi", "storageos"] {
         secret(&spec[driver]["secretRef"], "name", "namespace");

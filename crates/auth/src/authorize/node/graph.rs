@@ -54,6 +54,7 @@ impl Graph {
                 }
             }
         }
+
         if edges.is_empty() {
             return;
         }
@@ -77,6 +78,7 @@ impl Graph {
         if *from == node {
             return true;
         }
+
         let mut seen = BTreeSet::from([&node]);
         let mut waiting = vec![&node];
         while let Some(vertex) = waiting.pop() {

@@ -93,6 +93,7 @@ impl NodeAuthorizer {
     fn resource(&self, node: &str, asked: &Asked<'_>) -> Option<Answer> {
         use VertexKind::{Claim, ConfigMap, ResourceClaim, Secret, Volume, VolumeAttachment};
         let ResourceTarget { group, resource, subresource, .. } = asked.target;
+
         Some(match (group, resource) {
             ("", "secrets") => self.read(node, Secret, asked),
             ("", "configmaps") => self.read(node, ConfigMap, asked),
@@ -292,12 +293,14 @@ impl Authorizer for NodeAuthorizer {
             let user = go_quote(&attributes.user.name);
             return no_opinion(format!("unknown node for user {user}").into());
         }
+
         let answer = match attributes.target {
             Target::NonResource { .. } => None,
             Target::Resource(target) => {
                 self.resource(node, &Asked { verb: attributes.verb, target })
             }
         };
+
         match answer {
             Some(Ok(())) => Authorization::ALLOW,
             Some(Err(why)) => no_opinion(why),

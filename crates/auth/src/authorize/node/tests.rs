@@ -16,11 +16,13 @@ fn ask(authorizer: &NodeAuthorizer, node: &str, question: &str) -> Result<(), St
     let path = word();
     let object = word();
     let field_selector = word();
+
     let mut path = path.split('/');
     let mut part = || path.next().unwrap_or_default();
     let group = part();
     let resource = part();
     let subresource = part();
+
     let (namespace, name) = object.split_once('/').unwrap_or(("", object));
     let target = ResourceTarget {
         group,
@@ -31,6 +33,7 @@ fn ask(authorizer: &NodeAuthorizer, node: &str, question: &str) -> Result<(), St
         field_selector,
         ..ResourceTarget::default()
     };
+
     let user = kubelet(node);
     let attributes = Attributes { user: &user, verb, target: Target::Resource(target) };
     let answer = authorizer.authorize(&attributes);
@@ -206,6 +209,7 @@ fn a_kubelet_may_write_its_node_and_its_pods() {
     ] {
         assert_eq!(ask(&authorizer, "n1", question), Ok(()), "{question}");
     }
+
     for question in [
         "list /pods ns/ spec.nodeName=n12",
         "list /pods ns/ spec.nodeName!=n1",

@@ -122,6 +122,7 @@ impl ClusterRoles {
         let replaced = self.remove(&role.name);
         role.required_keys().for_each(|key| *self.selectors_by_key.entry(key).or_default() += 1);
         self.count_change(&role);
+
         for (key, value) in &role.labels {
             let roles = self.by_label.entry(key.clone()).or_default().entry(value.clone());
             roles.or_default().insert(role.key.clone(), Arc::clone(&role));
@@ -133,6 +134,7 @@ impl ClusterRoles {
     pub(super) fn remove(&mut self, name: &str) -> Option<Arc<ClusterRole>> {
         let role = self.by_name.remove(name)?;
         self.count_change(&role);
+
         for key in role.required_keys() {
             let Entry::Occupied(mut count) = self.selectors_by_key.entry(key) else { continue };
             *count.get_mut() -= 1;
@@ -140,6 +142,7 @@ impl ClusterRoles {
                 count.remove();
             }
         }
+
         for (key, value) in &role.labels {
             let Some(by_value) = self.by_label.get_mut(key) else { continue };
             let Some(roles) = by_value.get_mut(value) else { continue };
@@ -199,6 +202,7 @@ impl ClusterRoles {
         let mut found = Vec::new();
         // Many roles may have the same selector, whose parts need to be found only once.
         let mut followed = BTreeMap::new();
+
         while let Some(role) = waiting.pop() {
             if !visited.insert(std::ptr::from_ref(role)) {
                 continue;
@@ -221,6 +225,7 @@ impl ClusterRoles {
                 }
             }
         }
+
         found
     }
 
@@ -234,6 +239,7 @@ impl ClusterRoles {
                 selected.insert(&role.key, role);
             }
         };
+
         let Some((key, values)) = &part.required else {
             return self.by_name.values().for_each(consider);
         };

@@ -31,6 +31,7 @@ pub fn uncovered(own: &UserRules, rules: &[PolicyRule]) -> Result<Vec<String>, T
     {
         return Err(TooManyRights);
     }
+
     let held = Held::new(own);
     Ok(describe(all().filter(|right| !held.has(*right)).take(TOLD_MAX)))
 }
@@ -91,6 +92,7 @@ fn describe<'a>(rights: impl Iterator<Item = Right<'a>>) -> Vec<String> {
         };
         verbs.entry(place).or_default().push(go_quote(verb));
     }
+
     let line =
         |(place, verbs): (String, Vec<String>)| format!("{{{place}, Verbs:[{}]}}", verbs.join(" "));
     verbs.into_iter().map(line).collect()

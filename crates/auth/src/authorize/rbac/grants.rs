@@ -61,6 +61,7 @@ impl IndexedBinding {
         {
             holders.entry(holder).or_insert(described);
         }
+
         let (kind, name) = match metadata.namespace.as_str() {
             "" => ("ClusterRoleBinding", go_quote(&metadata.name)),
             namespace => ("RoleBinding", go_quote(&format!("{}/{namespace}", metadata.name))),

@@ -45,6 +45,7 @@ impl<'a> Held<'a> {
             held.add(number, rule.resource_names.iter().map(|it| Listed::Name(Some(it))));
             held.add(number, rule.resource_names.is_empty().then_some(Listed::Name(None)));
         }
+
         for (number, rule) in (own.resource_rules.len()..).zip(&own.non_resource_rules) {
             let prefixes = rule.non_resource_urls.iter().filter_map(|it| it.strip_suffix('*'));
             held.prefix_lengths.extend(prefixes.clone().map(str::len));
@@ -52,6 +53,7 @@ impl<'a> Held<'a> {
             held.add(number, rule.non_resource_urls.iter().map(|it| Listed::Path(it)));
             held.add(number, prefixes.map(Listed::PathPrefix));
         }
+
         held
     }
 

@@ -114,6 +114,7 @@ impl RbacIndex {
 
     pub(super) fn apply(&mut self, changes: Vec<Prepared>) -> Replaced {
         let mut replaced = Replaced::default();
+
         for Prepared(edit) in changes {
             match edit {
                 Edit::ClusterRole(role) => {
@@ -135,6 +136,7 @@ impl RbacIndex {
                 }
             }
         }
+
         replaced
     }
 
@@ -164,6 +166,7 @@ impl RbacIndex {
             Target::Resource(target) => target.namespace,
             Target::NonResource { .. } => "",
         };
+
         let mut errors = Vec::new();
         let mut tried = BTreeSet::new();
         for grant in self.grants(attributes.user, namespace) {
@@ -184,6 +187,7 @@ impl RbacIndex {
             }
             tried.insert(role);
         }
+
         if errors.is_empty() {
             return Authorization::NO_OPINION;
         }

@@ -80,6 +80,7 @@ fn default_policy_allows_what_it_should_and_no_more() {
     for (who, method, url) in allowed {
         assert!(may(&index, who, method, url), "{who} {method} {url}");
     }
+
     let refused = [
         ("anonymous", "GET", "/healthz/ping"),
         ("anonymous", "HEAD", "/healthz"),
@@ -372,6 +373,7 @@ fn changes_give_the_index_that_a_rebuild_gives() {
         json!({ "kind": "RoleBinding", "metadata": { "name": "b", "namespace": "n" },
             "roleRef": { "kind": "Role", "name": "r" }, "subjects": [{ "kind": "User", "name": user }] })
     };
+
     let put = |object: Value| {
         let mut objects = PolicyObjects::default();
         objects.add(&object).unwrap();
@@ -382,17 +384,22 @@ fn changes_give_the_index_that_a_rebuild_gives() {
         namespace: "n".to_owned(),
         name: name.to_owned(),
     };
+
     let mut index = RbacIndex::default();
     let lists = |index: &RbacIndex, who| may(index, who, "GET", "/api/v1/namespaces/n/pods");
     index.apply(index::Prepared::all(vec![put(binding("alice")), put(role("get"))]));
     assert!(!lists(&index, "alice"));
+
     index.apply(index::Prepared::all(vec![put(role("list"))]));
     assert!(lists(&index, "alice"));
+
     index.apply(index::Prepared::all(vec![put(binding("bob"))]));
     assert!(lists(&index, "bob") && !lists(&index, "alice"));
     assert_eq!(format!("{index:?}"), format!("{:?}", index_of(&[role("list"), binding("bob")])));
+
     index.apply(index::Prepared::all(vec![delete("Role", "r")]));
     assert!(!lists(&index, "bob"));
+
     index.apply(index::Prepared::all(vec![delete("RoleBinding", "b")]));
     assert_eq!(format!("{index:?}"), format!("{:?}", RbacIndex::default()));
 }

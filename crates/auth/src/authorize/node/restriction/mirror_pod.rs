@@ -28,14 +28,17 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         );
         return Err(why.into());
     }
+
     if pod["spec"]["nodeName"] != node {
         let why = format!("node {quoted} can only create pods with spec.nodeName set to itself");
         return Err(why.into());
     }
+
     owner(node, pod, lookup)?;
     if let Some(what) = reference(pod) {
         return Err(format!("node {quoted} can not create pods that reference {what}").into());
     }
+
     for volume in items(&pod["spec"]["volumes"]) {
         if items(&volume["projected"]["sources"])
             .iter()
@@ -45,6 +48,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
             return Err(format!("error checking mirror pod for API references: {why}").into());
         }
     }
+
     Ok(())
 }
 
@@ -60,9 +64,11 @@ fn reference(pod: &Value) -> Option<&'static str> {
             return Some(what);
         }
     }
+
     if !items(&pod["spec"]["resourceClaims"]).is_empty() {
         return Some("resourceclaims");
     }
+
     let volumes = items(&pod["spec"]["volumes"]).iter();
     let mut sources =
         volumes.flat_map(|volume| items(&volume["projected"]["sources"]).iter().chain([volume]));
@@ -75,12 +81,14 @@ fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let only = |how: &str| -> Result<(), Refusal> {
         Err(format!("node {} can only create pods with {how} set to itself", go_quote(node)).into())
     };
+
     let owners = pod["metadata"]["ownerReferences"].as_array().map(Vec::as_slice);
     let owner = match owners.unwrap_or_default() {
         [owner] => owner,
         [] => return only("an owner reference"),
         _ => return only("a single owner reference"),
     };
+
     if owner["apiVersion"] != "v1" || owner["kind"] != "Node" || owner["name"] != node {
         return only("an owner reference");
     }
@@ -92,6 +100,7 @@ fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
         let why = format!("node {node} must not set blockOwnerDeletion on an owner reference");
         return Err(why.into());
     }
+
     let found = lookup.find("", "nodes", "", node);
     let found = found.ok_or_else(|| Refusal::NotFound("node", node.to_owned()))?;
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

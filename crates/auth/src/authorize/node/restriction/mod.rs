@@ -102,6 +102,7 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
         let user = go_quote(&user.name);
         return Err(format!("could not determine node from user {user}").into());
     }
+
     let quoted = go_quote(node);
     match (write.resource, write.subresource) {
         (("", "pods"), "" | "eviction")
@@ -188,6 +189,7 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         let other = go_quote(write.name);
         return Err(format!("node {quoted} is not allowed to modify node {other}").into());
     }
+
     let old = write.old;
     let new = write.object;
     let forbidden = || -> Vec<String> {
@@ -196,6 +198,7 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     };
     let source = &new["spec"]["configSource"];
     let has_new_source = !source.is_null() && *source != old["spec"]["configSource"];
+
     match write.operation {
         // kube-apiserver's message does say "pods".
         Operation::Create if has_new_source => {
@@ -278,6 +281,7 @@ fn claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
         }
         claim
     };
+
     if kept(write.old) == kept(write.object) {
         return Ok(());
     }

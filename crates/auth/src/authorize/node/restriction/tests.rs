@@ -51,6 +51,7 @@ fn ask(
     let group = part();
     let plural = part();
     let subresource = part();
+
     let user = User::new(format!("{NODE_PREFIX}{node}")).with_groups([NODES_GROUP]);
     let write = Write {
         resource: (group, plural),
@@ -61,6 +62,7 @@ fn ask(
         object,
         old,
     };
+
     restrict(&user, &write, &Stored).map_err(|refusal| match refusal {
         Refusal::Forbidden(why) => why,
         Refusal::NotFound(plural, name) => format!("{plural} {name} not found"),
@@ -84,11 +86,13 @@ fn mirror() -> Value {
 fn kubelets_create_only_mirror_pods() {
     let create = |pod: &Value| ask("n1", "/pods", "m", Operation::Create, &Value::Null, pod);
     assert_eq!(create(&mirror()), Ok(()));
+
     let changed = |pointer: &str, value: Value| {
         let mut pod = mirror();
         *pod.pointer_mut(pointer).unwrap() = value;
         create(&pod).unwrap_err()
     };
+
     for (pointer, value, why) in [
         (
             "/metadata/annotations",
@@ -157,12 +161,14 @@ fn kubelets_cannot_change_node_fields_that_affect_scheduling() {
     let create = |name: &str, labels: Value| {
         ask("n1", "/nodes", name, Operation::Create, &Value::Null, &node(labels))
     };
+
     let own = json!({ "kubernetes.io/hostname": "n1", "x.node.kubernetes.io/y": "", "own": "" });
     assert_eq!(create("n1", own), Ok(()));
     assert_eq!(
         create("n2", json!({})).unwrap_err(),
         "node \"n1\" is not allowed to modify node \"n2\""
     );
+
     let steering =
         json!({ "node-restriction.kubernetes.io/a": "", "node-role.kubernetes.io/b": "" });
     assert_eq!(
@@ -170,10 +176,12 @@ fn kubelets_cannot_change_node_fields_that_affect_scheduling() {
         "node \"n1\" is not allowed to set the following labels: \
          node-restriction.kubernetes.io/a, node-role.kubernetes.io/b"
     );
+
     let update = |old: &Value, new: &Value| ask("n1", "/nodes", "n1", Operation::Update, old, new);
     let steered = node(steering);
     assert_eq!(update(&steered, &steered), Ok(()));
     assert!(update(&steered, &node(json!({}))).unwrap_err().starts_with("is not allowed to"));
+
     let tainted = json!({ "spec": { "taints": [{ "key": "a" }] } });
     assert_eq!(
         update(&tainted, &json!({ "spec": {} })).unwrap_err(),

@@ -27,10 +27,12 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
     if text("apiVersion") != "v1" || text("kind") != "Pod" || text("name").is_empty() {
         return Err("node requested token not bound to a pod".to_owned().into());
     }
+
     if text("uid").is_empty() {
         let why = "node requested token with a pod binding without a uid";
         return Err(why.to_owned().into());
     }
+
     let pod = lookup.find("", "pods", write.namespace, text("name"));
     let pod = pod.ok_or_else(|| Refusal::NotFound("pod", text("name").to_owned()))?;
     if pod["metadata"]["uid"] != text("uid") {
@@ -41,10 +43,12 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         );
         return Err(why.into());
     }
+
     if pod["spec"]["nodeName"] != node {
         let why = "node requested token bound to a pod scheduled on a different node";
         return Err(why.to_owned().into());
     }
+
     check_audience(node, write, &pod, lookup)
 }
 
@@ -60,6 +64,7 @@ fn check_audience(
         [audience] => audience.as_str().unwrap_or_default(),
         _ => return Err("node may only request 0 or 1 audiences".to_owned().into()),
     };
+
     let wants = |volume: &Value| {
         let driver = driver(pod, volume, lookup).unwrap_or_default();
         let sources = items(&volume["projected"]["sources"]).iter();
@@ -68,6 +73,7 @@ fn check_audience(
             token.is_object() && token["audience"].as_str().unwrap_or_default() == audience
         })
     };
+
     let Write { namespace, name, .. } = *write;
     let right = ResourceTarget {
         version: "v1",
@@ -79,6 +85,7 @@ fn check_audience(
     if items(&pod["spec"]["volumes"]).iter().any(wants) || lookup.may(AUDIENCE_VERB, right) {
         return Ok(());
     }
+
     let why = format!(
         "audience {} not found in pod spec volume, {NODE_PREFIX}{node} is not authorized to \
          request tokens for this audience",
@@ -94,6 +101,7 @@ fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
         let name = source["csi"]["driver"].as_str().or(migrated.map(|(_, driver)| *driver))?;
         lookup.find("storage.k8s.io", "csidrivers", "", name)
     };
+
     let own = |member: &str| pod["metadata"][member].as_str().unwrap_or_default();
     let claim = match volume["persistentVolumeClaim"]["claimName"].as_str() {
         Some(claim) => claim.to_owned(),
@@ -102,6 +110,7 @@ fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
         }
         None => return of(volume),
     };
+
     let claim = lookup.find("", "persistentvolumeclaims", own("namespace"), &claim)?;
     of(&lookup.find("", "persistentvolumes", "", claim["spec"]["volumeName"].as_str()?)?["spec"])
 }
