@@ -8,7 +8,7 @@ use crate::authorize::rbac::PolicyObjects;
 use crate::authorize::rbac::bootstrap::{BootstrapError, objects_for, policy_mentioning};
 use crate::request_info::{MutatingKind, RequestInfo};
 
-/// [`objects_for`] for the default release.
+/// [`objects_for`] for the default Kubernetes version.
 #[deprecated(
     since = "0.1.5",
     note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`"
@@ -30,7 +30,7 @@ pub fn policy() -> Result<PolicyObjects, BootstrapError> {
 }
 
 impl NodeAuthorizer {
-    /// [`Self::for_features`] for the default release.
+    /// [`Self::for_features`] for the default Kubernetes version.
     #[deprecated(
         since = "0.1.5",
         note = "assumes Kubernetes 1.37; use `auth::authorize::node::NodeAuthorizer::for_features`"

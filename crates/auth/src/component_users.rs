@@ -1,13 +1,14 @@
 //! The users that Kubernetes' own components have in a kubeadm cluster.
 //!
-//! The controllers here have no credentials, but a policy that reads a missing `uid` or `extra` fails to
-//! evaluate. So these are derived from the name, which keeps them the same across restarts and replicas.
+//! This server's controllers have no credentials, but a CEL policy that reads a missing `uid` or
+//! `extra` fails to evaluate. So the UID and the credential ID are derived from the user's name,
+//! which keeps them the same across restarts and replicas.
 
 use crate::User;
 use crate::authenticate::{credential_id, sha256_hex};
 use crate::user::{AUTHENTICATED_GROUP, CREDENTIAL_ID_KEY, ServiceAccountName};
 
-/// The user of a token for this service account in `kube-system`.
+/// The user that a token for this service account in `kube-system` would authenticate.
 #[must_use]
 pub fn controller_user(name: &str) -> User {
     let account = ServiceAccountName { namespace: "kube-system", name };
@@ -18,7 +19,7 @@ pub fn controller_user(name: &str) -> User {
     authenticated(user, format!("JTI={}", as_uuid(token)))
 }
 
-/// The user of a client certificate, who has no uid.
+/// The user that a client certificate would authenticate. It has no UID.
 #[must_use]
 pub fn certificate_user(name: &str, groups: &[&str]) -> User {
     let user = User::new(name).with_groups(groups.iter().copied());
@@ -31,7 +32,7 @@ fn authenticated(mut user: User, credential: String) -> User {
     user
 }
 
-/// Gives 32 digits the form of a random UUID.
+/// Formats 32 hexadecimal digits as a version 4 UUID.
 fn as_uuid(hex: &str) -> String {
     format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
 }

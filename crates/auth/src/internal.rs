@@ -10,7 +10,8 @@ use api::selector::Selector;
 use crate::authorize::rbac::aggregate::ClusterRoles;
 use crate::authorize::rbac::{AggregationRule, LabelSelector, PolicyRule, Role};
 
-/// The rules of one of these ClusterRoles; if it is aggregated, also those of its parts.
+/// Returns the rules of the ClusterRole `name`. If it is aggregated, they include the rules of the
+/// roles that it selects from `cluster_roles`.
 #[must_use]
 pub fn effective_rules(cluster_roles: &[Role], name: &str) -> Vec<PolicyRule> {
     ClusterRoles::of(cluster_roles).effective_rules(name)

@@ -1,8 +1,9 @@
 //! Authentication, impersonation and authorization as plain functions.
 //!
-//! Nothing here serves HTTP, waits, or reads the clock: callers pass headers, a verified
-//! certificate and the current time, and get a decision. The request pipeline uses the modules in
-//! this order: [`request_info`], [`authenticate`], [`impersonate`], [`authorize`].
+//! This crate neither serves nor sends HTTP requests: callers pass headers, a verified certificate
+//! and the current time, and get a decision. Only the token caches also read the monotonic clock.
+//! The request pipeline uses the modules in this order: [`request_info`], [`authenticate`],
+//! [`impersonate`], [`authorize`].
 
 pub mod authenticate;
 pub mod authorize;

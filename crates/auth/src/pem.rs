@@ -1,10 +1,10 @@
-//! PEM blocks, found as Go's `encoding/pem` finds them.
+//! Finds and decodes PEM blocks in the same way as Go's `encoding/pem`.
 
 use base64::Engine as _;
 use base64::alphabet;
 use base64::engine::general_purpose::{GeneralPurpose, PAD};
 
-/// Go ignores the unused bits of the last character.
+/// Base64 that ignores the unused bits of the last character, as Go does.
 const BASE64: GeneralPurpose =
     GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
 const BEGIN: &str = "-----BEGIN ";
@@ -17,9 +17,9 @@ const DASHES: &str = "-----";
 pub struct Block {
     /// The block's type, such as `CERTIFICATE`.
     pub label: String,
-    /// Its content.
+    /// The decoded content.
     pub der: Vec<u8>,
-    /// Whether it has headers, as an encrypted key in the traditional format does.
+    /// Whether the block has headers, such as the `Proc-Type` of an encrypted key.
     pub has_headers: bool,
 }
 
@@ -33,13 +33,13 @@ pub struct BrokenBlock {
 }
 
 impl Block {
-    /// Whether it is a certificate.
+    /// Whether the block is a certificate. A block with headers is not.
     #[must_use]
     pub fn is_certificate(&self) -> bool {
         self.label == "CERTIFICATE" && !self.has_headers
     }
 
-    /// Whether it is a private key of any format.
+    /// Whether the block is a private key, in any format.
     #[must_use]
     pub fn is_private_key(&self) -> bool {
         self.label.ends_with("PRIVATE KEY")
@@ -53,7 +53,8 @@ pub fn encode(label: &str, der: &[u8]) -> String {
     pem::encode_config(&pem::Pem::new(label, der), config)
 }
 
-/// The blocks of a text. Each begins at the start of a line; other lines are skipped.
+/// Returns the PEM blocks of a text. A block must begin at the start of a line. Text between
+/// blocks is skipped.
 #[must_use]
 pub fn blocks(text: &str) -> Vec<Result<Block, BrokenBlock>> {
     let mut blocks = Vec::new();
@@ -74,7 +75,8 @@ pub fn blocks(text: &str) -> Vec<Result<Block, BrokenBlock>> {
     blocks
 }
 
-/// The first block, unless it is broken or anything before it could be taken for one.
+/// Returns the block at the first `-----BEGIN`. Returns `None` if that block is broken or does not
+/// begin at the start of a line.
 pub(crate) fn first_block(text: &str) -> Option<Block> {
     let (before, rest) = text.split_at(text.find(BEGIN)?);
     let first = blocks(rest).into_iter().next()?.ok();
@@ -92,8 +94,9 @@ fn block(lines: &[&str]) -> Option<Block> {
     is_whole.then(|| Block { label: label.to_owned(), der, has_headers: headers > 0 })
 }
 
-/// A file's bytes as a text in which [`blocks`] finds everything, whatever editors and `cat` did:
-/// another encoding, byte order marks, indentation, or one block straight after another.
+/// Normalizes a file's bytes so that [`blocks`] finds every block. This undoes what editors and
+/// `cat` may have done: another encoding, byte order marks, indentation, or a missing line break
+/// between two blocks.
 #[must_use]
 pub fn text_of_file(bytes: &[u8]) -> String {
     let is_stray = |character: char| {

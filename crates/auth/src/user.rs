@@ -11,7 +11,7 @@ pub const ANONYMOUS: &str = "system:anonymous";
 pub const AUTHENTICATED_GROUP: &str = "system:authenticated";
 /// The group of anonymous requests.
 pub const UNAUTHENTICATED_GROUP: &str = "system:unauthenticated";
-/// Group that may do everything.
+/// The group whose members may do everything.
 pub const MASTERS_GROUP: &str = "system:masters";
 /// Group of the kubelets.
 pub const NODES_GROUP: &str = "system:nodes";
@@ -21,11 +21,11 @@ pub const SERVICE_ACCOUNTS_GROUP: &str = "system:serviceaccounts";
 pub const CREDENTIAL_ID_KEY: &str = "authentication.kubernetes.io/credential-id";
 /// Extra key with the node that a service account's token is bound to.
 pub const NODE_NAME_KEY: &str = "authentication.kubernetes.io/node-name";
-/// Extra key with that node's uid.
+/// Extra key with the UID of the node that a service account's token is bound to.
 pub const NODE_UID_KEY: &str = "authentication.kubernetes.io/node-uid";
 /// Extra key with the pod that a service account's token is bound to.
 pub const POD_NAME_KEY: &str = "authentication.kubernetes.io/pod-name";
-/// Extra key with that pod's uid.
+/// Extra key with the UID of the pod that a service account's token is bound to.
 pub const POD_UID_KEY: &str = "authentication.kubernetes.io/pod-uid";
 
 pub(crate) const NODE_PREFIX: &str = "system:node:";
@@ -34,9 +34,10 @@ const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 /// A user. The field order is that of kube-apiserver's log and error messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct User {
-    /// Unique among the users of one moment, such as `alice` or `system:serviceaccount:ns:name`.
+    /// The user name, such as `alice` or `system:serviceaccount:ns:name`. It is unique among
+    /// current users, but may be reused later.
     pub name: String,
-    /// Unique over time; empty if the credential has none.
+    /// An ID that is never reused for another user; empty if the credential has none.
     pub uid: String,
     /// Groups, in the credential's order.
     pub groups: Vec<String>,
@@ -45,7 +46,7 @@ pub struct User {
 }
 
 impl User {
-    /// The `UserInfo` that reviews carry.
+    /// The user as the `UserInfo` JSON of reviews, such as TokenReviews and AdmissionReviews.
     #[must_use]
     pub fn info(&self) -> serde_json::Value {
         let mut info = serde_json::json!({ "username": self.name });
@@ -73,7 +74,7 @@ impl User {
         Self::new(ANONYMOUS).with_groups([UNAUTHENTICATED_GROUP])
     }
 
-    /// The same user in these groups.
+    /// Replaces the user's groups.
     #[must_use]
     pub fn with_groups<G: Into<String>>(mut self, groups: impl IntoIterator<Item = G>) -> Self {
         self.groups = groups.into_iter().map(Into::into).collect();
@@ -86,7 +87,7 @@ impl User {
         self.groups.iter().any(|own| own == group)
     }
 
-    /// Adds a group at the end unless it is there.
+    /// Appends a group, unless the user is already in it.
     pub fn ensure_group(&mut self, group: &str) {
         if !self.is_in(group) {
             self.groups.push(group.to_owned());
@@ -101,8 +102,8 @@ impl User {
         }
     }
 
-    /// The text that Go's `%#v` prints for such a user, nil slices and maps included. An error of
-    /// kube-apiserver contains it.
+    /// Formats the user as Go's `%#v` does, including nil slices and maps. One of kube-apiserver's
+    /// impersonation errors contains this text.
     #[must_use]
     pub fn go_syntax(&self) -> String {
         format!(
@@ -137,9 +138,9 @@ fn go_extra(extra: &BTreeMap<String, Vec<String>>) -> String {
 /// A service account by namespace and name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ServiceAccountName<'a> {
-    /// Its namespace.
+    /// The service account's namespace.
     pub namespace: &'a str,
-    /// Its name within the namespace.
+    /// The service account's name.
     pub name: &'a str,
 }
 
@@ -151,13 +152,13 @@ impl<'a> ServiceAccountName<'a> {
         (is_dns_label(namespace) && is_dns_subdomain(name)).then_some(Self { namespace, name })
     }
 
-    /// The user name.
+    /// The user name, `system:serviceaccount:<namespace>:<name>`.
     #[must_use]
     pub fn user_name(self) -> String {
         format!("{SERVICE_ACCOUNT_PREFIX}{}:{}", self.namespace, self.name)
     }
 
-    /// The two groups of each service account.
+    /// The groups `system:serviceaccounts` and `system:serviceaccounts:<namespace>`.
     #[must_use]
     pub fn groups(self) -> [String; 2] {
         let of_namespace = format!("{SERVICE_ACCOUNTS_GROUP}:{}", self.namespace);

@@ -1,5 +1,5 @@
-//! Recorded requests, from their headers to the decision: authentication, impersonation and
-//! authorization together must allow the same requests and deny the others with the same messages.
+//! Replays requests that were recorded from kube-apiserver through authentication, impersonation
+//! and authorization. The same requests must be allowed, and denials must have the same messages.
 
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "a panic fails the test, which is what it is for")]

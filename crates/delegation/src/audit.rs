@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub struct AuditWebhook(pub(crate) Connection);
 
 impl AuditWebhook {
-    /// The webhook of a kubeconfig.
+    /// Reads the webhook's URL and credentials from a kubeconfig.
     ///
     /// # Errors
     ///
@@ -22,7 +22,7 @@ impl AuditWebhook {
         kubeconfig::read(path, false).map(Self)
     }
 
-    /// Sends an `EventList`, and repeats it only after `Retry-After`.
+    /// Sends an `EventList`. It is sent again only if the response has a `Retry-After` header.
     ///
     /// # Errors
     ///

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::Endpoint;
 use crate::cache::{Cache, Sharing};
 
-/// `--authentication-token-webhook-*`
+/// Authenticates tokens with the TokenReview webhook of `--authentication-token-webhook-*`.
 pub struct TokenWebhook {
     endpoint: Endpoint,
     /// How long a response is cached, whether it accepts or rejects the token.
@@ -21,7 +21,7 @@ pub struct TokenWebhook {
     cache: Cache<Option<Known>>,
 }
 
-/// Webhooks in Go write `null` for empty lists.
+/// The `status.user` of a TokenReview. Webhooks written in Go send `null` for empty lists and maps.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct UserInfo {
@@ -39,7 +39,8 @@ impl TokenWebhook {
         Self { endpoint, ttl, api_audiences, cache: Cache::new(Sharing::All) }
     }
 
-    /// Authenticates a token for one of `audiences`, or for the server's if that is empty.
+    /// Authenticates a token for one of `audiences`. If that list is empty, the server's own
+    /// audiences are used.
     ///
     /// # Errors
     ///
@@ -66,7 +67,8 @@ fn user(status: &Value, asked: &[String], implicit: &[String]) -> Result<Option<
     };
     let audiences: Vec<String> = asked.iter().filter(is_meant).cloned().collect();
     if !status.flag("authenticated") {
-        // For other audiences, the token is just rejected, and that is cached.
+        // If none of the requested audiences applies, the webhook's error is ignored. The token
+        // then counts as rejected, which is cached, unlike an error.
         return if status.is_blank("error") || audiences.is_empty() {
             Ok(None)
         } else {

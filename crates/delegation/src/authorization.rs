@@ -20,10 +20,11 @@ use crate::endpoint::Failure;
 use crate::{Endpoint, Version, selectors};
 
 const CONTRADICTION: &str = "webhook subject access review returned both allow and deny response";
-/// Responses to larger requests are not cached, since a `reason` may repeat what the client sent.
+/// Decisions on larger requests are not cached, because the webhook's `reason` may repeat what the
+/// client sent.
 const CACHED_REQUEST_BYTES_MAX: usize = 10_000;
 
-/// When a webhook is asked, and what its responses and failures mean.
+/// The settings of an authorization webhook: cache TTLs, `failurePolicy` and `matchConditions`.
 #[derive(Debug)]
 pub struct Policy {
     /// How long a response that allows the request is cached.
@@ -38,7 +39,7 @@ pub struct Policy {
 
 /// A webhook that decides on SubjectAccessReviews.
 pub struct AccessWebhook {
-    /// The error is why this server cannot call it.
+    /// The webhook's endpoint, or the reason why this server cannot call it.
     endpoint: Result<Endpoint, String>,
     policy: Policy,
     cache: Cache<Verdict>,
@@ -52,7 +53,8 @@ impl AccessWebhook {
     }
 
     pub(crate) fn of(endpoint: Result<Endpoint, String>, policy: Policy) -> Self {
-        // The failure of another request's call must not let this one skip the webhook.
+        // Failures are not shared: one request must not skip the webhook because the call of
+        // another request failed.
         Self { endpoint, policy, cache: Cache::new(Sharing::OnlyCached) }
     }
 
@@ -64,7 +66,7 @@ impl AccessWebhook {
     async fn try_ask(&self, attributes: &Attributes<'_>) -> Result<Verdict, String> {
         let mut spec = spec(attributes);
 
-        // A condition that is false wins over one that fails.
+        // A false match condition skips the webhook, even if another condition fails to evaluate.
         let outcomes: Vec<_> =
             self.policy.conditions.iter().map(|condition| condition.holds(&spec)).collect();
         if outcomes.contains(&Ok(false)) {
@@ -83,8 +85,9 @@ impl AccessWebhook {
         };
 
         drop_empty(&mut spec);
-        if let Some(groups) =
-            (endpoint.version == Version::V1beta1).then(|| spec.take_member("groups")).flatten()
+        // In v1beta1, the field `groups` is called `group`.
+        if endpoint.version == Version::V1beta1
+            && let Some(groups) = spec.take_member("groups")
         {
             spec.set("group", groups);
         }
@@ -119,7 +122,8 @@ impl AccessWebhook {
             Ok((verdict, is_cacheable(attributes).then_some(lasts)))
         };
 
-        // The spec is the key, so a decision about one selector is never used for another.
+        // The whole spec is the cache key, so a decision about one selector is never used for
+        // another.
         self.cache.get(&spec, call).await
     }
 
@@ -128,7 +132,8 @@ impl AccessWebhook {
     }
 }
 
-/// Blocks the thread, so many callers can exhaust the runtime. The server uses [`Chain`] instead.
+/// `authorize` blocks its thread during the call, so many callers can exhaust the runtime's
+/// threads. The server uses [`Chain`] instead.
 impl Authorizer for AccessWebhook {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
         let runtime = Handle::try_current()
@@ -146,7 +151,9 @@ impl Authorizer for AccessWebhook {
     }
 }
 
-/// kube-apiserver might have got a denial, so no later authorizer may allow.
+/// Denies a request whose review failed at a limitation that kube-apiserver does not have. The
+/// webhook might have denied it there, so neither `failurePolicy` nor a later authorizer may allow
+/// it.
 fn denial_for_restriction(why: String) -> Verdict {
     Verdict::new(Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION }, Some(why))
 }
@@ -185,7 +192,8 @@ fn spec(Attributes { user, verb, target }: &Attributes<'_>) -> Value {
     spec
 }
 
-/// Removes empty fields, which CEL sees but the request to the webhook omits.
+/// Removes the empty fields of a spec. Match conditions can read them, but they are not sent to the
+/// webhook.
 fn drop_empty(spec: &mut Value) {
     let Some(members) = spec.as_object_mut() else { return };
     members.retain(|_, value| *value != "" && *value != json!([]) && *value != json!({}));
@@ -248,7 +256,8 @@ impl Chain {
                 }
                 Link::Webhook(webhook) => {
                     let verdict = webhook.ask(attributes).await;
-                    // A webhook that decides replaces the failures of those before it.
+                    // Once a webhook allows or denies, the failures of earlier webhooks are
+                    // dropped.
                     let decides = verdict.authorization.decision != Decision::NoOpinion;
                     failure = verdict.failure.or(failure.filter(|_| !decides));
                     decided.push(Arc::new(Decided(verdict.authorization)));
@@ -259,7 +268,7 @@ impl Chain {
     }
 }
 
-/// Never blocks: in a synchronous call, a webhook counts as a denial.
+/// `authorize` never blocks: it calls no webhook, and treats each one that it reaches as a denial.
 impl Authorizer for Chain {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
         let denied = Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION };

@@ -14,11 +14,11 @@ use tokio::time::Instant;
 
 const ENTRIES_MAX: usize = 8192;
 
-/// A result with its expiry; empty during the call.
+/// A result with its expiry. The cell is empty while the call is running.
 type Entry<T> = Arc<OnceCell<(Expiry, Result<T, String>)>>;
 
-/// The end of an entry by both clocks, of which the earlier counts. The wall clock can step back,
-/// and the monotonic clock stands still while the machine sleeps.
+/// An entry expires as soon as the monotonic clock or the wall clock says so. Neither is enough
+/// alone: the wall clock can step back, and the monotonic clock stops while the machine sleeps.
 struct Expiry {
     monotonic: Instant,
     wall: SystemTime,
@@ -34,17 +34,18 @@ impl Expiry {
     }
 }
 
-/// Responses by the hash of the request, since the request may contain a token.
+/// Webhook responses. The key is only a hash of the request, because that may contain a token.
 pub(crate) struct Cache<T> {
     entries: Mutex<BTreeMap<[u8; 32], Entry<T>>>,
     sharing: Sharing,
 }
 
-/// Which results of a running call also count for the requests that have waited for it.
+/// Which results of a call are shared with the equal requests that waited for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Sharing {
+    /// Every result, including errors.
     All,
-    /// After any other result, each request makes its own call.
+    /// Only a result that is cached. After any other result, each request makes its own call.
     OnlyCached,
 }
 
@@ -53,7 +54,8 @@ impl<T: Clone> Cache<T> {
         Self { entries: Mutex::default(), sharing }
     }
 
-    /// The cached result, or that of `call`, which also returns the TTL. Errors are not cached.
+    /// Returns the cached result for `question`, or runs `call`. That returns a value and its TTL.
+    /// Errors and values without a TTL are not cached.
     pub(crate) async fn get(
         &self,
         question: &Value,
@@ -66,7 +68,8 @@ impl<T: Clone> Cache<T> {
         let mut has_called = false;
         let first = async {
             has_called = true;
-            // A caller that cannot wait polls once. That must not open a connection.
+            // A caller that cannot wait polls this future only once. Yield first, so that such a
+            // poll opens no connection.
             tokio::task::yield_now().await;
             let called = call.as_mut().await;
             let lasts = called.as_ref().ok().and_then(|(_, lasts)| *lasts);
@@ -92,9 +95,12 @@ impl<T: Clone> Cache<T> {
         }
 
         if entries.len() >= ENTRIES_MAX {
-            // Evicts the entry next to the new hash, which is as good as a random one.
+            // Evicts the entry that follows the new key. Keys are hashes, so that is as good as a
+            // random choice.
             let victim = entries.range(key..).chain(&*entries).next().map(|(key, _)| *key);
-            victim.into_iter().for_each(|victim| drop(entries.remove(&victim)));
+            if let Some(victim) = victim {
+                entries.remove(&victim);
+            }
         }
 
         let entry = Entry::default();

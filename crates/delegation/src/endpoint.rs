@@ -1,4 +1,4 @@
-//! Sends a review to a webhook, and tries again as kube-apiserver does.
+//! Sends a TokenReview or SubjectAccessReview to a webhook, and retries as kube-apiserver does.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub enum Version {
 }
 
 impl Version {
-    /// The version of that name.
+    /// Parses `v1` or `v1beta1`.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         [Self::V1, Self::V1beta1].into_iter().find(|version| version.name() == name)
@@ -43,10 +43,11 @@ impl Version {
     }
 }
 
-/// Why a webhook gave no review.
+/// Why a webhook call returned no review.
 pub(crate) struct Failure {
     pub(crate) why: String,
-    /// Whether kube-apiserver might have got one.
+    /// Whether the cause may be a limitation of this server, so that kube-apiserver might have
+    /// received a review.
     pub(crate) is_restriction: bool,
 }
 
@@ -60,16 +61,16 @@ impl From<client::Error> for Failure {
 pub struct Endpoint {
     connection: Arc<Connection>,
     pub(crate) version: Version,
-    /// For each try.
+    /// The timeout for each attempt.
     timeout: Duration,
-    /// For all tries together.
+    /// The timeout for all attempts together.
     total_timeout: Duration,
     threads: Arc<WebhookThreads>,
 }
 
 impl Endpoint {
-    /// The webhook of a kubeconfig. `timeout` covers each try of a SubjectAccessReview, but all tries
-    /// of a TokenReview.
+    /// Reads the webhook's URL and credentials from a kubeconfig. `timeout` applies to each attempt
+    /// of a SubjectAccessReview, but to all attempts of a TokenReview together.
     ///
     /// # Errors
     ///
@@ -111,7 +112,8 @@ impl Endpoint {
         })
     }
 
-    /// `which` begins the line, as in "an authorization".
+    /// Logs a failed call, with a rate limit. The message is `which`, such as "an authorization",
+    /// followed by "webhook failed".
     pub(crate) fn log_failure(&self, which: &str, why: &str) {
         if let Some(skipped) = FAILURES.admit(&format!("{which} {}", self.connection.url)) {
             tracing::error!(why = format!("{why:.1000}"), skipped, "{which} webhook failed");
@@ -143,7 +145,8 @@ async fn send(
             return successful_body(sent?).map_err(|why| Failure { why, is_restriction: false });
         }
         tokio::time::sleep(pause).await;
-        (pause, tries) = (pause.mul_f64(PAUSE_FACTOR), tries + 1);
+        pause = pause.mul_f64(PAUSE_FACTOR);
+        tries += 1;
     }
 }
 
@@ -157,7 +160,8 @@ mod tests {
     const RESET: &str = "reset";
     const CLOSE: &str = "close";
 
-    /// A webhook that treats one connection after the other like this, and then responds with a review.
+    /// Starts a webhook that fails one connection for each entry of `failures`, and then responds
+    /// with a review. An entry is `RESET`, `CLOSE`, or an HTTP status with optional headers.
     async fn failing(failures: Vec<&'static str>, timeout: Duration) -> Endpoint {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = format!("http://{}/", listener.local_addr().unwrap());
@@ -201,7 +205,7 @@ mod tests {
 
     #[tokio::test]
     async fn each_try_has_the_whole_timeout_except_for_tokens() {
-        // The four pauses alone take longer.
+        // The four pauses between the attempts add up to more than this timeout.
         let endpoint = || failing(vec!["500 No"; 4], Duration::from_secs(4));
         let access = endpoint().await;
         let token = endpoint().await.with_one_timeout_for_all_tries();

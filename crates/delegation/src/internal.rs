@@ -7,7 +7,8 @@ use crate::aggregation::Aggregator;
 pub use crate::aggregation::content::{ContentError, RemoteNamespace};
 use crate::{AccessWebhook, AuditWebhook, Endpoint, KubeconfigError, Policy, Version, kubeconfig};
 
-/// Like [`Endpoint::read`]. With `reloads_ca`, it follows the file `certificate-authority`.
+/// Like [`Endpoint::read`]. With `reloads_ca`, the `certificate-authority` file is reloaded when it
+/// changes.
 ///
 /// # Errors
 ///
@@ -21,19 +22,22 @@ pub fn read_endpoint(
     Ok(Endpoint::new(kubeconfig::read(path, reloads_ca)?, version, timeout))
 }
 
-/// Whether kube-apiserver may accept the kubeconfig.
+/// Whether the error may be a limitation of this server, so that kube-apiserver might accept the
+/// kubeconfig.
 #[must_use]
 pub fn is_kubeconfig_restriction(error: &KubeconfigError) -> bool {
     error.is_restriction(kubeconfig::is_in_pod())
 }
 
-/// A webhook that this server cannot call. It denies every request that it would be asked about.
+/// Stands in for a webhook that this server cannot call. It denies every request that meets the
+/// webhook's match conditions.
 #[must_use]
 pub fn denying_webhook(why: String, policy: Policy) -> AccessWebhook {
     AccessWebhook::of(Err(why), policy)
 }
 
-/// Like [`AuditWebhook::read`]. With `reloads_ca`, it follows the file `certificate-authority`.
+/// Like [`AuditWebhook::read`]. With `reloads_ca`, the `certificate-authority` file is reloaded
+/// when it changes.
 ///
 /// # Errors
 ///

@@ -20,7 +20,8 @@ use serde_json::Value;
 use crate::trust::{CaFileError, ClientSettings, ReloadingClient, roots_in, roots_of};
 
 const CA: &str = "certificate-authority";
-/// Settings that would change how the webhook is reached, so they are rejected, not ignored.
+/// Unsupported settings. They are rejected and not ignored, because they would change how the
+/// webhook is called.
 const UNSUPPORTED: [&str; 4] = ["exec", "auth-provider", "as", "proxy-url"];
 const POD_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
@@ -33,9 +34,11 @@ pub struct KubeconfigError {
 }
 
 impl KubeconfigError {
+    /// Whether the error may be a limitation of this server, so that client-go might accept the
+    /// kubeconfig.
     pub(crate) fn is_restriction(&self, is_in_pod: bool) -> bool {
         match &self.why {
-            // If no cluster is selected, client-go takes the in-cluster configuration.
+            // If no cluster is selected, client-go falls back to the in-cluster configuration.
             Problem::Missing("context", text) | Problem::Server(text) if text.is_empty() => {
                 is_in_pod
             }
@@ -47,9 +50,9 @@ impl KubeconfigError {
             | Problem::Member("tls-server-name", _)
             | Problem::Authorities(CaFileError::Unsupported(_)) => true,
             Problem::Unreadable(why) => why.kind() == std::io::ErrorKind::FileTooLarge,
-            // Go takes more keys, such as RSA below 2,048 bits.
+            // Go accepts more kinds of keys, such as RSA keys below 2,048 bits.
             Problem::Tls(rustls::Error::Other(_)) => true,
-            // client-go takes a bare `host:port`.
+            // client-go accepts a `host:port` without a scheme.
             Problem::Server(server) => server.parse::<http::uri::Authority>().is_ok(),
             _ => false,
         }
@@ -105,7 +108,8 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// One try to send a JSON document. `timeout` includes the repeats after `Retry-After`.
+    /// Makes one attempt to POST a JSON document. The attempt and its `timeout` include any retries
+    /// that the webhook asks for with `Retry-After`.
     pub(crate) async fn send(
         &self,
         document: Bytes,
@@ -126,7 +130,8 @@ impl Connection {
 
     fn post(&self, document: Bytes) -> Request<Bytes> {
         let mut request = Request::new(document);
-        (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.url.clone());
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = self.url.clone();
         let json = || HeaderValue::from_static("application/json");
         request.headers_mut().extend([(CONTENT_TYPE, json()), (ACCEPT, json())]);
         request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
@@ -138,7 +143,8 @@ pub(crate) fn read(path: &Path, reloads_ca: bool) -> Result<Connection, Kubeconf
     connection(path, reloads_ca).map_err(|why| KubeconfigError { path: path.to_owned(), why })
 }
 
-/// Reads the `kubeConfigFile` of an admission plugin, whose users are named after webhooks' hosts.
+/// Reads the `kubeConfigFile` of an admission plugin. Each of its users is named after the webhook
+/// host that gets the user's credentials.
 ///
 /// # Errors
 ///
@@ -196,7 +202,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
 
     let current = config.text("current-context");
     let context = match named("context", current) {
-        // Without a current context, client-go takes the cluster that has no name.
+        // Without a current context, client-go would use the cluster whose name is empty.
         Err(_) if current.is_empty() && named("cluster", "").is_ok() => {
             return Err(Problem::NamelessCluster);
         }
@@ -231,7 +237,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
     let client =
         Mutex::new(ReloadingClient::new(ClientSettings { identity, name }, roots, ca_file)?);
 
-    // As in client-go, the user's credentials are never sent in clear.
+    // As in client-go, the token or password of the kubeconfig's user is sent only over HTTPS.
     let token =
         token(if url.scheme_str() == Some("https") { user } else { &Value::Null }, directory)?;
     Ok(Connection { token: credentials_in(&url).unwrap_or(token), url, client })
@@ -255,7 +261,7 @@ fn watch(holder: &Value, member: &'static str, directory: &Path) -> Result<Watch
 fn identity(user: &Value, directory: &Path) -> Result<Option<Identity>, Problem> {
     const CHAIN: &str = "client-certificate";
     const KEY: &str = "client-key";
-    // As in client-go, the pair is reloaded only if both are files.
+    // As in client-go, the certificate and key are reloaded only if both are given as files.
     if is_file(user, CHAIN) && is_file(user, KEY) {
         let open = |member| watch(user, member, directory);
         return Ok(Some(Identity::from_files(open(CHAIN)?, open(KEY)?)?));

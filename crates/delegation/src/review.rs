@@ -1,7 +1,7 @@
 //! Decodes the response of an authentication or authorization webhook.
 //!
-//! Anything but a review is an error. Read leniently, the maintenance page of a proxy would mean "no
-//! opinion", and the next authorizer would decide in spite of `failurePolicy: Deny`.
+//! A response that is not a review is an error. Otherwise a proxy's maintenance page would count as
+//! "no opinion", and the next authorizer would decide in spite of `failurePolicy: Deny`.
 
 use api::decode::{Tree, decode};
 use api::json::Fields as _;
@@ -12,7 +12,8 @@ use validation::text::go_quote;
 
 const FIELDS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
-/// The `status` of a review of that kind. As in kube-apiserver, it may omit `apiVersion` and `kind`.
+/// Decodes a review of this kind and returns its `status`. As in kube-apiserver, the review may
+/// omit `apiVersion` and `kind`.
 pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Result<Value, String> {
     let wrong = |why: &dyn std::fmt::Display| format!("the response is not a {kind}: {why}");
     let review = https::webhook::decode(body).map_err(|why| wrong(&why))?;
@@ -30,14 +31,15 @@ pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Res
         }
     }
 
-    // The status is the same in v1beta1.
+    // The v1 schema also fits v1beta1, whose `status` is the same.
     let type_def = known::type_of(&GroupVersionKind::new(group, "v1", kind));
     let type_def = type_def.ok_or_else(|| wrong(&"the kind is unknown"))?;
     let mut decoded = decode(&type_def, Tree::from(review)).map_err(|why| wrong(&why))?.value;
     Ok(decoded.take_member("status").unwrap_or_default())
 }
 
-/// Whether a body that [`status`] rejects may be a denial for Go, which also reads protobuf and gzip.
+/// Whether kube-apiserver might read a denial from a body that [`status`] rejects. It can also
+/// decode protobuf and gzip.
 pub(crate) fn may_hold_denial(body: &[u8]) -> bool {
     match https::webhook::decode(body) {
         Ok(review) if review.is_object() => review.member("status").flag("denied"),

@@ -1,7 +1,7 @@
-//! The selectors of a request as the requirements of a SubjectAccessReview.
+//! Converts a request's field and label selectors into the requirements of a SubjectAccessReview.
 //!
-//! A part that is invalid or has no such form is left out. The webhook is then asked about more objects
-//! than the request can get, never about fewer.
+//! An invalid selector is left out, and so is a requirement that a review cannot express. The
+//! webhook is then asked about more objects than the request selects, never about fewer.
 
 use api::json::Fields as _;
 use api::selector::{Condition, Requirement};
@@ -23,7 +23,8 @@ pub(crate) fn add(attributes: &mut Value, target: &ResourceTarget<'_>) {
     }
 }
 
-/// Removes empty lists of values, which CEL sees but the request to the webhook omits.
+/// Removes the empty `values` of label requirements. Match conditions can read them, but they are
+/// not sent to the webhook.
 pub(crate) fn drop_empty_values(attributes: &mut Value) {
     let Some(selector) = attributes.get_mut(LABELS) else { return };
     for requirement in selector.items_mut("requirements") {
@@ -35,7 +36,7 @@ pub(crate) fn drop_empty_values(attributes: &mut Value) {
 
 fn of_fields(selector: &str) -> Vec<Value> {
     let terms = api::field_selector::parse(selector).unwrap_or_default().into_iter();
-    // A bare operator selects everything.
+    // A term with neither a field nor a value, such as `=`, selects everything.
     let terms = terms.filter(|term| !term.field.is_empty() || !term.value.is_empty());
     terms
         .map(|term| {

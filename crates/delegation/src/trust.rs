@@ -1,4 +1,4 @@
-//! The client of a webhook, which follows the file of its CAs.
+//! The HTTPS client of a webhook, which is rebuilt when the webhook's CA file changes.
 
 use std::io::ErrorKind;
 
@@ -22,7 +22,7 @@ pub(crate) enum CaFileError {
     Tls(#[from] rustls::Error),
 }
 
-/// All that a client needs but the CAs.
+/// The TLS settings of a client, apart from the trusted CAs.
 pub(crate) struct ClientSettings {
     pub(crate) identity: Option<Identity>,
     pub(crate) name: Option<ServerName<'static>>,
@@ -35,10 +35,11 @@ impl ClientSettings {
     }
 }
 
-/// Replaces the whole client when the CAs change, so that no connection outlasts its CA.
+/// Replaces the whole client when the CA file changes, so that no connection is reused after its CA
+/// has been removed.
 pub(crate) struct ReloadingClient {
     settings: ClientSettings,
-    /// `None` from a file that is too large until the next usable one.
+    /// `None` after the CA file was found to be too large, until a usable file is loaded.
     last_good: Option<Client>,
     ca_file: Option<WatchedFile>,
     read_at: Instant,
@@ -59,7 +60,8 @@ impl ReloadingClient {
         })
     }
 
-    /// The error counts as a restriction, so that no failure policy skips the webhook.
+    /// Returns the client, and reloads the CA file first if that is due. The error counts as a
+    /// limitation of this server, so that no `failurePolicy` skips the webhook because of it.
     pub(crate) fn current(&mut self) -> Result<Client, Cause> {
         if self.read_at.elapsed() >= WatchedFile::INTERVAL {
             self.read_at = Instant::now();
@@ -76,7 +78,7 @@ impl ReloadingClient {
         }
 
         let file = watched.path().display();
-        // kube-apiserver has no such limit, so the former CAs must not stay.
+        // kube-apiserver has no size limit and would load the file, so stop trusting the old CAs.
         if watched.content().is_err_and(|why| why.kind() == ErrorKind::FileTooLarge) {
             tracing::error!(%file, "the file of a webhook's CAs is too large, so its calls fail");
             self.last_good = None;
@@ -84,7 +86,7 @@ impl ReloadingClient {
         }
 
         let roots = match roots_in(watched) {
-            // kube-apiserver may load these, and then no longer trusts the former ones.
+            // kube-apiserver may be able to parse these CAs, and would then drop the old ones.
             Err(CaFileError::Unsupported(bundle)) => {
                 tracing::error!(%file, "none of a webhook's CAs can be parsed, so its calls fail");
                 Ok(Roots::Only(bundle))

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderValue};
 
-/// The warning for a token that was ignored because of extra space before it.
+/// The warning for a bearer token that is ignored because more than one space precedes it.
 pub const EXTRA_SPACE_WARNING: &str = "the provided Authorization header contains extra space \
                                        before the bearer token, and is ignored";
 

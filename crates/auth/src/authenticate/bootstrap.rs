@@ -23,7 +23,7 @@ const GROUP_CHARACTERS_MAX: usize = 256;
 pub struct StoredSecret {
     /// The Secret's `type`.
     pub secret_type: String,
-    /// Whether it has a deletion timestamp.
+    /// Whether the Secret has a `deletionTimestamp`.
     pub is_being_deleted: bool,
     /// The Secret's `data`, base64-decoded.
     pub data: BTreeMap<String, Vec<u8>>,
@@ -37,7 +37,7 @@ impl StoredSecret {
 
 /// Looks up bootstrap token Secrets.
 pub trait SecretLookup: Send + Sync {
-    /// The secret of that name in [`NAMESPACE`].
+    /// Returns the Secret with this name in [`NAMESPACE`].
     fn find(&self, name: &str) -> Option<StoredSecret>;
     /// Parses an RFC 3339 time into Unix seconds.
     fn unix_seconds(&self, time: &str) -> Option<i64>;
@@ -52,7 +52,7 @@ pub struct BootstrapTokens<L> {
 }
 
 impl<L: SecretLookup> BootstrapTokens<L> {
-    /// The token's user, if its Secret is valid and has not expired.
+    /// Returns the token's user, if the token matches a valid Secret that has not expired.
     fn user(&self, token: &str, now_unix_seconds: i64) -> Option<User> {
         let (id, key) = parts(token)?;
         let secret = self.secrets.find(&format!("{SECRET_PREFIX}{id}"))?;
@@ -88,7 +88,7 @@ impl<L: SecretLookup> TokenAuthenticator for BootstrapTokens<L> {
     }
 }
 
-/// The id and the secret part of a token.
+/// Splits a token into its ID and its secret. Returns `None` if the format is wrong.
 fn parts(token: &str) -> Option<(&str, &str)> {
     let (id, key) = token.split_once('.')?;
     let is_plain = |text: &str| text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
@@ -96,7 +96,8 @@ fn parts(token: &str) -> Option<(&str, &str)> {
     (fits && is_plain(id) && is_plain(key)).then_some((id, key))
 }
 
-/// The token's groups; `None` if an extra group is not a valid bootstrap group.
+/// Returns `system:bootstrappers` and the comma-separated `extra` groups, or `None` if one of these
+/// is not a valid bootstrap group.
 fn groups(extra: &str) -> Option<BTreeSet<String>> {
     let mut groups = BTreeSet::from([GROUP.to_owned()]);
     for group in extra.split(',').filter(|_| !extra.is_empty()) {

@@ -10,7 +10,7 @@ pub enum CsvError {
         /// Line of the quote, from 1.
         line: usize,
     },
-    /// A quoted field goes on after its closing quote.
+    /// A quoted field has more text after its closing quote.
     #[error("line {line}: extraneous or missing \" in quoted-field")]
     QuoteInside {
         /// Line of the quote, from 1.
@@ -24,10 +24,10 @@ pub enum CsvError {
     },
 }
 
-/// One record, and where it starts.
+/// One CSV record with its line number.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    /// Line of its first field, from 1.
+    /// The line of the first field, from 1.
     pub(super) line: usize,
     pub(super) fields: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! Users that a trusted proxy names in headers (`--requestheader-*`).
+//! Front proxy authentication: a trusted proxy names the user in headers (`--requestheader-*`).
 
 use http::{HeaderMap, HeaderName};
 
@@ -10,13 +10,13 @@ use crate::user::User;
 pub struct FrontProxy {
     /// Common names of trusted proxies. If empty, any verified certificate is trusted.
     pub allowed_names: Vec<String>,
-    /// Headers that may carry the user name; the first that is not empty counts.
+    /// The headers that may carry the user name. The first non-empty one is used.
     pub username_headers: Vec<String>,
-    /// Headers that may carry the uid; the first that is not empty counts.
+    /// The headers that may carry the UID. The first non-empty one is used.
     pub uid_headers: Vec<String>,
-    /// Headers that carry groups; all of them count.
+    /// The headers that carry groups. All their values are used.
     pub group_headers: Vec<String>,
-    /// Prefixes of the headers that carry extras.
+    /// The prefixes of the headers that carry the user's `extra` attributes.
     pub extra_header_prefixes: Vec<String>,
 }
 
@@ -26,8 +26,8 @@ pub struct FrontProxy {
 pub struct NameNotAllowed(pub String);
 
 impl FrontProxy {
-    /// The user in the headers of a proxy with this verified common name; `None` without a user
-    /// name.
+    /// Reads the user from the headers, or returns `None` if they have no user name. `common_name`
+    /// is that of the proxy's verified certificate.
     ///
     /// # Errors
     /// [`NameNotAllowed`] if the proxy is not a trusted one.
@@ -54,8 +54,9 @@ impl FrontProxy {
         Ok(Some(user))
     }
 
-    /// Removes all headers of the proxy. Spaces around a name are ignored here, because extension
-    /// servers may still trust the trimmed name that an earlier release published.
+    /// Removes the headers in which a proxy names a user. Unlike in `user`, spaces around a
+    /// configured header name are ignored, because aggregated API servers may still trust the
+    /// trimmed name that an earlier release published.
     pub(super) fn strip_headers(&self, headers: &mut HeaderMap) {
         let named = [&self.username_headers, &self.uid_headers, &self.group_headers];
         for name in named.into_iter().flatten() {

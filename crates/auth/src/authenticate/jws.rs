@@ -20,7 +20,8 @@ const UNCOMPRESSED: u8 = 4;
 pub(super) struct Header {
     pub(super) alg: String,
     pub(super) kid: Option<String>,
-    /// Extensions that a verifier must understand; none is known here.
+    /// Extensions that a verifier must understand. None is supported, so a token that lists any is
+    /// rejected.
     #[serde(default)]
     crit: Vec<IgnoredAny>,
 }
@@ -54,7 +55,7 @@ pub(super) const CURVES: [Curve; 3] = [
     Curve { name: "P-521", algorithm: SigningAlgorithm::Es512, coordinate_bytes: 66 },
 ];
 
-/// The numbers of a public key, big-endian.
+/// The components of a public key, as big-endian numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Material {
     Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
@@ -67,7 +68,7 @@ impl Material {
         Self::Rsa { modulus: trimmed(modulus).to_vec(), exponent: trimmed(exponent).to_vec() }
     }
 
-    /// `None` if a coordinate is too long for the curve.
+    /// Pads the coordinates to the curve's size. Returns `None` if one is too long.
     pub(super) fn ec(curve: Curve, x: &[u8], y: &[u8]) -> Option<Self> {
         let padded = |number: &[u8]| {
             let number = trimmed(number);

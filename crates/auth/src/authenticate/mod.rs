@@ -1,8 +1,9 @@
 //! Authentication: finds the user of a request.
 //!
 //! Credentials are tried in kube-apiserver's order: front proxy, client certificate, bearer tokens,
-//! and the token in a WebSocket protocol. The first valid one wins. An invalid one makes the
-//! request unauthorized unless another is valid. A request without any is anonymous.
+//! and the token in a WebSocket protocol. The first valid credential wins. If there are only
+//! invalid credentials, the request is unauthorized. A request without credentials is anonymous, if
+//! that is allowed.
 
 mod anonymous;
 mod bearer;
@@ -55,7 +56,7 @@ const UNKNOWN_AUTHORITY: &str = "x509: certificate signed by unknown authority";
 pub struct Credentials<'a> {
     /// The request's headers.
     pub headers: &'a HeaderMap,
-    /// The decoded path, for which anonymous requests may be allowed or not.
+    /// The decoded path. Anonymous access may be limited to certain paths.
     pub path: &'a str,
     /// The TLS client certificate, if any.
     pub certificate: Option<PeerCertificate<'a>>,
@@ -66,9 +67,9 @@ pub struct Credentials<'a> {
 pub struct PeerCertificate<'a> {
     /// The subject of the leaf certificate.
     pub holder: &'a Holder,
-    /// Whether it chains to `--client-ca-file`.
+    /// Whether the certificate chains to a CA of `--client-ca-file`.
     pub is_client: bool,
-    /// Whether it chains to `--requestheader-client-ca-file`.
+    /// Whether the certificate chains to a CA of `--requestheader-client-ca-file`.
     pub is_front_proxy: bool,
 }
 
@@ -108,7 +109,7 @@ impl Outcome {
     }
 }
 
-/// Why credentials were rejected. For logs and TokenReviews, never for the client.
+/// Why credentials were rejected. This is for logs and TokenReviews, and never appears in a 401.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuthenticationError {
     /// The error of each authenticator; empty if there was no credential.
@@ -148,7 +149,7 @@ pub fn bearer_token(headers: &HeaderMap) -> Option<String> {
 /// All configured authenticators.
 #[derive(Default)]
 pub struct Authenticator {
-    /// `--requestheader-*`; `None` without its certificate authority.
+    /// The `--requestheader-*` settings; `None` without `--requestheader-client-ca-file`.
     pub front_proxy: Option<FrontProxy>,
     /// Whether there is a `--client-ca-file`.
     pub client_certificates: bool,
@@ -203,8 +204,8 @@ impl Authenticator {
         self.token_user(token, audiences, now_unix_seconds)
     }
 
-    /// The issuer whose keys must be fetched before the request's token can be verified; `None` if
-    /// a fetch would change nothing.
+    /// Returns the JWT issuer whose keys must be fetched before the request's token can be
+    /// verified, or `None` if a fetch would not help.
     #[must_use]
     pub fn issuer_to_ask(&self, headers: &HeaderMap) -> Option<String> {
         self.external.as_ref()?.issuer_to_ask(&bearer_token(headers)?)
@@ -290,7 +291,9 @@ impl Authenticator {
         match self.token_user(token, &self.api_audiences, now_unix_seconds) {
             Ok(found) => Some(found),
             Err(refused) => {
-                refused.errors.into_iter().for_each(|text| error.push(text));
+                for text in refused.errors {
+                    error.push(text);
+                }
                 None
             }
         }
@@ -306,7 +309,7 @@ impl Authenticator {
             return Ok(found);
         }
 
-        // The first error is that of the loopback authenticator, which kube-apiserver tries first.
+        // kube-apiserver tries its loopback token first, so its errors always begin with this one.
         let mut error = AuthenticationError { errors: vec![INVALID_BEARER_TOKEN.to_owned()] };
         let external = self.external.iter().map(|external| external as &dyn TokenAuthenticator);
         for authenticator in self.tokens.iter().map(Box::as_ref).chain(external) {

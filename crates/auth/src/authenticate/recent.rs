@@ -1,7 +1,7 @@
-//! Keeps what is known about a token for ten seconds.
+//! A bounded cache whose entries last ten seconds, for authenticated tokens and distributed claims.
 //!
-//! An entry ends as soon as either clock says so. The wall clock can step back, and the monotonic
-//! clock stands still while the machine sleeps.
+//! An entry expires as soon as the wall clock or the monotonic clock says so. Neither is enough
+//! alone: the wall clock can step back, and the monotonic clock stops while the machine sleeps.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ const ENTRIES_MAX: usize = 4096;
 /// The hash of a token.
 pub(super) type Key = [u8; 32];
 
-/// The values of the last ten seconds. Each `now` is in Unix seconds.
+/// The values that were stored in the last ten seconds. Each `now` argument is in Unix seconds.
 #[derive(Debug)]
 pub(super) struct Recent<T>(Mutex<BTreeMap<Key, Entry<T>>>);
 
@@ -45,7 +45,7 @@ impl<T: Clone> Recent<T> {
             return Some(entry.value.clone());
         }
 
-        // If only the wall clock has ended the entry, a step back would revive it.
+        // Remove the expired entry, or a wall clock that steps back could make it valid again.
         entries.remove(key);
         None
     }

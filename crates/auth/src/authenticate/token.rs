@@ -21,12 +21,13 @@ impl TokenUser {
     }
 }
 
-/// An authenticated user. Requests with the same token share it.
+/// An authenticated user with the credential's audiences. It is cheap to clone, so requests with
+/// the same token share it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
     /// The user, in group `system:authenticated`.
     pub user: Arc<User>,
-    /// As [`TokenUser::audiences`].
+    /// The same as [`TokenUser::audiences`].
     pub audiences: Arc<[String]>,
 }
 
@@ -56,7 +57,8 @@ pub(super) fn intersect(own: &[String], asked: &[String]) -> Vec<String> {
     own.iter().filter(|audience| asked.contains(audience)).cloned().collect()
 }
 
-/// For tokens without audiences: the server's that were requested, or `None` on a mismatch.
+/// Returns the audiences of a token that names none itself: the server's `own` audiences that are
+/// also in `asked`. Returns `None` if `asked` has only other audiences.
 pub(super) fn implicit_audiences(own: &[String], asked: &[String]) -> Option<Vec<String>> {
     let shared = intersect(own, asked);
     (asked.is_empty() || !shared.is_empty()).then_some(shared)

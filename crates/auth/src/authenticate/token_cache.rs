@@ -1,10 +1,10 @@
 //! Caches successful token authentications for ten seconds, as kube-apiserver does.
 //!
-//! So a deleted service account's token lives a little longer, as in kube-apiserver, and signatures
-//! are verified once and not with each request.
+//! This avoids verifying a signature for every request. In return, the token of a deleted service
+//! account stays valid for up to ten more seconds.
 //!
-//! Contention: a cache of tokens, JWT claims or webhook decisions is locked for a lookup, or a
-//! sweep of at most a few thousand entries.
+//! Contention: each cache of tokens, JWT claims or webhook decisions is locked for one lookup, or
+//! to remove the expired entries among at most a few thousand.
 
 use sha2::{Digest as _, Sha256};
 

@@ -9,7 +9,7 @@ use super::csv::{self, CsvError, Record};
 use super::token::{TokenAuthenticator, TokenUser, implicit_audiences};
 use crate::user::User;
 
-/// What a header row may call the first column.
+/// Titles of the first column by which a header row is recognized.
 const TOKEN_HEADINGS: [&str; 3] = ["token", "tokens", "bearertoken"];
 
 /// A token file that cannot be used.
@@ -26,7 +26,7 @@ pub enum TokenFileError {
     /// The file is not valid CSV.
     #[error("token file: {0}")]
     Csv(#[from] CsvError),
-    /// A line lacks columns.
+    /// A line has fewer than three columns.
     #[error(
         "token file: line {line}: must have at least 3 columns (token, user name, user uid), \
          found {found}"
@@ -34,7 +34,7 @@ pub enum TokenFileError {
     TooFewColumns {
         /// The line, from 1.
         line: usize,
-        /// How many columns it has.
+        /// The number of columns in the line.
         found: usize,
     },
 }
@@ -44,27 +44,27 @@ pub enum TokenFileError {
 pub struct TokenFile {
     users: BTreeMap<Vec<u8>, User>,
     api_audiences: Vec<String>,
-    /// The lines of a token file that probably do not mean what they do.
+    /// Warnings about lines of the token file that are valid, but probably a mistake.
     #[doc(hidden)]
     pub warnings: Vec<String>,
 }
 
 impl TokenFile {
-    /// A set without tokens.
+    /// Creates an authenticator that has no tokens yet.
     #[must_use]
     pub fn empty(api_audiences: Vec<String>) -> Self {
         Self { users: BTreeMap::new(), api_audiences, warnings: Vec::new() }
     }
 
-    /// Adds a token, or gives it to another user. An empty token is ignored.
+    /// Adds a token, or replaces the user of an existing token. An empty token is ignored.
     pub fn insert(&mut self, token: &str, user: User) {
         if !token.is_empty() {
             self.users.insert(hash(token), user);
         }
     }
 
-    /// Reads lines `token,user,uid[,"group,group"]`. Further columns and lines with an empty token
-    /// are ignored; of several lines with the same token the last counts.
+    /// Parses lines of the form `token,user,uid[,"group,group"]`. Further columns and lines with an
+    /// empty token are ignored. If several lines have the same token, the last one is used.
     ///
     /// # Errors
     /// [`TokenFileError`] with the line of the first mistake.
@@ -83,7 +83,7 @@ impl TokenFile {
         Ok(file)
     }
 
-    /// Reads a file.
+    /// Reads and parses a token file.
     ///
     /// # Errors
     /// [`TokenFileError`]
@@ -121,7 +121,8 @@ fn read_record(record: Record) -> Result<(String, User), TokenFileError> {
     Ok((token, User { uid, ..User::new(name).with_groups(groups) }))
 }
 
-/// The texts quote nothing, because any column of a mistyped line can be a token.
+/// Returns the warnings for one line. They never quote the line, because any column of a mistyped
+/// line could hold a token.
 fn likely_mistakes(fields: &[String]) -> Vec<&'static str> {
     let Some(token) = fields.first().filter(|token| !token.is_empty()) else {
         return vec!["the token is empty, so the line is ignored"];

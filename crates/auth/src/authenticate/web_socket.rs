@@ -1,4 +1,5 @@
-//! Bearer tokens of browsers, which can set no header but the list of WebSocket protocols.
+//! Bearer tokens in the `Sec-WebSocket-Protocol` header. Browsers send them there, because they
+//! cannot set any other header on a WebSocket request.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,7 +16,7 @@ pub enum WebSocketTokenError {
     /// More than one protocol carries a token.
     #[error("multiple base64.bearer.authorization tokens specified")]
     Several,
-    /// The token is not base64url without padding, or not UTF-8 inside.
+    /// The token is not unpadded base64url, or does not decode to UTF-8.
     #[error("invalid base64.bearer.authorization token encoding")]
     Encoding,
     /// No other protocol is offered that the response could select.

@@ -28,11 +28,11 @@ pub enum CertificateError {
 /// longer than the rest of a small request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holder {
-    /// Empty if there is none.
+    /// Empty if the subject has no common name.
     pub(super) common_name: Result<String, CertificateError>,
-    /// `None` without a common name.
+    /// `None` if the subject has no common name.
     pub(super) user: Result<Option<Known>, CertificateError>,
-    /// The same with the UID attribute ignored, if the subject has one.
+    /// The subject parsed again without its UID attribute; `None` if that would change nothing.
     without_uid: Option<Box<Self>>,
 }
 
@@ -55,7 +55,8 @@ impl Holder {
         Self { without_uid: has_uid.then(|| Box::new(read(false))), ..holder }
     }
 
-    /// The subject as it is read without the gate `AllowParsingUserUIDFromCertAuth`.
+    /// The subject without its UID attribute, for when the feature gate
+    /// `AllowParsingUserUIDFromCertAuth` is off.
     #[must_use]
     pub fn without_uid(&self) -> &Self {
         self.without_uid.as_deref().unwrap_or(self)

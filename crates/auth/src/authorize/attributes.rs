@@ -8,7 +8,7 @@ use crate::user::User;
 pub struct Attributes<'a> {
     /// The requesting user.
     pub user: &'a User,
-    /// `get`, `list`, …; for paths the method in lower case.
+    /// The verb, such as `get` or `list`. For a non-resource path, the HTTP method in lower case.
     pub verb: &'a str,
     /// The resource or path.
     pub target: Target<'a>,
@@ -37,9 +37,9 @@ pub struct ResourceTarget<'a> {
     pub resource: &'a str,
     /// Subresource.
     pub subresource: &'a str,
-    /// Namespace; empty for the whole cluster.
+    /// The namespace; empty for cluster-scoped resources and for requests across all namespaces.
     pub namespace: &'a str,
-    /// Object; empty for all of them.
+    /// The object's name; empty if the request names no object.
     pub name: &'a str,
     /// Field selector as written.
     pub field_selector: &'a str,

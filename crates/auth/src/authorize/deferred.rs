@@ -1,8 +1,9 @@
 //! Lets synchronous checks use an authorizer that calls a webhook, without blocking a thread.
 //!
-//! Impersonation, escalation prevention and CEL ask for permissions in the middle of pure code.
-//! [`Deferred::settle`] runs such a check, collects the questions that it asks, awaits their
-//! decisions, and runs it again until every decision that it used was a real one.
+//! Impersonation, escalation prevention and CEL check permissions in the middle of synchronous
+//! code. [`Deferred::settle`] runs such a check, records each permission that it asks for (a
+//! question), and provisionally allows it. It then awaits the real decisions, and repeats the check
+//! until a run has used only real decisions.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -13,7 +14,7 @@ use parking_lot::Mutex;
 use super::{Attributes, Authorization, Authorizer, Decision, ResourceTarget, Target, UserRules};
 use crate::user::User;
 
-/// A decision, and the failure of a webhook that had a part in it.
+/// An authorization decision, with the error of a webhook that failed while it was made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Verdict {
@@ -24,7 +25,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// A failure is dropped if the request is allowed all the same.
+    /// Discards `failure` if the request is allowed anyway.
     #[must_use]
     pub fn new(authorization: Authorization, failure: Option<String>) -> Self {
         Self { failure: failure.filter(|_| !authorization.is_allowed()), authorization }
@@ -48,7 +49,8 @@ pub async fn decide(authorizer: &dyn Authorizer, attributes: &Attributes<'_>) ->
     }
 }
 
-/// The authorizer of one request's checks. It asks each question once.
+/// The authorizer for the checks of one request. It keeps each decision, so that a webhook is asked
+/// about a permission only once.
 pub struct Deferred<'a> {
     authorizer: &'a dyn Authorizer,
     state: Mutex<State>,
@@ -56,14 +58,14 @@ pub struct Deferred<'a> {
 
 #[derive(Default)]
 struct State {
-    /// The users that questions refer to by index, since a user can be large.
+    /// The users of the questions. A question holds only an index, because a user can be large.
     users: Vec<User>,
     decided: BTreeMap<Question, Verdict>,
     /// The undecided questions of the current run, in order; `None` between runs.
     open: Option<Vec<Question>>,
 }
 
-/// Owned [`Attributes`].
+/// A permission that a check has asked for: an owned copy of [`Attributes`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Question {
     user: usize,
@@ -73,19 +75,19 @@ struct Question {
 }
 
 impl<'a> Deferred<'a> {
-    /// Wraps an authorizer. If that is not remote, checks run once and nothing is recorded.
+    /// Wraps an authorizer. If it has no webhook, each check runs once and nothing is recorded.
     #[must_use]
     pub fn new(authorizer: &'a dyn Authorizer) -> Self {
         Self { authorizer, state: Mutex::default() }
     }
 
-    /// The result of a check that uses this authorizer. The check must have no other effect,
-    /// because all runs but the last are based on guesses.
+    /// Runs `check` until it has used only real decisions, and returns the last result. The check
+    /// must have no side effects, because the earlier runs are based on assumed decisions.
     pub async fn settle<T>(&self, mut check: impl FnMut(&Self) -> T) -> T {
         self.settle_async(|| ready(check(self))).await
     }
 
-    /// Like [`Self::settle`], for a check that waits for its turn to run.
+    /// Like [`Self::settle`], for an asynchronous check, such as one that waits for CPU time.
     pub async fn settle_async<F: Future>(&self, mut check: impl FnMut() -> F) -> F::Output {
         let Some(remote) = self.authorizer.remote() else { return check().await };
         loop {
@@ -98,7 +100,8 @@ impl<'a> Deferred<'a> {
                 }
             };
 
-            // The run assumed Allow. After a denial it may ask different questions, so stop.
+            // The run assumed that everything is allowed. After a denial, the check may take
+            // another path, so the remaining questions are not sent.
             for question in open {
                 if !Box::pin(self.ask(remote, question)).await {
                     break;
@@ -107,7 +110,8 @@ impl<'a> Deferred<'a> {
         }
     }
 
-    /// Records the decision, and returns whether it allows.
+    /// Gets and records the decision on a question, and returns whether it is allowed. A repeated
+    /// question returns `true`, because the caller would have stopped at its denial.
     async fn ask(&self, remote: &dyn RemoteAuthorizer, question: Question) -> bool {
         if self.state.lock().decided.contains_key(&question) {
             return true;
@@ -119,7 +123,8 @@ impl<'a> Deferred<'a> {
         is_allowed
     }
 
-    /// The decision on a question. Outside a check, one that needs a webhook is denied.
+    /// Returns the decision on a request. If the authorizer has a webhook and the decision is not
+    /// known yet, the request is provisionally allowed inside `settle`, and denied outside it.
     pub fn verdict(&self, attributes: &Attributes<'_>) -> Verdict {
         if self.authorizer.remote().is_none() {
             return Verdict::new(self.authorizer.authorize(attributes), None);
@@ -201,7 +206,7 @@ mod tests {
 
     use super::*;
 
-    /// Allows the verbs that begin with `y`, and lists what it was asked.
+    /// Allows the verbs that begin with `y`, and records every verb that it is asked about.
     #[derive(Default)]
     struct Webhook(Mutex<Vec<String>>);
 

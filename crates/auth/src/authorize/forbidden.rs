@@ -15,9 +15,9 @@ pub struct Forbidden {
     pub group: String,
     /// Resource, in plural; empty for paths.
     pub resource: String,
-    /// Object; empty if the request was for all of them.
+    /// The object's name; empty if the request names no object.
     pub name: String,
-    /// The message without its prefix that names the object.
+    /// The part of the message after `forbidden: `.
     pub cause: String,
 }
 

@@ -61,7 +61,8 @@ pub trait Authorizer: Send + Sync {
     /// Lists a user's permissions in a namespace, as far as this authorizer can.
     fn rules_for(&self, user: &User, namespace: &str) -> UserRules;
 
-    /// Its asynchronous form, if decisions may need a webhook. Ask it through [`Deferred`] then.
+    /// Returns the asynchronous interface of an authorizer that may call a webhook. Synchronous
+    /// code must use such an authorizer through [`Deferred`].
     fn remote(&self) -> Option<&dyn RemoteAuthorizer> {
         None
     }

@@ -1,4 +1,4 @@
-//! The list of `--authorization-mode`, and the authorizers that need no policy.
+//! The modes of `--authorization-mode`, their union, and the authorizers that need no policy.
 
 use std::borrow::Cow;
 use std::str::FromStr;
@@ -22,7 +22,7 @@ pub enum AuthorizationMode {
     Rbac,
 }
 
-/// There is no such mode.
+/// The error for an unknown value in `--authorization-mode`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("authorization-mode {} is not a valid mode", go_quote(.0))]
 pub struct UnknownMode(String);
@@ -70,21 +70,21 @@ impl Authorizer for AlwaysDeny {
     }
 }
 
-/// Authorizers in order: the first that allows or denies decides. Before all of them, group
-/// `system:masters` is allowed everything.
+/// A list of authorizers, of which the first that allows or denies a request decides. Members of
+/// `system:masters` are allowed everything before any authorizer is asked.
 #[derive(Clone)]
 pub struct Union {
     authorizers: Vec<Arc<dyn Authorizer>>,
 }
 
 impl Union {
-    /// Joins authorizers.
+    /// Combines authorizers, which are asked in this order.
     #[must_use]
     pub fn new(authorizers: Vec<Arc<dyn Authorizer>>) -> Self {
         Self { authorizers }
     }
 
-    /// Joins the authorizers of a list of modes.
+    /// Combines the authorizers for a list of modes.
     #[must_use]
     pub fn of_modes(
         modes: &[AuthorizationMode],

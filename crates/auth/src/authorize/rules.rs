@@ -8,13 +8,13 @@ use serde::Serialize;
 pub struct ResourceRule {
     /// Allowed verbs.
     pub verbs: Vec<String>,
-    /// Groups they are allowed in.
+    /// The API groups in which the verbs are allowed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub api_groups: Vec<String>,
-    /// Resources they are allowed on.
+    /// The resources on which the verbs are allowed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub resources: Vec<String>,
-    /// Objects they are allowed on; all if empty.
+    /// The names of the objects on which the verbs are allowed. An empty list means all objects.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub resource_names: Vec<String>,
 }
@@ -25,12 +25,12 @@ pub struct ResourceRule {
 pub struct NonResourceRule {
     /// Allowed verbs.
     pub verbs: Vec<String>,
-    /// Paths they are allowed on.
+    /// The paths on which the verbs are allowed.
     #[serde(rename = "nonResourceURLs", skip_serializing_if = "Vec::is_empty")]
     pub non_resource_urls: Vec<String>,
 }
 
-/// The permissions that could be listed: the `status` of the review.
+/// A user's permissions, as far as the authorizers can list them. This is the review's `status`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UserRules {

@@ -1,4 +1,5 @@
-//! Validates the extras of constrained impersonation, whose keys look like `example.com/scope`.
+//! Validates the `extra` attributes in constrained impersonation. Their keys look like
+//! `example.com/scope`.
 
 use std::collections::BTreeMap;
 

@@ -56,8 +56,8 @@ fn is_ours(name: &HeaderName) -> bool {
     matches!(name.as_str(), USER | UID | GROUP) || name.as_str().starts_with(EXTRA_PREFIX)
 }
 
-/// An extra key from the rest of a header's name, which `http` keeps in lower case. Keys that are
-/// not well escaped are taken as they are.
+/// Decodes the key of an `extra` attribute from the end of a header name, which the `http` crate
+/// has lower-cased. A key with an invalid percent escape is returned unchanged.
 pub(crate) fn extra_key(encoded: &str) -> String {
     decode_path(encoded).map_or_else(|_| encoded.to_owned(), std::borrow::Cow::into_owned)
 }

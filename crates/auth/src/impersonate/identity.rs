@@ -1,4 +1,4 @@
-//! The permissions on the identity itself: name, uid, groups and extras, each on its own.
+//! Authorizes each attribute of an impersonated identity separately: name, UID, groups and extras.
 
 use super::{Mode, extra};
 use crate::authorize::{Attributes, Authorizer, Forbidden, ResourceTarget, Target};
@@ -6,14 +6,15 @@ use crate::user::{MASTERS_GROUP, NODES_GROUP, ServiceAccountName, User, node_nam
 
 const AUTHENTICATION_GROUP: &str = "authentication.k8s.io";
 
-/// From this many groups or extra values on, one permission for all of them is tried first.
+/// With at least this many groups or extra values, constrained impersonation first checks for a
+/// wildcard permission that covers all of them.
 const MANY: usize = 4;
 
 /// Checks the permission to impersonate an identity in one mode.
 pub(super) struct Permission<'a> {
     authorizer: &'a dyn Authorizer,
     requester: &'a User,
-    /// `None` for the classic permission.
+    /// The constrained mode, or `None` for the classic `impersonate` verb.
     mode: Option<Mode>,
 }
 
@@ -98,7 +99,8 @@ impl<'a> Permission<'a> {
         Ok(())
     }
 
-    /// Names and groups are in the core group for the classic permission.
+    /// The target for a permission on a user, group, node or service account. Its API group is the
+    /// core group for the classic permission, and `authentication.k8s.io` in constrained modes.
     fn in_identity_group<'t>(&self, resource: &'t str, name: &'t str) -> ResourceTarget<'t> {
         match self.mode {
             Some(_) => authentication(resource, name),

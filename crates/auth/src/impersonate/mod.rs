@@ -29,7 +29,7 @@ pub enum ConstrainedImpersonation {
     Disabled,
 }
 
-/// A constrained mode, in the order in which they are tried.
+/// A mode of constrained impersonation. The modes are tried in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// A service account acts as the node that its own token is bound to.
@@ -45,21 +45,22 @@ pub(crate) enum Mode {
 /// The result of an allowed impersonation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Impersonated {
-    /// The user, with all groups.
+    /// The impersonated user, including implied groups such as `system:authenticated`.
     pub user: User,
-    /// Verb of the constrained mode that allowed it, for the audit log; `None` for the classic one.
+    /// The verb of the constrained mode that allowed the impersonation, for the audit log. `None`
+    /// if the classic permission allowed it.
     pub constraint: Option<&'static str>,
 }
 
-/// The extra key that replaces the requester's extras while the associated node's permissions are
-/// checked, so that these do not depend on the node.
+/// In the mode `associated-node`, the requester's extras are replaced by this one key, which lists
+/// their keys. The permission checks then cannot depend on which node the token is bound to.
 const ASSOCIATED_NODE_KEYS: &str = "authentication.kubernetes.io/associated-node-keys";
 
 /// Decides whether the user of `attributes` may make that request as the `wanted` user, who comes
 /// from [`requested_user`].
 ///
 /// # Errors
-/// [`Forbidden`] of the first mode that could have applied.
+/// The [`Forbidden`] error of the first mode that applies to the `wanted` user.
 pub fn impersonate(
     authorizer: &dyn Authorizer,
     gate: ConstrainedImpersonation,

@@ -13,20 +13,20 @@ const ADDRESS: u8 = PRIMITIVE + 7;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AltName<'a> {
-    /// A host name; any ASCII.
+    /// A host name. Parsing only checks that it is ASCII.
     Dns(&'a str),
-    /// An email address; any ASCII.
+    /// An email address. Parsing only checks that it is ASCII.
     Email(&'a str),
     /// A URI.
     Uri {
         /// The whole URI.
         text: &'a str,
-        /// Its host and port; empty if it has none.
+        /// The URI's host and port; empty if it has none.
         host: &'a str,
     },
     /// An IP address.
     Address(IpAddr),
-    /// One of a type that Go ignores.
+    /// A name of a type that Go ignores.
     Other,
 }
 
@@ -129,8 +129,9 @@ impl<'a> Mailbox<'a> {
     }
 }
 
-/// Whether a name can be compared with a constraint: it is empty, or has visible ASCII only and no
-/// empty label. Otherwise a dot at the end would escape an exclusion.
+/// Whether a name can be compared with a name constraint: it is empty, or has only visible ASCII
+/// characters and no empty label. Without this check, a trailing dot would bypass an excluded
+/// subtree.
 #[must_use]
 pub fn is_domain(name: &str) -> bool {
     let is_label = |label: &str| !label.is_empty() && label.bytes().all(|it| it.is_ascii_graphic());
@@ -146,8 +147,9 @@ fn address(octets: &[u8]) -> Option<IpAddr> {
     v4.or_else(|_| <[u8; 16]>::try_from(octets).map(IpAddr::from)).ok()
 }
 
-/// The host and port of a URI; `None` if Go's `url.Parse` rejects it or the host has an escape.
-/// URI libraries disagree with Go on both, and so would on whether a constraint holds.
+/// Returns the host and port of a URI, or `None` if Go's `url.Parse` rejects the URI or the host
+/// has a percent escape. URI libraries differ from Go in both cases, and could therefore reach
+/// another result for a name constraint.
 fn uri_host(uri: &str) -> Option<&str> {
     let only = |text: &str, others: &str| {
         text.chars().all(|it| it.is_ascii_alphanumeric() || others.contains(it))

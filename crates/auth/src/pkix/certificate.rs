@@ -1,4 +1,4 @@
-//! Certificates.
+//! Parses X.509 certificates.
 
 use super::elements::{CONSTRUCTED, Element, Fields, INTEGER, PRIMITIVE, SEQUENCE};
 use super::{Extensions, KeyInfo, Malformed, Name, Signed, time};
@@ -7,13 +7,13 @@ use super::{Extensions, KeyInfo, Malformed, Name, Signed, time};
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Certificate<'a> {
-    /// 1, 2 or 3. Only the last has extensions.
+    /// The X.509 version: 1, 2 or 3. Only version 3 has extensions.
     pub version: u64,
     /// The issuer's name.
     pub issuer: Name<'a>,
-    /// The first Unix second at which it is valid.
+    /// The first second at which the certificate is valid, in Unix time.
     pub not_before: i64,
-    /// The last Unix second at which it is valid.
+    /// The last second at which the certificate is valid, in Unix time.
     pub not_after: i64,
     /// The subject's name.
     pub subject: Name<'a>,
@@ -21,12 +21,12 @@ pub struct Certificate<'a> {
     pub key_info: KeyInfo<'a>,
     /// The parsed extensions.
     pub extensions: Extensions<'a>,
-    /// Its signature.
+    /// The signed part of the certificate, and the issuer's signature.
     pub signed: Signed<'a>,
 }
 
 impl<'a> Certificate<'a> {
-    /// Reads DER, at a cost in proportion to its length.
+    /// Parses a DER-encoded certificate, in time proportional to its length.
     ///
     /// # Errors
     /// [`Malformed`]
@@ -55,7 +55,8 @@ impl<'a> Certificate<'a> {
                 Some(list) if version == 3 => {
                     Extensions::read(Element::only(list.value, SEQUENCE))?
                 }
-                // Go ignores extensions before version 3, which would drop their restrictions.
+                // Go ignores extensions before version 3. They may restrict the certificate, so
+                // it is rejected here instead.
                 Some(_) => return Err(Malformed("extensions require version 3")),
             };
 

@@ -1,4 +1,4 @@
-//! DER elements. A structure can be read only through functions that fail if anything is left.
+//! Reads DER elements. Every function that reads a structure fails if there is trailing data.
 
 use der::asn1::{AnyRef, BitStringRef, UintRef};
 use der::{Decode as _, Reader as _, SliceReader, Tag};
@@ -39,7 +39,7 @@ impl<'a> Element<'a> {
         (self.tag == tag).then_some(self)
     }
 
-    /// Reads the fields of a structure, all of which `read` must take.
+    /// Reads the fields of a structure with `read`. Fails if `read` leaves any field unread.
     pub(super) fn fields<T>(self, read: impl FnOnce(&mut Fields<'a>) -> Option<T>) -> Option<T> {
         let mut fields = Fields(self.value);
         read(&mut fields).filter(|_| fields.is_empty())
@@ -65,13 +65,13 @@ impl<'a> Element<'a> {
         Some(items)
     }
 
-    /// The value as an INTEGER that is not negative, whatever the tag.
+    /// Decodes the value as a non-negative INTEGER, whatever the element's tag is.
     pub(super) fn number(self) -> Option<u64> {
         let number: i64 = AnyRef::new(Tag::Integer, self.value).ok()?.decode_as().ok()?;
         number.try_into().ok()
     }
 
-    /// An INTEGER of any size that is not negative, big-endian without a leading zero.
+    /// Decodes a non-negative INTEGER of any size into big-endian bytes without a leading zero.
     pub(super) fn magnitude(self) -> Option<&'a [u8]> {
         UintRef::from_der(self.der).ok().map(|number| number.as_bytes())
     }
@@ -90,20 +90,22 @@ impl<'a> Element<'a> {
         self.bits().filter(|(_, unused)| *unused == 0).map(|(bytes, _)| bytes)
     }
 
-    /// The value of an OBJECT IDENTIFIER in its one valid encoding, so that equal means equal bytes.
+    /// Returns the bytes of an OBJECT IDENTIFIER, with arcs of any size. Only the canonical
+    /// encoding is accepted, so OIDs can be compared as bytes.
     pub(super) fn long_oid(self) -> Option<&'a [u8]> {
         let is_whole = self.tag == OID && *self.value.last()? < 0x80;
         (is_whole && arcs(self.value).all(|arc| arc[0] != 0x80)).then_some(self.value)
     }
 
-    /// Like `long_oid`, with arcs of at most 31 bits, as Go requires except in policies.
+    /// Like `long_oid`, but each arc may have at most 31 bits. Go requires this of all OIDs except
+    /// those of certificate policies.
     pub(super) fn oid(self) -> Option<&'a [u8]> {
         let fits = |arc: &[u8]| arc.len() < 5 || arc.len() == 5 && arc[0] < 0x88;
         self.long_oid().filter(|oid| arcs(oid).all(fits))
     }
 }
 
-/// The encoded numbers of an OID.
+/// Splits an OID into its arcs (the numbers between the dots), which stay encoded.
 pub(super) fn arcs(oid: &[u8]) -> impl Iterator<Item = &[u8]> {
     oid.split_inclusive(|byte| *byte < 0x80)
 }
@@ -126,13 +128,13 @@ impl<'a> Fields<'a> {
         Some(Element { tag, value, der })
     }
 
-    /// The next field, if it has this tag. An optional field that is broken stays unread, and so
-    /// fails its structure.
+    /// Reads the next field if it has this tag. A malformed field stays unread, so reading the
+    /// enclosing structure fails even if the field is optional.
     pub(super) fn next(&mut self, tag: u8) -> Option<Element<'a>> {
         if self.0.first() == Some(&tag) { self.any() } else { None }
     }
 
-    /// An optional field; the outer `None` means that `read` failed.
+    /// Reads an optional field. Returns `Some(None)` if it is absent, and `None` if `read` fails.
     pub(super) fn optional<T>(
         &mut self,
         tag: u8,
@@ -141,7 +143,7 @@ impl<'a> Fields<'a> {
         self.next(tag).map_or(Some(None), |field| read(field).map(Some))
     }
 
-    /// A BOOLEAN that is false by default.
+    /// Reads an optional BOOLEAN, which is false if absent.
     pub(super) fn flag(&mut self) -> Option<bool> {
         self.optional(BOOLEAN, |flag| bool::from_der(flag.der).ok()).map(Option::unwrap_or_default)
     }

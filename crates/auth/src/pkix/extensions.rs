@@ -1,4 +1,5 @@
-//! The extensions that Go reads. Each must be well formed, also if nothing here depends on it.
+//! Parses the certificate extensions that Go parses. Each must be well formed, even if this server
+//! does not use its value.
 
 use std::collections::BTreeSet;
 
@@ -20,11 +21,11 @@ const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Extensions<'a> {
-    /// Whether the basic constraints make it a CA.
+    /// Whether the basic constraints mark the certificate as a CA.
     pub is_ca: bool,
-    /// How many intermediates may follow.
+    /// The maximum number of intermediate CAs below this certificate.
     pub path_length: Option<u64>,
-    /// Whether it has key usages, and signing certificates is not among them.
+    /// Whether the certificate lists key usages, and `keyCertSign` is not among them.
     pub must_not_sign: bool,
     /// The extended key usages, if any are listed.
     pub purposes: Option<Purposes>,
@@ -32,11 +33,11 @@ pub struct Extensions<'a> {
     pub names: Option<Vec<AltName<'a>>>,
     /// The name constraints.
     pub name_constraints: Option<NameConstraints<'a>>,
-    /// The four policy extensions.
+    /// The certificate policies, policy mappings, policy constraints and `inhibitAnyPolicy`.
     pub policies: Policies<'a>,
-    /// The identifier of its own key.
+    /// The subject key identifier.
     pub key_id: Option<&'a [u8]>,
-    /// The identifier of its issuer's key.
+    /// The authority key identifier, which identifies the issuer's key.
     pub authority_key_id: Option<&'a [u8]>,
     /// Whether there is a critical extension that is not supported.
     pub has_unhandled_critical: bool,
@@ -46,9 +47,9 @@ pub struct Extensions<'a> {
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Purposes {
-    /// To authenticate a client.
+    /// Whether the certificate may authenticate a TLS client.
     pub client: bool,
-    /// To authenticate a server.
+    /// Whether the certificate may authenticate a TLS server.
     pub server: bool,
 }
 
@@ -56,17 +57,18 @@ pub struct Purposes {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct NameConstraints<'a> {
-    /// A name must be in one of those of its type, if there are any.
+    /// If any of these subtrees has a name's type, the name must be in one of them.
     pub permitted: Vec<Subtree<'a>>,
-    /// A name must be in none.
+    /// A name must not be in any of these subtrees.
     pub excluded: Vec<Subtree<'a>>,
 }
 
-/// Policies and the constraints on them. Each number counts the certificates that are exempt.
+/// A certificate's policies and policy constraints. The number in a constraint says how many
+/// further certificates of the chain are exempt from it.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Policies<'a> {
-    /// The policies that it was issued under.
+    /// The policies under which the certificate was issued.
     pub own: BTreeSet<&'a [u8]>,
     /// Pairs of an issuer's policy and the subject's policy that it maps to.
     pub mappings: Vec<(&'a [u8], &'a [u8])>,
@@ -78,7 +80,7 @@ pub struct Policies<'a> {
     pub inhibit_any: Option<u64>,
 }
 
-/// An extension whose value is not yet read.
+/// An extension whose value has not been parsed yet.
 #[derive(Clone, Copy)]
 pub(super) struct Extension<'a> {
     pub(super) oid: &'a [u8],
@@ -103,7 +105,8 @@ impl<'a> Extension<'a> {
         }
     }
 
-    /// Reads the value, which is one element with this tag; `why` is the error.
+    /// Parses the extension's value, which must be one element with this tag. `why` is the error
+    /// message.
     fn read<T>(
         self,
         tag: u8,
@@ -204,7 +207,7 @@ fn must_not_sign(usage: Element<'_>) -> Option<bool> {
     const CERTIFICATE_SIGN: u8 = 0x04;
     let (bytes, _) = usage.bits()?;
     let [first, second] = [0, 1].map(|index| bytes.get(index).copied().unwrap_or_default());
-    // There are nine usages.
+    // There are nine key usage bits, so only the top bit of the second byte counts.
     Some((first != 0 || second >= 0x80) && first & CERTIFICATE_SIGN == 0)
 }
 

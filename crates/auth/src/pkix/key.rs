@@ -1,4 +1,4 @@
-//! Public keys.
+//! Parses RSA, ECDSA and Ed25519 public keys.
 
 use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_ASN1, ECDSA_P384_SHA384_ASN1, ECDSA_P521_SHA512_ASN1, ParsedPublicKey,
@@ -11,7 +11,7 @@ use super::elements::{BIT_STRING, Element, INTEGER, NULL, OCTET_STRING, SEQUENCE
 const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1];
 /// 1.2.840.10045.2.1
 const ECDSA: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
-/// 1.3.101.112, for keys and signatures.
+/// 1.3.101.112, which identifies both Ed25519 keys and Ed25519 signatures.
 pub(super) const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 /// 1.3.132.0.33
 const P224: &[u8] = &[0x2b, 0x81, 4, 0, 33];
@@ -22,7 +22,7 @@ const P224: &[u8] = &[0x2b, 0x81, 4, 0, 33];
 pub struct KeyInfo<'a> {
     /// The whole DER encoding.
     pub der: &'a [u8],
-    /// The key in it.
+    /// The parsed key.
     pub key: Key<'a>,
 }
 
@@ -56,7 +56,7 @@ pub enum Curve {
 }
 
 impl<'a> KeyInfo<'a> {
-    /// Reads DER.
+    /// Parses a DER-encoded `SubjectPublicKeyInfo`.
     ///
     /// # Errors
     /// [`Malformed`]
@@ -115,7 +115,7 @@ impl<'a> Key<'a> {
             [0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7] => (Curve::P256, &ECDSA_P256_SHA256_ASN1),
             [0x2b, 0x81, 4, 0, 34] => (Curve::P384, &ECDSA_P384_SHA384_ASN1),
             [0x2b, 0x81, 4, 0, 35] => (Curve::P521, &ECDSA_P521_SHA512_ASN1),
-            // Only requests are verified with it.
+            // P-224 signatures are verified only in certificate signing requests.
             P224 => return Ok(Self::Other),
             _ => return Err(Malformed("unsupported elliptic curve")),
         };
@@ -126,7 +126,8 @@ impl<'a> Key<'a> {
     }
 }
 
-/// The modulus of a public or private RSA key in any of the four usual structures.
+/// Returns the modulus of a public RSA key (`SubjectPublicKeyInfo` or PKCS#1) or of a private one
+/// (PKCS#8 or PKCS#1).
 #[must_use]
 pub fn rsa_modulus(der: &[u8]) -> Option<&[u8]> {
     fn fields(der: &[u8]) -> Option<Vec<Element<'_>>> {

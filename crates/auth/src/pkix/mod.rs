@@ -1,9 +1,9 @@
-//! The one reader of certificates, certificate requests and public keys. It reads them as Go's
-//! `crypto/x509` does, except that it also rejects data after the last field of a structure.
+//! The server's only parser of certificates, certificate requests and public keys. It follows Go's
+//! `crypto/x509`, except that it also rejects data after the last field of a structure.
 //!
-//! The crate `der` decodes the elements. The structures are read here, because `x509-cert` sorts
-//! the attributes of a name, which changes who the user is, and rejects certificates that Go
-//! creates and accepts, such as those that are valid since before 1970.
+//! The `der` crate decodes single elements. The structures are parsed here and not by `x509-cert`,
+//! because that crate sorts the attributes of a name, which can change the user name. It also
+//! rejects certificates that Go creates and accepts, such as those with a `notBefore` before 1970.
 
 mod alt_name;
 mod certificate;

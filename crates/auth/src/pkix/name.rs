@@ -1,4 +1,4 @@
-//! Subjects and issuers.
+//! Parses distinguished names, which identify a certificate's subject and issuer.
 
 use std::borrow::Cow;
 
@@ -21,7 +21,7 @@ const BMP: u8 = 0x1e;
 pub struct Name<'a> {
     /// The DER encoding. Names are compared by these bytes.
     pub der: &'a [u8],
-    /// The attributes of all its parts, in the order in which they are written.
+    /// The attributes of all relative distinguished names, in their encoded order.
     pub attributes: Vec<Attribute<'a>>,
 }
 
@@ -31,7 +31,7 @@ pub struct Name<'a> {
 pub struct Attribute<'a> {
     oid: &'a [u8],
     tag: u8,
-    /// The value, from whichever string type.
+    /// The value, decoded from its ASN.1 string type.
     pub text: Cow<'a, str>,
 }
 
@@ -71,18 +71,18 @@ impl<'a> Attribute<'a> {
         })
     }
 
-    /// The numbers of its OID.
+    /// The attribute's OID as a list of numbers.
     #[must_use]
     pub fn arcs(&self) -> Vec<u64> {
         let number = |arc: &[u8]| arc.iter().fold(0, |sum, byte| sum << 7 | u64::from(byte & 0x7f));
         let mut numbers = arcs(self.oid).map(number);
-        // The first two arcs share a number.
+        // DER encodes the first two arcs as one number: 40 times the first, plus the second.
         let both = numbers.next().unwrap_or_default();
         let first = (both / 40).min(2);
         [first, both - 40 * first].into_iter().chain(numbers).collect()
     }
 
-    /// The ASN.1 tag of its string type.
+    /// The ASN.1 tag of the value's string type.
     #[must_use]
     pub fn tag(&self) -> u8 {
         self.tag

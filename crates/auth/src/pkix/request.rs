@@ -1,4 +1,4 @@
-//! Certificate requests of PKCS#10.
+//! Parses and verifies PKCS#10 certificate signing requests.
 
 use super::elements::{CONSTRUCTED, Element, INTEGER, SEQUENCE, SET};
 use super::extensions::{ALT_NAMES, Extension};
@@ -13,13 +13,13 @@ const MALFORMED: &str = "malformed certificate request";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// It does not begin with a request.
+    /// The first PEM block is missing, broken or not a certificate request.
     #[error("PEM block type must be CERTIFICATE REQUEST")]
     NoBlock,
     /// The request cannot be read.
     #[error(transparent)]
     Malformed(#[from] Malformed),
-    /// Its own key did not sign it.
+    /// The request's signature does not verify with the key in the request.
     #[error(transparent)]
     Signature(#[from] SignatureError),
 }
@@ -36,8 +36,9 @@ pub struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// The DER of a request in PEM. It must be the first thing that looks like a block, and have
-    /// no headers: signers disagree on what to skip, and one of them would sign an unchecked request.
+    /// Decodes a PEM-encoded request. It must be the first text that looks like a PEM block, and
+    /// must have no headers. Signers differ in which blocks they skip, so one of them could
+    /// otherwise sign a different request than the one that was checked.
     ///
     /// # Errors
     /// [`RequestError::NoBlock`]
@@ -47,7 +48,7 @@ impl<'a> Request<'a> {
         block.map(|block| block.der).ok_or(RequestError::NoBlock)
     }
 
-    /// Reads DER.
+    /// Parses a DER-encoded request, without verifying its signature.
     ///
     /// # Errors
     /// [`Malformed`]
@@ -63,7 +64,7 @@ impl<'a> Request<'a> {
         })
     }
 
-    /// Checks that the requester holds the key.
+    /// Verifies the request's signature, which proves that the requester has the private key.
     ///
     /// # Errors
     /// [`SignatureError`]

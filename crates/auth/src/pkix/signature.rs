@@ -23,10 +23,10 @@ pub enum SignatureError {
     /// The hash algorithm is insecure.
     #[error("x509: cannot verify signature: insecure algorithm {0}")]
     Insecure(&'static str),
-    /// Its algorithm is not known, or not for this key.
+    /// The signature algorithm or the type of key is not supported.
     #[error("x509: cannot verify signature: algorithm unimplemented")]
     Unimplemented,
-    /// Another key made it, or it is for another message.
+    /// The signature does not match the key and the message.
     #[error("{0}")]
     Wrong(&'static str),
 }
@@ -60,7 +60,7 @@ pub struct Signed<'a> {
 }
 
 impl<'a> Signed<'a> {
-    /// Reads the outermost structure of a certificate or request; `what` is the error.
+    /// Parses the outermost structure of a certificate or request. `what` is the error message.
     pub(super) fn parse(der: &'a [u8], what: &'static str) -> Result<Self, Malformed> {
         let read = |fields: &mut Fields<'a>| {
             let message = fields.next(SEQUENCE)?;
@@ -72,7 +72,7 @@ impl<'a> Signed<'a> {
         Element::only(der, SEQUENCE).and_then(|all| all.fields(read)).ok_or(Malformed(what))
     }
 
-    /// Checks the signature of a certificate, for which SHA-1 is not enough.
+    /// Verifies a certificate's signature with the issuer's key. SHA-1 signatures are rejected.
     ///
     /// # Errors
     /// [`SignatureError`]
@@ -108,7 +108,8 @@ impl<'a> Signed<'a> {
         if is_right { Ok(()) } else { Err(SignatureError::Wrong(why)) }
     }
 
-    /// For requests only. P-224 is the default curve of Terraform's keys, and aws-lc-rs lacks it.
+    /// Verifies a P-224 signature, which is accepted only in certificate signing requests. P-224 is
+    /// the default curve of Terraform's keys, and aws-lc-rs does not support it.
     pub(super) fn verify_on_p224(
         &self,
         key: &p224::ecdsa::VerifyingKey,
@@ -126,7 +127,8 @@ impl<'a> Signed<'a> {
     }
 }
 
-/// All of these reject keys above 8,192 bits and exponents above 33 bits, which bounds their cost.
+/// Returns the parameters for verifying an RSA signature. All of them reject keys above 8,192 bits
+/// and exponents above 33 bits, which bounds the CPU time of a verification.
 fn rsa(algorithm: Algorithm) -> Result<&'static lc::RsaParameters, SignatureError> {
     Ok(match algorithm {
         Algorithm::Rsa(Hash::Sha1) => &lc::RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY,
@@ -177,7 +179,8 @@ impl Algorithm {
     }
 }
 
-/// The hash of RSASSA-PSS, if the mask uses it too and the salt is as long as it.
+/// Returns the hash algorithm in RSASSA-PSS parameters. Returns `None` unless the mask generation
+/// function uses the same algorithm, and the salt is as long as the hash.
 fn pss_hash(parameters: Element<'_>) -> Option<Hash> {
     fn hash(fields: &mut Fields<'_>) -> Option<(Hash, u64)> {
         let oid = fields.oid()?;

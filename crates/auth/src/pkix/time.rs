@@ -1,4 +1,4 @@
-//! The times of a certificate's validity.
+//! Parses a certificate's `notBefore` and `notAfter` times.
 
 use jiff::civil::DateTime;
 
@@ -7,7 +7,8 @@ use super::elements::Element;
 const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
 
-/// Unix seconds. Beyond DER, Go takes an offset instead of `Z`, and a UTCTime without seconds.
+/// Parses a time into Unix seconds. Like Go, and unlike strict DER, this also accepts an offset in
+/// place of `Z`, and a UTCTime without seconds.
 pub(super) fn seconds(time: Element<'_>) -> Option<i64> {
     let (digits, offset) = match time.value {
         [digits @ .., b'Z'] => (digits, 0),
@@ -38,7 +39,7 @@ pub(super) fn seconds(time: Element<'_>) -> Option<i64> {
     Some(time.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)).as_secs() - offset)
 }
 
-/// Numbers of two digits each.
+/// Parses ASCII digits into numbers of two digits each.
 fn pairs(digits: &[u8]) -> Option<Vec<i8>> {
     let (pairs, []) = digits.as_chunks::<2>() else { return None };
     let number = |[tens, ones]: &[u8; 2]| (10 * (tens - b'0') + (ones - b'0')).cast_signed();

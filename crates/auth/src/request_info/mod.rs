@@ -14,21 +14,22 @@ pub struct RequestInfo {
     pub is_resource_request: bool,
     /// The path as received, with its escapes decoded, without the query.
     pub path: String,
-    /// `get`, `list`, `watch`, `create`, `update`, `patch`, `delete`, `deletecollection` or `proxy`
-    /// for resources, empty for methods that resources do not know; the method in lower case for
-    /// other paths.
+    /// For a resource: `get`, `list`, `watch`, `create`, `update`, `patch`, `delete`,
+    /// `deletecollection` or `proxy`, or empty if the HTTP method has no verb. For other paths: the
+    /// HTTP method in lower case.
     pub verb: String,
     /// API group; empty for the core group.
     pub api_group: String,
     /// Version of the group.
     pub api_version: String,
-    /// Namespace; that of the object itself when it is a namespace.
+    /// The namespace. In a request for a Namespace object, this is that object's name.
     pub namespace: String,
     /// Resource, in plural.
     pub resource: String,
     /// Subresource, such as `status`.
     pub subresource: String,
-    /// Name of the object, or the one that a list's or watch's field selector requires.
+    /// The object's name. For a list or watch, the `metadata.name` that its field selector
+    /// requires.
     pub name: String,
     /// Field selector of a list, watch or deletecollection, as written.
     pub field_selector: String,
@@ -36,7 +37,8 @@ pub struct RequestInfo {
     pub label_selector: String,
 }
 
-/// Which of the two in-flight limits a request counts against.
+/// Whether a request counts against `--max-requests-inflight` or
+/// `--max-mutating-requests-inflight`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MutatingKind {
     /// `get`, `list` and `watch`.
@@ -63,11 +65,11 @@ const LONG_RUNNING_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforw
 const NAMESPACE_SUBRESOURCES: [&str; 2] = ["finalize", "status"];
 
 impl RequestInfo {
-    /// Reads a request. `path` and `query` are taken as received, escapes included; `query` comes
-    /// without its question mark.
+    /// Resolves a request's verb and target. `path` and `query` are passed as received, with their
+    /// percent escapes, and `query` has no leading `?`.
     ///
     /// # Errors
-    /// [`RequestInfoError::NoResource`] for `/api/v1/watch` and its like,
+    /// [`RequestInfoError::NoResource`] for a path such as `/api/v1/watch`,
     /// [`RequestInfoError::BadEscape`] for a path with a broken escape.
     pub fn resolve(
         method: &str,
@@ -99,8 +101,8 @@ impl RequestInfo {
         Ok(info)
     }
 
-    /// Whether the request may last as long as its client likes: it has no
-    /// deadline, and flow control lets it pass unless it is a watch.
+    /// Whether the request is long-running. Such a request has no deadline, and bypasses API
+    /// Priority and Fairness unless it is a watch.
     #[must_use]
     pub fn is_long_running(&self) -> bool {
         matches!(self.verb.as_str(), "watch" | "proxy")
@@ -182,7 +184,7 @@ impl RequestInfo {
     }
 }
 
-/// Splits off the verb of the deprecated paths that carry one.
+/// Splits off the verb of deprecated paths such as `/api/v1/watch/pods`.
 fn split_special_verb<'s, 'p>(segments: &'s [&'p str]) -> (Option<&'p str>, &'s [&'p str]) {
     match segments {
         [verb @ ("watch" | "proxy"), rest @ ..] => (Some(verb), rest),

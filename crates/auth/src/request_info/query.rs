@@ -1,6 +1,7 @@
 //! The query parameters of a list that determine its verb and name.
 //!
-//! The full query is decoded and validated elsewhere. Here an invalid query only has no name.
+//! The full query is decoded and validated elsewhere. Here, an invalid query is not an error, but
+//! yields no object name.
 
 use api::query::{first, is_true};
 
@@ -8,7 +9,7 @@ use api::query::{first, is_true};
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ListQuery {
     pub(super) watch: bool,
-    /// The name that the field selector requires, if it could be an object's.
+    /// The `metadata.name` that the field selector requires, if it is a valid path segment.
     pub(super) required_name: Option<String>,
 }
 
@@ -36,8 +37,8 @@ fn is_path_segment(name: &str) -> bool {
     !name.is_empty() && name != "." && name != ".." && !name.contains(['/', '%'])
 }
 
-/// The fields that a selector requires to equal a value, sorted as kube-apiserver sorts them; `None`
-/// if the selector is invalid.
+/// The fields that a selector requires to equal a value, sorted as kube-apiserver sorts them;
+/// `None` if the selector is invalid.
 pub(super) fn field_requirements(selector: &str) -> Option<Vec<(String, String)>> {
     let terms = api::field_selector::parse(selector).ok()?.into_iter();
     Some(terms.filter(|term| term.equal).map(|term| (term.field, term.value)).collect())

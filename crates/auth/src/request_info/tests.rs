@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::*;
 
-/// A recorded request; either what it resolves to, or an error.
+/// A recorded request, with its expected result or an expected error.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Vector {

@@ -30,33 +30,35 @@ const METADATA_EVENTS: &str =
     "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 const ONE_OBJECT: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
-/// A server may ignore `limit`, and send whole objects instead of their metadata.
+/// This is large because a server may ignore `limit`, and may send whole objects instead of only
+/// their metadata.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 const PAGE_SIZE: usize = 500;
 const DELETE_OPTIONS: &str =
     r#"{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}"#;
 
-/// Why objects may remain on an aggregated API server.
+/// Why objects on an aggregated API server could not be read, patched or deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum ContentError {
     /// There was no response.
     #[error(transparent)]
     Call(#[from] ForwardError),
-    /// The response is a Status with this message.
+    /// The server responded with a failure Status that has this message.
     #[error("{0}")]
     Refused(String),
-    /// The response is another failure.
+    /// The server responded with this HTTP status code, and no message was read.
     #[error("the server responded with the status code {0} but did not return more information")]
     Failed(u16),
-    /// The response says nothing about what remains.
+    /// The response to a list request is not a list, so the remaining objects are unknown.
     #[error("the server's response is not a list")]
     NoList,
-    /// The server has listed a name that would address something else.
+    /// A name is not a valid path segment, so its URL could address a different object.
     #[error("invalid resource name {0:?}")]
     Name(String),
 }
 
-/// What is read of a list. Whole objects would take many times their size in memory.
+/// One page of a list. Only the items' metadata is kept, because whole parsed objects would take
+/// many times their encoded size in memory.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Page {
@@ -72,7 +74,8 @@ struct Item {
 }
 
 impl Item {
-    /// Returns an object that has only the small parts of the metadata.
+    /// Returns an object with only the metadata, without managedFields and annotations, which can
+    /// be large.
     fn into_object(mut self) -> Value {
         self.metadata.take_member("managedFields");
         self.metadata.take_member("annotations");
@@ -86,26 +89,28 @@ struct WatchEvent {
     object: Item,
 }
 
-/// One namespace on one server.
+/// A client for the objects of one namespace on an aggregated API server.
 pub struct RemoteNamespace<'a> {
-    /// The server.
+    /// The aggregated API server.
     pub remote: &'a Remote,
-    /// Resolves its Service.
+    /// Resolves the server's Service to addresses.
     pub services: &'a dyn Services,
-    /// Whom the server authorizes and admits.
+    /// The user as whom the requests are sent.
     pub user: &'a User,
     /// The namespace; empty for cluster-scoped objects, and to list all namespaces.
     pub name: &'a str,
 }
 
 impl RemoteNamespace<'_> {
-    /// The plurals of the resources to empty; `None` while the server is unavailable.
+    /// The plurals of the resources whose objects are deleted with the namespace; `None` while the
+    /// server is unavailable.
     #[must_use]
     pub fn resources(&self) -> Option<Vec<String>> {
         self.resources_with(&["delete"])
     }
 
-    /// The plurals of the resources that are garbage collected; `None` while the server is unavailable.
+    /// The plurals of the resources that the garbage collector handles; `None` while the server is
+    /// unavailable.
     #[must_use]
     pub fn collectable(&self) -> Option<Vec<String>> {
         self.resources_with(&["delete", "list", "watch"])
@@ -156,7 +161,8 @@ impl RemoteNamespace<'_> {
         match response.status().as_u16() {
             200 => Ok(Some(body)),
             404 if body.member("details").text("name") == name => Ok(None),
-            // It may mean the path: a proxy, or a replica that is starting, does not know the resource.
+            // This 404 does not name the object, so it may come from a proxy or a starting replica
+            // that does not know the resource. Confirm it with a list.
             404 => {
                 let list = self.call(Method::GET, &collection).await?.unwrap_or_default();
                 let is_other = |item: &Value| item.member("metadata").text("name") != name;
@@ -167,7 +173,7 @@ impl RemoteNamespace<'_> {
         }
     }
 
-    /// The objects that have owners, with only their metadata.
+    /// Lists the objects that have `ownerReferences`, with only their metadata.
     ///
     /// # Errors
     ///
@@ -200,8 +206,8 @@ impl RemoteNamespace<'_> {
     }
 
     /// Opens a watch. The returned future calls `on_change` with the metadata of each existing or
-    /// changed object, until the watch ends or is cut off. A deleted object is reported as having no
-    /// owners.
+    /// changed object, until the watch ends or is cut off. A deleted object is reported as having
+    /// no owners.
     ///
     /// # Errors
     ///
@@ -289,7 +295,7 @@ impl RemoteNamespace<'_> {
         Ok(read_list(&list)?.0)
     }
 
-    /// The body of the response; `None` if the server does not have that object or verb.
+    /// Sends a GET or DELETE and returns the response body, or `None` after a 404 or 405.
     async fn call(&self, method: Method, path: &str) -> Result<Option<Bytes>, ContentError> {
         let body = if method == Method::DELETE { DELETE_OPTIONS } else { "" };
         body_of(&Box::pin(self.send(method, path, METADATA_ONLY, body.into())).await?)
@@ -352,7 +358,7 @@ fn body_of(response: &Response<Bytes>) -> Result<Option<Bytes>, ContentError> {
     }
 }
 
-/// The objects with the small parts of their metadata, and the token for the next page.
+/// Parses a list into its objects, reduced by `Item::into_object`, and its `continue` token.
 fn read_list(body: &[u8]) -> Result<(Vec<Value>, String), ContentError> {
     let page: Page = serde_json::from_slice(body).unwrap_or_default();
     if page.items.is_none() && !page.kind.ends_with("List") {

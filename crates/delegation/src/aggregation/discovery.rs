@@ -27,7 +27,8 @@ impl Listing {
         self.remotes.is_empty()
     }
 
-    /// The server of the APIService of that name, if it names a Service.
+    /// Returns the aggregated API server of an APIService; `None` if the APIService is unknown or
+    /// names no Service.
     #[must_use]
     pub fn remote(&self, name: &str) -> Option<&Arc<Remote>> {
         self.remotes.get(name)
@@ -67,7 +68,8 @@ impl Listing {
         );
     }
 
-    /// Adds their documents to `/openapi/v3`. The URLs have no hash, so clients revalidate them.
+    /// Adds the aggregated servers' OpenAPI documents to the index at `/openapi/v3`. The URLs have
+    /// no hash, so clients revalidate them.
     pub fn add_to_openapi(&self, index: &mut Value) {
         for key in
             self.remotes.values().filter(|remote| remote.has_openapi()).map(|remote| remote.root())
@@ -78,7 +80,8 @@ impl Listing {
         }
     }
 
-    /// Merges the remote versions into `groups`, ordered by priority and name. Local versions win.
+    /// Merges the aggregated versions into `groups`, which is ordered by priority and name. A
+    /// version that is already listed is left as it is.
     fn add(
         &self,
         groups: &mut Value,
@@ -96,7 +99,8 @@ impl Listing {
         let mut remotes: Vec<_> = self.remotes.values().collect();
         remotes.sort_by_key(|remote| Reverse(remote.spec.int("versionPriority")));
 
-        // A remote version can change the priority of a local group, which is then inserted anew.
+        // An aggregated version can change the priority of a local group. So remove such groups
+        // here, and insert them at their new position below.
         let mut moved = BTreeMap::new();
         for name in remotes.iter().map(|remote| remote.spec.text("group")) {
             if let Some(at) = groups.iter().position(|group| name_of(group) == name) {
@@ -116,16 +120,16 @@ impl Listing {
                 at
             });
 
-            let versions = groups[at]["versions"].as_array_mut();
-            let is_new = |versions: &&mut Vec<Value>| {
-                versions.iter().all(|it| it["version"] != remote.spec["version"])
-            };
-            versions.filter(is_new).into_iter().for_each(|versions| versions.push(version(remote)));
+            if let Some(versions) = groups[at]["versions"].as_array_mut()
+                && versions.iter().all(|it| it["version"] != remote.spec["version"])
+            {
+                versions.push(version(remote));
+            }
         }
     }
 }
 
-/// The resources of an APIResourceList in the form of aggregated discovery.
+/// Converts an APIResourceList into the resource entries of aggregated discovery.
 pub(super) fn resources(list: &Value, spec: &Value) -> Vec<Value> {
     let mut resources = BTreeMap::<&str, Value>::new();
     for listed in list.items("resources") {

@@ -29,7 +29,7 @@ pub struct Sender<'a> {
     pub user: &'a User,
     /// The client's address.
     pub peer: IpAddr,
-    /// The audit ID, so that both audit logs identify the request alike.
+    /// The audit ID, so that the request has the same ID in the audit logs of both servers.
     pub audit_id: &'a str,
 }
 
@@ -54,7 +54,8 @@ pub enum ForwardError {
 }
 
 impl Remote {
-    /// Sends a request whose credentials are removed. The body of the response is not read.
+    /// Proxies a request, from which the caller has removed the credentials. The response is
+    /// returned with its body unread.
     ///
     /// # Errors
     ///
@@ -110,7 +111,8 @@ impl Remote {
         Ok(response)
     }
 
-    /// Makes a request for an upgrade ready to be sent, and returns where to.
+    /// Rewrites an upgrade request, such as a WebSocket handshake, for the aggregated server, and
+    /// returns the backend to connect to.
     #[doc(hidden)]
     pub fn prepare_upgrade(
         &self,
@@ -144,7 +146,8 @@ impl Remote {
         })
     }
 
-    /// Gives a request this server's URL and the front proxy's headers. Returns its replicas.
+    /// Sets a request's URL to that of the aggregated server, and adds the front proxy headers.
+    /// Returns the addresses of the server's replicas.
     fn readdress<B>(
         &self,
         services: &dyn Services,
@@ -154,7 +157,8 @@ impl Remote {
         let addresses = self.addresses(services).map_err(ForwardError::Unreachable)?;
         let path = path_and_query(request.uri()).map_err(|why| why.to_string());
         let url = path.and_then(|path| self.url(&path)).map_err(ForwardError::Unreachable)?;
-        (*request.uri_mut(), *request.version_mut()) = (url, Version::HTTP_11);
+        *request.uri_mut() = url;
+        *request.version_mut() = Version::HTTP_11;
         let path = request.uri().path().to_owned();
         rewrite(request.headers_mut(), sender, &path)?;
         Ok(addresses)
@@ -180,19 +184,22 @@ fn rewrite(
     identify(headers, user)
 }
 
-/// Sets the `X-Remote-*` headers, the usual values of `--requestheader-*`.
+/// Writes the user into the `X-Remote-*` headers, which aggregated servers usually have in their
+/// `--requestheader-*` flags.
 pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), InvalidHeaderValue> {
     static LEFT_OUT: LogLimit = LogLimit::new();
 
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
-    // No header can hold a line break, so such a name is an error too.
+    // A name with spaces around it must be an error. A line break in its place produces one,
+    // because it is not a valid header value.
     let name = if arrives_unchanged(&user.name) { &user.name } else { "\n" };
     headers.insert("x-remote-user", value(name)?);
     if !user.uid.is_empty() {
         headers.insert("x-remote-uid", value(&user.uid)?);
     }
 
-    // In RBAC, groups only add permissions, so the user is served without one that cannot be sent.
+    // A group with spaces around it is left out. In RBAC, that can only reduce the user's
+    // permissions.
     for group in &user.groups {
         if arrives_unchanged(group) {
             headers.append("x-remote-group", value(group)?);
@@ -217,7 +224,8 @@ pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), Inval
     Ok(())
 }
 
-/// HTTP drops the blanks around a header's value, which would then name another user or group.
+/// Whether a name has no spaces or tabs around it. HTTP strips them from a header value, so the
+/// server would see a different user or group.
 fn arrives_unchanged(name: &str) -> bool {
     name.trim_matches([' ', '\t']) == name
 }

@@ -18,7 +18,7 @@ pub use self::discovery::Listing;
 pub use self::forwarding::{ForwardError, Sender};
 pub use self::remote::Remote;
 
-/// The aggregated API servers, as this replica has last seen them.
+/// The aggregated API servers, according to the APIServices that were last passed to `set`.
 pub struct Aggregator {
     identity: Option<Identity>,
     rejects_redirects: bool,
@@ -32,7 +32,8 @@ impl Aggregator {
         Self { identity, rejects_redirects, listing: RwLock::default() }
     }
 
-    /// Replaces all APIServices. One with an unchanged spec keeps its connections and discovery.
+    /// Replaces all APIServices. An APIService whose spec is unchanged keeps its connections and
+    /// its discovery data.
     pub fn set(&self, api_services: &[Value]) {
         let before = self.listing();
         let mut listing = Listing::default();
@@ -55,11 +56,13 @@ impl Aggregator {
         }
     }
 
-    /// The server to which a webhook call for a stored APIService goes, unless it is unavailable.
+    /// Returns the aggregated server of a stored APIService for a webhook call, or `None` if the
+    /// server is unavailable.
     ///
-    /// After a restart or a change of the spec, clients get a 503 until the server has been checked,
-    /// and can retry. A webhook with `failurePolicy: Ignore` would be skipped instead. So its call
-    /// relies on the stored `Available` condition meanwhile, as in kube-apiserver.
+    /// After a restart or a change of the spec, clients get a 503 until the first availability
+    /// check, and can retry. A webhook with `failurePolicy: Ignore` would be skipped instead. So
+    /// until that check, webhook calls rely on the stored `Available` condition, as in
+    /// kube-apiserver.
     #[doc(hidden)]
     #[must_use]
     pub fn remote_for_webhook(&self, api_service: &Value) -> Option<Arc<Remote>> {

@@ -1,4 +1,4 @@
-//! One aggregated API server, and the check that it responds.
+//! The client for one aggregated API server, and its availability check.
 //!
 //! Contention: a server's state is locked only to copy its list of resources.
 
@@ -23,19 +23,19 @@ use super::discovery;
 use super::forwarding::identify;
 
 const CHECK_MAX: Duration = Duration::from_secs(5);
-/// How many replicas a check calls at once. One that responds is enough.
+/// How many replicas an availability check calls at once. It succeeds if one of them responds.
 const CHECKED_REPLICAS_MAX: usize = 5;
 const AFTER_SUCCESS: Duration = Duration::from_secs(30);
 const AFTER_FAILURE: Duration = Duration::from_secs(1);
 const DISCOVERY_BYTES_MAX: usize = 8 << 20;
 
-/// The server of one group version.
+/// The aggregated API server of one group version.
 pub struct Remote {
     /// The spec of its APIService.
     pub(super) spec: Value,
     pub(super) rejects_redirects: bool,
     pub(super) client: Result<Client, String>,
-    /// The client's without HTTP/2, for upgraded connections.
+    /// The TLS configuration of `client` without HTTP/2, for upgraded connections.
     pub(super) tls: Option<Arc<ClientConfig>>,
     checked: Mutex<Option<Checked>>,
     /// Checks run on these threads. If busy connections made a check time out, the webhooks on the
@@ -46,7 +46,7 @@ pub struct Remote {
 struct Checked {
     addresses: Vec<Address>,
     due: Instant,
-    /// Its resources in the form of aggregated discovery, or why there are none.
+    /// The server's resources in the form of aggregated discovery, or why the check failed.
     resources: Result<Vec<Value>, String>,
     has_openapi: bool,
 }
@@ -96,12 +96,13 @@ impl Remote {
         url.parse().map_err(|why: http::uri::InvalidUri| why.to_string())
     }
 
-    /// Its resources at the last check; `None` if that failed.
+    /// The resources that the last availability check found; `None` unless that check succeeded.
     pub(super) fn resources(&self) -> Option<Vec<Value>> {
         self.checked.lock().as_ref()?.resources.clone().ok()
     }
 
-    /// The plural of a kind at the last check, and whether it is namespaced.
+    /// Finds a kind in the result of the last availability check, and returns its plural and
+    /// whether it is namespaced.
     pub(crate) fn resource_of_kind(
         &self,
         is_kind: &dyn Fn(&str) -> bool,
@@ -120,13 +121,13 @@ impl Remote {
         self.client.as_ref().ok().filter(|_| self.is_available())
     }
 
-    /// Whether it had an OpenAPI v3 document of its group version at the last check.
+    /// Whether the last availability check found an OpenAPI v3 document for the group version.
     #[must_use]
     pub fn has_openapi(&self) -> bool {
         self.checked.lock().as_ref().is_some_and(|checked| checked.has_openapi)
     }
 
-    /// `apis/GROUP/VERSION`
+    /// The path of the group version, `apis/GROUP/VERSION`.
     pub(super) fn root(&self) -> String {
         format!("apis/{}/{}", self.spec.text("group"), self.spec.text("version"))
     }
@@ -136,13 +137,15 @@ impl Remote {
         *self.checked.lock() = None;
     }
 
-    /// When [`Self::check`] will call it again.
+    /// The time from which [`Self::check`] calls the server again; `None` if there is no result of
+    /// an earlier check.
     #[must_use]
     pub fn due(&self) -> Option<Instant> {
         self.checked.lock().as_ref().map(|checked| checked.due)
     }
 
-    /// Fetches its discovery document and OpenAPI index, unless done recently at the same addresses.
+    /// Checks the server's availability by fetching its discovery document and OpenAPI index. A
+    /// recent result is reused if the server's addresses have not changed.
     ///
     /// # Errors
     ///

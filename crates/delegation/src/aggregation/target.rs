@@ -1,4 +1,5 @@
-//! Writes a request's path and query so that another server reads in them what was authorized here.
+//! Normalizes a request's path and query, so that the aggregated server interprets them in the same
+//! way as authorization did.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +7,12 @@ use api::query::{BadEscape, decode_path, pairs};
 use http::Uri;
 use relay::internal::with_query;
 
-/// Authorization reads the first value of these, and some servers read the last.
+/// Only the first value of these parameters is forwarded. Authorization reads the first value, but
+/// some servers read the last.
 const AUTHORIZED_PARAMETERS: [&str; 3] = ["fieldSelector", "labelSelector", "watch"];
 
 /// Decodes the path and query as authorization does, and encodes them again as kube-apiserver does.
-/// So an escaped slash becomes a slash, and parameters that were ignored here are left out.
+/// So `%2F` in the path becomes a slash, and malformed parameters are left out.
 pub(super) fn path_and_query(uri: &Uri) -> Result<String, BadEscape> {
     let mut parameters = Vec::from_iter(pairs(uri.query().unwrap_or_default()));
     let mut seen = BTreeSet::new();

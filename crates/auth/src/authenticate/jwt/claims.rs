@@ -26,7 +26,8 @@ impl Claims {
         self.members.get(claim)
     }
 
-    /// Adds a distributed claim. Must be called before any expression is evaluated.
+    /// Adds a distributed claim. Call it before any expression is evaluated, because the CEL value
+    /// of the claims is built only once.
     pub(super) fn insert(&mut self, claim: String, value: Value) {
         self.members.insert(claim, value);
     }

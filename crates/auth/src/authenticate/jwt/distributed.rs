@@ -1,4 +1,5 @@
-//! Distributed claims (OpenID Connect Core 1.0, 5.6.2): a token names a URL in place of the groups.
+//! Distributed claims (OpenID Connect Core 1.0, 5.6.2): instead of the user's groups, a token has a
+//! URL from which they can be fetched.
 //!
 //! The caller fetches the URL and supplies the result. Authentication only reads that result.
 
@@ -11,20 +12,21 @@ use sha2::{Digest as _, Sha256};
 use super::claims::Claims;
 use crate::authenticate::recent::Recent;
 
-/// Where the value of a claim is to be fetched.
+/// The endpoint from which a distributed claim is fetched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClaimSource {
     /// The claim's name.
     pub claim: String,
-    /// The URL that responds with a JWT that has the claim.
+    /// The URL, which responds with a JWT that contains the claim.
     pub endpoint: String,
     /// The bearer token for that URL; may be empty.
     pub access_token: String,
 }
 
 impl ClaimSource {
-    /// The source of a claim that the token does not have itself.
+    /// Returns where to fetch `claim`, or `None` if the token contains the claim itself or names no
+    /// endpoint for it.
     pub(super) fn of(claims: &Claims, claim: &str) -> Result<Option<Self>, String> {
         #[derive(Default, Deserialize)]
         #[serde(default)]
@@ -46,12 +48,12 @@ impl ClaimSource {
         let Some(name) = names.unwrap_or_default().remove(claim) else { return Ok(None) };
         let source = sources.unwrap_or_default().remove(&name);
         let Endpoint { endpoint, access_token } = source.ok_or("oidc: source does not exist")?;
-        // Without an endpoint it is an aggregated claim, which Kubernetes ignores.
+        // A source without an endpoint is an aggregated claim, which Kubernetes ignores.
         Ok((!endpoint.is_empty()).then(|| Self { claim: claim.to_owned(), endpoint, access_token }))
     }
 }
 
-/// The results of recent fetches, by the hash of the token.
+/// The recently fetched distributed claims and fetch errors, keyed by the hash of the token.
 #[derive(Debug, Default)]
 pub(super) struct Fetched(Recent<Result<Value, String>>);
 

@@ -17,13 +17,14 @@ pub struct JwtIssuer {
     pub required_claims: Vec<(String, String)>,
     /// Validation rules for the claims.
     pub claim_rules: Vec<Rule>,
-    /// The user's name.
+    /// The source of the user name.
     pub username: Source,
-    /// The user's groups: a string or a list of strings. The claim may be missing.
+    /// The source of the groups, which is a string or a list of strings. A token may omit the
+    /// claim.
     pub groups: Option<Source>,
-    /// The user's uid, which must not be missing.
+    /// The source of the UID. If this is a claim, a token must have it.
     pub uid: Option<Source>,
-    /// The user's extras, by their keys.
+    /// The user's `extra` attributes: each key with the expression for its values.
     pub extra: Vec<(String, Expression)>,
     /// Validation rules for the mapped user.
     pub user_rules: Vec<Rule>,
@@ -34,7 +35,7 @@ pub struct JwtIssuer {
 pub enum Source {
     /// A claim.
     Claim(PrefixedClaim),
-    /// An expression over all claims.
+    /// A CEL expression, which can read all claims.
     Expression(Expression),
 }
 

@@ -1,4 +1,4 @@
-//! An issuer's public keys, as JSON Web Key Sets list them.
+//! Parses and holds the public keys of a JWT issuer, which it publishes as a JSON Web Key Set.
 
 use std::fmt;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ struct Key {
 }
 
 impl KeySet {
-    /// Reads a JSON Web Key Set. Keys of other kinds or for other uses are left out.
+    /// Parses a JSON Web Key Set. Malformed keys, encryption keys and keys of unsupported types are
+    /// skipped.
     ///
     /// # Errors
     /// [`KeySetError`]
@@ -62,7 +63,8 @@ impl KeySet {
         self.0.is_empty()
     }
 
-    /// Checks a token's signature with the keys of its `kid`, or with all if it names none.
+    /// Verifies a token's signature with the keys that match its `kid`. If the token has no `kid`,
+    /// all keys are tried.
     pub(super) fn verify(&self, token: &str, header: &Header) -> Result<(), String> {
         let id = header.kid.as_deref().filter(|id| !id.is_empty());
         let keys = self.0.iter().filter(|key| id.is_none() || key.id.as_deref() == id);
@@ -81,7 +83,8 @@ impl KeySet {
 }
 
 impl Key {
-    /// Parses a JSON Web Key. Reads only the fields it needs, since issuers differ on the others.
+    /// Parses a JSON Web Key. Only the necessary fields are read, because issuers write the other
+    /// fields in different forms.
     fn read(key: &Value) -> Option<Self> {
         let number = |field: &str| {
             let text = key[field].as_str()?.trim_end_matches('=');

@@ -16,7 +16,7 @@ use crate::authenticate::token::{TokenAuthenticator, TokenUser};
 const ISSUER: &str = "https://issuer.example.com";
 const NOW: i64 = 1_800_000_000;
 
-/// A key pair of the issuer, with its public JSON Web Key.
+/// A signing key of the test issuer.
 struct Pair {
     id: &'static str,
     algorithm: Algorithm,
@@ -217,7 +217,7 @@ fn forged_tokens_are_rejected() {
                  signature";
     assert_eq!(error, wrong);
 
-    // The claims of one token with the signature of another.
+    // Combine the claims of one token with the signature of another.
     let one = pair.sign(&claims(json!({})));
     let other = pair.sign(&claims(json!({ "sub": "root" })));
     let cut = |token: &str, at: usize| token.split('.').nth(at).unwrap().to_owned();

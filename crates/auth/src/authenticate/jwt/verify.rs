@@ -57,7 +57,7 @@ impl JwtTokens {
         })
     }
 
-    /// Checks times, signature and audience.
+    /// Checks a token's time claims, algorithm, signature and audience.
     fn verify(
         &self,
         header: &Header,
@@ -100,7 +100,7 @@ impl JwtTokens {
         self.keys.current().ok_or("oidc: authenticator not initialized")?.verify(token, header)
     }
 
-    /// The endpoint for the groups, if they are a distributed claim.
+    /// Returns where to fetch the user's groups, if they are a distributed claim.
     fn groups_source(&self, claims: &Claims) -> Result<Option<ClaimSource>, String> {
         match &self.issuer.groups {
             Some(Source::Claim(groups)) => ClaimSource::of(claims, &groups.claim),
@@ -109,7 +109,7 @@ impl JwtTokens {
     }
 }
 
-/// Checks the time claims against the caller's clock.
+/// Checks `exp` and `nbf` against `now`. The `iat` claim only has to be well formed.
 fn check_times(claims: &Claims, now: i64) -> Result<(), String> {
     claims.seconds("iat")?;
     match claims.seconds("exp")? {
@@ -147,7 +147,8 @@ impl ExternalTokens {
         self.current.store(Arc::new(issuers));
     }
 
-    /// The token's issuer, if none of its known keys signed the token: they may have rotated.
+    /// Returns the URL of the token's issuer if none of that issuer's known keys signed the token.
+    /// The issuer may have rotated its keys, so the caller should fetch them again.
     #[must_use]
     pub fn issuer_to_ask(&self, token: &str) -> Option<String> {
         let (header, claims) = unverified(token)?;
@@ -157,8 +158,8 @@ impl ExternalTokens {
         issuer.check_signature(&header, token).is_err().then(|| issuer.issuer.url.clone())
     }
 
-    /// The distributed claim that a valid token still lacks. A forged token names none, so it
-    /// cannot make the server call a URL.
+    /// Returns the token's distributed claim, unless it has recently been fetched. The token is
+    /// verified first, so that a forged token cannot make the server call a URL.
     #[must_use]
     pub fn claim_to_fetch(&self, token: &str, now_unix_seconds: i64) -> Option<ClaimSource> {
         let (header, claims) = unverified(token)?;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// All claims. Times are Unix seconds.
+/// The payload of a token. Times are in Unix seconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Claims {
@@ -40,9 +40,9 @@ pub(super) struct PrivateClaims {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ObjectRef {
-    /// Its name.
+    /// The object's name.
     pub name: String,
-    /// Its uid.
+    /// The object's UID.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub uid: String,
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::keys::PublicKey;
 use crate::authenticate::jws::Material;
 
-/// The public keys.
+/// The document at `/openid/v1/jwks`, with the public keys that verify service account tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct JsonWebKeySet {
     /// The keys, in the server's order.
@@ -23,17 +23,17 @@ pub struct JsonWebKey {
     pub usage: &'static str,
     /// `RSA` or `EC`.
     pub kty: &'static str,
-    /// Key id.
+    /// The key ID.
     pub kid: String,
     /// Curve of an EC key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub crv: Option<&'static str>,
     /// Signature algorithm.
     pub alg: &'static str,
-    /// X of an EC key.
+    /// The x coordinate of an EC key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub x: Option<String>,
-    /// Y of an EC key.
+    /// The y coordinate of an EC key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub y: Option<String>,
     /// Modulus of an RSA key.
@@ -44,7 +44,7 @@ pub struct JsonWebKey {
     pub e: Option<String>,
 }
 
-/// The issuer's configuration.
+/// The document at `/.well-known/openid-configuration`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct OpenIdConfiguration {
     /// The issuer.
@@ -55,12 +55,12 @@ pub struct OpenIdConfiguration {
     pub response_types_supported: [&'static str; 1],
     /// Always `public`.
     pub subject_types_supported: [&'static str; 1],
-    /// Algorithms of the keys, each once.
+    /// The signing algorithms of the keys, sorted and without duplicates.
     pub id_token_signing_alg_values_supported: Vec<&'static str>,
 }
 
 impl JsonWebKeySet {
-    /// The set of these keys.
+    /// Converts public keys into a JSON Web Key Set.
     #[must_use]
     pub fn new(keys: &[PublicKey]) -> Self {
         Self { keys: keys.iter().map(JsonWebKey::new).collect() }

@@ -9,7 +9,7 @@ use super::claims::{Audiences, Claims, ObjectRef, PrivateClaims};
 use super::keys::SigningKey;
 use crate::user::ServiceAccountName;
 
-/// A token that could not be signed.
+/// The error for a token that could not be signed.
 #[derive(Debug, thiserror::Error)]
 #[error("the token could not be signed: {0}")]
 pub struct IssueError(#[from] jsonwebtoken::errors::Error);
@@ -26,9 +26,9 @@ pub struct TokenIssuer {
 /// The contents of a token to issue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenSpec {
-    /// The account's namespace.
+    /// The service account's namespace.
     pub namespace: String,
-    /// The account.
+    /// The service account.
     pub account: ObjectRef,
     /// The object that the token is bound to. Deleting it invalidates the token.
     pub bound: Option<BoundObject>,
@@ -43,14 +43,14 @@ pub struct TokenSpec {
 /// The object that a token is bound to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BoundObject {
-    /// A pod of the account's namespace, and the node it runs on.
+    /// A pod in the service account's namespace.
     Pod {
         /// The pod.
         pod: ObjectRef,
-        /// Its node, once it has one.
+        /// The pod's node; `None` until the pod is scheduled.
         node: Option<ObjectRef>,
     },
-    /// A secret of the account's namespace.
+    /// A Secret in the service account's namespace.
     Secret(ObjectRef),
     /// A node.
     Node(ObjectRef),
@@ -89,7 +89,8 @@ impl TokenIssuer {
 
         match spec.bound.clone() {
             Some(BoundObject::Pod { pod, node }) => {
-                (kubernetes.pod, kubernetes.node) = (Some(pod), node);
+                kubernetes.pod = Some(pod);
+                kubernetes.node = node;
             }
             Some(BoundObject::Secret(secret)) => kubernetes.secret = Some(secret),
             Some(BoundObject::Node(node)) => kubernetes.node = Some(node),

@@ -1,4 +1,4 @@
-//! Keys that sign and verify tokens, from PEM files.
+//! Reads the keys that sign and verify service account tokens from PEM files.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -34,10 +34,10 @@ pub enum KeyError {
     /// The text is not PEM.
     #[error("malformed PEM: {0}")]
     Pem(String),
-    /// No block holds a private key that can be used.
+    /// No PEM block holds a usable private key.
     #[error("data does not contain a valid RSA or ECDSA private key")]
     NoPrivateKey,
-    /// No block holds a public key that can be used.
+    /// No PEM block holds a usable public key.
     #[error("data does not contain any valid RSA or ECDSA public keys")]
     NoPublicKeys,
     /// Key generation failed.
@@ -71,13 +71,13 @@ impl KeyAlgorithm {
 /// A key that verifies tokens.
 #[derive(Clone)]
 pub struct PublicKey {
-    /// base64url of the SHA-256 of the key in DER.
+    /// The SHA-256 hash of the DER-encoded key, in base64url.
     id: String,
     pub(super) material: Material,
 }
 
 impl PublicKey {
-    /// The key id in token headers.
+    /// The key ID, which is the `kid` in token headers.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
@@ -92,8 +92,8 @@ impl PublicKey {
         }
     }
 
-    /// The algorithm in the type of release 0.1.0, which maps a P-521 key to the nearest variant.
-    /// Prefer [`Self::signing_algorithm`].
+    /// The algorithm as the older `KeyAlgorithm` type. That type lacks `ES512`, so a P-521 key is
+    /// reported as `ES384`. Prefer [`Self::signing_algorithm`].
     #[must_use]
     pub fn algorithm(&self) -> KeyAlgorithm {
         match self.signing_algorithm() {
@@ -113,7 +113,7 @@ impl PublicKey {
         Some(Self { id: URL_SAFE_NO_PAD.encode(digest(&SHA256, der)), material })
     }
 
-    /// Reads one PEM block; private keys give their public half.
+    /// Reads the public key in a PEM block, which may also hold a certificate or a private key.
     fn from_block(block: &Block) -> Option<Self> {
         let der = block.der.as_slice();
         match block.label.as_str() {
@@ -179,7 +179,7 @@ impl SigningKey {
         Self::from_pem(&read(path)?)
     }
 
-    /// A new key on P-256, as PEM, for servers that are given none.
+    /// Generates a P-256 key in PEM format, for a server that has no configured signing key.
     ///
     /// # Errors
     /// [`KeyError::Generation`] if the system gives no randomness.
@@ -191,13 +191,14 @@ impl SigningKey {
         Ok(pem::encode("PRIVATE KEY", document.map_err(|_| KeyError::Generation)?.as_ref()))
     }
 
-    /// The public half.
+    /// The corresponding public key.
     #[must_use]
     pub fn public(&self) -> &PublicKey {
         &self.public
     }
 
-    /// The label is not trusted to name the format, since tools mix them up.
+    /// Reads the private key in a PEM block. Every format is tried whatever the block's label says,
+    /// because tools mix up the labels.
     fn from_block(block: &Block) -> Option<Self> {
         let der = block.is_private_key().then_some(block.der.as_slice())?;
 
@@ -212,7 +213,7 @@ impl SigningKey {
             &ECDSA_P384_SHA384_FIXED_SIGNING,
             &ECDSA_P521_SHA512_FIXED_SIGNING,
         ];
-        // Takes PKCS#8 as well as SEC 1.
+        // `from_private_key_der` accepts both PKCS#8 and SEC 1.
         let pair = curves
             .into_iter()
             .find_map(|curve| EcdsaKeyPair::from_private_key_der(curve, der).ok())?;
@@ -233,7 +234,7 @@ fn read(path: &Path) -> Result<Vec<u8>, KeyError> {
         .map_err(|source| KeyError::Unreadable { path: path.to_owned(), source })
 }
 
-/// The PEM blocks of a file. A broken block is an error only if there is no other.
+/// Returns the PEM blocks of a file. Broken blocks are skipped, unless all blocks are broken.
 fn blocks(file: &[u8]) -> Result<Vec<Block>, KeyError> {
     let blocks = pem::blocks(&pem::text_of_file(file));
     match blocks.first() {

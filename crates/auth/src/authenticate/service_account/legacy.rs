@@ -1,5 +1,5 @@
-//! The tokens that kube-controller-manager writes into Secrets. They never expire, and last as long
-//! as their Secret and their ServiceAccount.
+//! Legacy service account tokens, which kube-controller-manager writes into Secrets. They have no
+//! expiry time, and are valid as long as their Secret and their ServiceAccount exist.
 
 use std::sync::Arc;
 
@@ -18,15 +18,15 @@ const ISSUER: &str = "kubernetes/serviceaccount";
 /// kube-controller-manager sets this label on the Secret of a token that has long been unused.
 pub const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
 
-/// The Secret and the account that a token names.
+/// The Secret and the service account that a legacy token names in its claims.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SecretClaims {
-    /// Their namespace.
+    /// The namespace of the Secret and the service account.
     pub namespace: String,
     /// The Secret's name.
     pub secret: String,
-    /// The account's name.
+    /// The service account's name.
     pub account: String,
 }
 
@@ -39,17 +39,17 @@ impl SecretClaims {
     }
 }
 
-/// A Secret of a service account token.
+/// The Secret that holds a legacy token.
 pub struct TokenSecret {
-    /// Its `data.token`.
+    /// The Secret's `data.token`.
     pub token: Vec<u8>,
     /// Whether the Secret is being deleted, or its token is revoked for another reason.
     pub is_revoked: bool,
 }
 
-/// Finds the Secrets of tokens, and their accounts.
+/// Looks up the Secrets and service accounts of legacy tokens.
 pub trait TokenSecrets: ObjectLookup {
-    /// The Secret, if it exists now.
+    /// Returns the Secret, if it exists.
     fn token_secret(&self, namespace: &str, name: &str) -> Option<TokenSecret>;
 
     /// Whether the Secret has the label [`INVALID_SINCE`].
@@ -57,7 +57,8 @@ pub trait TokenSecrets: ObjectLookup {
         false
     }
 
-    /// Called when the Secret's token is used, if it is valid or only marked invalid.
+    /// Records a use of the Secret's token. This is also called for a token that is then rejected
+    /// because its Secret is marked invalid.
     fn note_use(&self, _namespace: &str, _name: &str, _now_unix_seconds: i64) {}
 }
 
@@ -67,7 +68,7 @@ pub struct LegacyTokens {
     pub keys: Vec<PublicKey>,
     /// `--api-audiences`, the implicit audiences of these tokens.
     pub api_audiences: Vec<String>,
-    /// `None` with `--service-account-lookup=false`.
+    /// Looks up a token's Secret and service account; `None` with `--service-account-lookup=false`.
     pub objects: Option<Arc<dyn TokenSecrets>>,
 }
 
@@ -88,7 +89,7 @@ struct Claims {
     uid: String,
 }
 
-/// Signs the token for a Secret of the account with this uid.
+/// Signs a legacy token for the Secret named `secret`. `uid` is the service account's UID.
 pub fn issue_secret_token(
     issuer: &TokenIssuer,
     account: ServiceAccountName<'_>,

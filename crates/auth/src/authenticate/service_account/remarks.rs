@@ -3,15 +3,15 @@
 use super::claims::Claims;
 use crate::authenticate::jws::unverified;
 
-/// What is reported of a token.
+/// The facts about a token that audit annotations and metrics need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenRemarks {
     /// The `sub` claim.
     pub subject: String,
-    /// Whether it has no audience.
+    /// Whether the token has no audience, which marks it as a legacy token.
     pub is_legacy: bool,
-    /// The seconds since its holder should have replaced it, negative before then. `None` unless the
-    /// token's lifetime was extended.
+    /// The seconds since the token's `warnafter` time, by which the client should have replaced it.
+    /// Negative before that time, and `None` unless the token's lifetime was extended.
     pub overdue_seconds: Option<i64>,
 }
 

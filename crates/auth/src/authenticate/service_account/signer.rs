@@ -1,6 +1,7 @@
 //! Signs tokens with ring if it supports the key, and otherwise with AWS-LC.
 //!
-//! AWS-LC's first random number costs over 100 ms, and every start signs a token for the kubeconfig.
+//! ring is preferred because AWS-LC's first random number takes over 100 ms, and the server signs a
+//! token for its kubeconfig at every start.
 
 use aws_lc_rs::signature as aws;
 use base64::Engine as _;
@@ -15,14 +16,14 @@ use ring::signature::{
 pub(super) enum Signer {
     Ecdsa(Box<EcdsaKeyPair>),
     Rsa(Box<RsaKeyPair>),
-    /// A key on P-521.
+    /// A P-521 key, which ring does not support.
     OtherEcdsa(aws::EcdsaKeyPair),
-    /// A key above 4,096 bits, or with a small exponent.
+    /// An RSA key that ring rejects, because it has more than 4,096 bits or a small exponent.
     OtherRsa(aws::RsaKeyPair),
 }
 
 impl Signer {
-    /// `der` is the same key in PKCS#1 or PKCS#8.
+    /// `der` is the PKCS#1 or PKCS#8 encoding of `key`.
     pub(super) fn rsa(key: aws::RsaKeyPair, der: &[u8]) -> Self {
         let ring = RsaKeyPair::from_der(der).or_else(|_| RsaKeyPair::from_pkcs8(der));
         ring.map_or(Self::OtherRsa(key), |key| Self::Rsa(Box::new(key)))

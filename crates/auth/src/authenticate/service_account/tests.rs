@@ -25,7 +25,9 @@ impl Objects {
     }
 
     fn deleted_at(mut self, unix_seconds: i64) -> Self {
-        self.0.values_mut().for_each(|object| object.deleted_unix_seconds = Some(unix_seconds));
+        for object in self.0.values_mut() {
+            object.deleted_unix_seconds = Some(unix_seconds);
+        }
         self
     }
 }

@@ -15,28 +15,29 @@ use crate::user::{
     User,
 };
 
-/// The allowed clock skew, and how long a token outlasts a deletion timestamp.
+/// The allowed clock skew. A token also stays valid this long after the `deletionTimestamp` of its
+/// service account or bound object.
 const LEEWAY_SECONDS: i64 = 60;
 const WRONG_SIGNATURE: &str = "go-jose/go-jose: error in cryptographic primitive";
 const INVALIDATED: &str = "service account token has been invalidated";
 
-/// An object that exists.
+/// The metadata of an existing object that a token depends on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveObject {
-    /// Its uid.
+    /// The object's UID.
     pub uid: String,
-    /// Its deletion timestamp, in Unix seconds.
+    /// The object's `deletionTimestamp`, in Unix seconds.
     pub deleted_unix_seconds: Option<i64>,
 }
 
 /// The kinds of objects that a token can be bound to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObjectKind {
-    /// The account itself.
+    /// The token's service account.
     ServiceAccount,
-    /// A pod of its namespace.
+    /// A pod in the service account's namespace.
     Pod,
-    /// A secret of its namespace.
+    /// A Secret in the service account's namespace.
     Secret,
     /// A node.
     Node,
@@ -68,7 +69,7 @@ pub struct ServiceAccountTokens {
     pub keys: Vec<PublicKey>,
     /// `--api-audiences`
     pub api_audiences: Vec<String>,
-    /// Finds accounts and bound objects.
+    /// Looks up service accounts and the objects that tokens are bound to.
     pub objects: Arc<dyn ObjectLookup>,
 }
 
@@ -148,7 +149,8 @@ impl ServiceAccountTokens {
     }
 }
 
-/// The `asked` audiences that the token has. An empty list means the server's audiences.
+/// Returns the `asked` audiences that the token has. If `claimed` or `asked` is empty, the server's
+/// audiences are used in its place.
 pub(super) fn shared_audiences(
     claimed: &Audiences,
     of_server: &[String],
@@ -164,7 +166,8 @@ pub(super) fn shared_audiences(
     Ok(shared)
 }
 
-/// Verifies a token with the key of its `kid`, or any key if none has it, and returns the claims.
+/// Verifies a token's signature and returns its claims. If no key matches the token's `kid`, all
+/// keys are tried.
 pub(super) fn verify_signature<T: DeserializeOwned>(
     keys: &[PublicKey],
     token: &str,

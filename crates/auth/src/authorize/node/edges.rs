@@ -4,7 +4,8 @@ use serde_json::Value;
 
 use super::graph::{Edge, Vertex, VertexKind};
 
-/// The annotation of mirror pods. A mirror pod gives its kubelet access to nothing.
+/// The annotation that marks mirror pods. A kubelet gets no access to the objects that a mirror pod
+/// references.
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 pub(super) const POD_CERTIFICATE_REQUESTS: (&str, &str) =
@@ -13,13 +14,13 @@ pub(super) const POD_CERTIFICATE_REQUESTS: (&str, &str) =
 /// The kinds of objects that add edges to the graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeObject {
-    /// Runs on a node, and references other objects.
+    /// A Pod links its node to the objects that it references.
     Pod,
-    /// Is bound to a claim, and references Secrets.
+    /// A PersistentVolume links its claim to the Secrets that it references.
     PersistentVolume,
-    /// Belongs to a node.
+    /// A VolumeAttachment is linked to the node in its `spec.nodeName`.
     VolumeAttachment,
-    /// Belongs to a node.
+    /// A ResourceSlice is linked to the node in its `spec.nodeName`.
     ResourceSlice,
 }
 
@@ -28,17 +29,18 @@ impl NodeObject {
     pub const ALL: [Self; 4] =
         [Self::Pod, Self::PersistentVolume, Self::VolumeAttachment, Self::ResourceSlice];
 
-    /// Group and resource.
+    /// The API group and the plural name of the resource.
     #[must_use]
     pub fn group_resource(self) -> (&'static str, &'static str) {
         GraphSource::from(self).group_resource
     }
 }
 
-/// A resource whose objects add edges to the graph. Unlike [`NodeObject`], the list may grow.
+/// A resource whose objects add edges to the graph. Unlike the enum [`NodeObject`], this type can
+/// cover further resources without breaking callers.
 #[derive(Debug, Clone, Copy)]
 pub struct GraphSource {
-    /// Group and resource.
+    /// The API group and the plural name of the resource.
     pub group_resource: (&'static str, &'static str),
     kind: VertexKind,
 }
@@ -60,7 +62,7 @@ impl From<NodeObject> for GraphSource {
 }
 
 impl GraphSource {
-    /// All such resources.
+    /// All resources whose objects add edges to the graph.
     pub fn all() -> impl Iterator<Item = Self> {
         let requests = Self {
             group_resource: POD_CERTIFICATE_REQUESTS,
@@ -115,7 +117,9 @@ pub(super) fn needs(name: &str, pod: &Value) -> Needs {
     }
 
     for list in ["initContainers", "containers", "ephemeralContainers"] {
-        items(&spec[list]).for_each(|container| environment(&mut needs, container));
+        for container in items(&spec[list]) {
+            environment(&mut needs, container);
+        }
     }
 
     for volume in items(&spec["volumes"]) {

@@ -18,7 +18,7 @@ pub(super) enum VertexKind {
     PodCertificateRequest,
 }
 
-/// An object; the namespace is empty if it is cluster-scoped.
+/// An object in the graph. The namespace is empty for cluster-scoped objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Vertex {
     kind: VertexKind,
@@ -35,11 +35,13 @@ impl Vertex {
 /// An edge from a referenced object to the object that references it.
 pub(super) type Edge = (Vertex, Vertex);
 
-/// The edges, and the object that added each. By construction only one object adds a given edge.
+/// All edges, and which object added each. No two objects add the same edge, so removing one
+/// object's edges cannot affect those of another.
 #[derive(Debug, Default)]
 pub(super) struct Graph {
     /// The objects that each vertex references.
     needs: BTreeMap<Vertex, BTreeSet<Vertex>>,
+    /// The edges that each object has added.
     told: BTreeMap<Vertex, Vec<Edge>>,
 }
 
@@ -68,7 +70,9 @@ impl Graph {
     pub(super) fn forget(&mut self, like: &Vertex) {
         let tellers: Vec<Vertex> =
             self.told.keys().filter(|teller| teller.kind == like.kind).cloned().collect();
-        tellers.into_iter().for_each(|teller| self.put(teller, Vec::new()));
+        for teller in tellers {
+            self.put(teller, Vec::new());
+        }
     }
 
     /// Whether a path leads from an object to a node. The search starts at the node: a node has few

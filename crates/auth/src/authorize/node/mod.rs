@@ -23,19 +23,20 @@ use graph::{Graph, Vertex, VertexKind};
 
 pub use edges::{GraphSource, NodeObject};
 
-/// The namespace of nodes' leases.
+/// The namespace of the nodes' Leases.
 const LEASES: &str = "kube-node-lease";
 /// The default ClusterRole whose rules decide the requests that have no special handling.
 const ROLE: &str = "system:node";
 
-/// Decides for kubelets, and has no opinion about others.
+/// Authorizes the requests of kubelets, and has no opinion about other users.
 #[derive(Debug)]
 pub struct NodeAuthorizer {
     graph: RwLock<Graph>,
     rules: Vec<PolicyRule>,
     has_pod_certificates: bool,
     reads_service_accounts: bool,
-    /// Otherwise a kubelet may list the pods, Nodes and ResourceSlices of all nodes.
+    /// The feature gate `AuthorizeNodeWithSelectors`. If it is off, a kubelet may list the pods,
+    /// Nodes and ResourceSlices of all nodes.
     needs_selectors: bool,
 }
 
@@ -73,7 +74,7 @@ impl NodeAuthorizer {
         self.forget_source(kind.into());
     }
 
-    /// Replaces the edges of an object, which is `None` once it is deleted.
+    /// Replaces the edges of an object. Pass `None` for a deleted object.
     pub fn observe(
         &self,
         source: GraphSource,
@@ -175,7 +176,7 @@ impl NodeAuthorizer {
             "get" | "update" | "patch" | "delete" => {
                 self.related(node, VertexKind::ResourceSlice, asked)
             }
-            // NodeRestriction checks each deleted slice.
+            // For `deletecollection`, the NodeRestriction plugin checks each deleted slice.
             "watch" | "list" | "deletecollection" if !self.needs_selectors => Ok(()),
             "watch" | "list" | "deletecollection" if asked.selects("spec.nodeName", node) => Ok(()),
             "watch" | "list" | "deletecollection" => {
@@ -225,7 +226,7 @@ impl NodeAuthorizer {
     }
 }
 
-/// `Ok` if the request is allowed, and otherwise the reason.
+/// `Ok` if a kubelet's request is allowed, and otherwise the reason why it is not.
 type Answer = Result<(), Cow<'static, str>>;
 
 /// A kubelet's request.
@@ -235,7 +236,8 @@ struct Asked<'a> {
 }
 
 impl Asked<'_> {
-    /// Whether the field selector requires `field` to equal `value`. An invalid one requires nothing.
+    /// Whether the field selector requires `field` to equal `value`. False if the selector is
+    /// invalid.
     fn selects(&self, field: &str, value: &str) -> bool {
         api::field_selector::parse(self.target.field_selector).is_ok_and(|terms| {
             terms.iter().any(|term| term.equal && term.field == field && term.value == value)
@@ -320,7 +322,8 @@ impl Authorizer for NodeAuthorizer {
     }
 }
 
-/// False for what a kubelet sends all the time: its Lease, its status, that of its pods, and Events.
+/// Whether the decision on a request may depend on the graph. This is false for users other than
+/// kubelets, and for a kubelet's frequent requests: Leases, Nodes, Events and pod status.
 #[doc(hidden)]
 pub fn needs_graph(attributes: &Attributes<'_>) -> bool {
     let Target::Resource(target) = attributes.target else { return false };

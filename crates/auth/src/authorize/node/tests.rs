@@ -8,7 +8,8 @@ fn kubelet(node: &str) -> User {
     User::new(format!("{NODE_PREFIX}{node}")).with_groups([NODES_GROUP])
 }
 
-/// Asks as a kubelet: `verb group/resource[/subresource] [namespace/]name [selector]`.
+/// Authorizes a kubelet's request, which is written as
+/// `verb group/resource[/subresource] [namespace/]name [selector]`.
 fn ask(authorizer: &NodeAuthorizer, node: &str, question: &str) -> Result<(), String> {
     let mut words = question.split(' ');
     let mut word = || words.next().unwrap_or_default();

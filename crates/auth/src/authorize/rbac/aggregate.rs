@@ -1,7 +1,9 @@
-//! ClusterRoles, and how `admin`, `edit`, `view` and others aggregate them.
+//! The index of ClusterRoles, including aggregated ones such as `admin`, `edit` and `view`. The
+//! roles that an aggregated role selects are called its parts.
 //!
-//! The rules of an aggregated role are never computed ahead. The first lookup after a change follows its
-//! selectors through an index of labels. So a change touches no other role, and is in force for all at once.
+//! The rules of an aggregated role are computed lazily: the first lookup after a change finds its
+//! parts in an index of labels. So a change of one role updates no other role, and takes effect in
+//! all aggregated roles at once.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,10 +17,11 @@ use super::objects::{LabelSelector, Role};
 use super::roles::Rules;
 use super::rule::PolicyRule;
 
-/// The rules of each cluster role, with those of aggregated roles put together.
+/// Returns the rules of each ClusterRole. An aggregated role includes the rules of the roles that
+/// it selects.
 ///
-/// Roles contribute in the order of their names and each rule once. Aggregated roles may be parts
-/// of others.
+/// The selected roles are taken in the order of their names, and duplicate rules are dropped. An
+/// aggregated role can itself be selected by another.
 #[must_use]
 pub fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> {
     let all = ClusterRoles::of(cluster_roles);
@@ -38,11 +41,13 @@ pub(super) struct ClusterRole {
 #[derive(Debug)]
 enum Content {
     Rules(Rules),
-    /// The role's own rules count besides those of its parts, until a controller replaces them.
+    /// An aggregated role: its stored rules, its selectors, and the cached rules of its parts. The
+    /// stored rules apply in addition to those of the parts, until a controller replaces them.
     Aggregation(Rules, Vec<PartSelector>, Mutex<Option<Found>>),
 }
 
-/// The rules of an aggregated role's parts, as they were after so many changes of ClusterRoles.
+/// The cached rules of an aggregated role's parts. They are valid while `changes` equals
+/// `ClusterRoles::changes`.
 #[derive(Debug)]
 struct Found {
     changes: u64,
@@ -52,7 +57,8 @@ struct Found {
 #[derive(Debug)]
 struct PartSelector {
     selector: Selector,
-    /// A label that every selected role has, with one of these values or, if there are none, with any.
+    /// A label that every selected role must have, to narrow the search: its key and its allowed
+    /// values. An empty set allows any value.
     required: Option<(String, BTreeSet<String>)>,
 }
 
@@ -70,7 +76,7 @@ impl ClusterRole {
         Self { name: role.metadata.name.into(), key, labels: role.metadata.labels, content }
     }
 
-    /// For each of its selectors, the key of the label that it requires.
+    /// For each of the role's selectors, the key of the label that the selector requires, if any.
     fn required_keys(&self) -> impl Iterator<Item = Option<String>> {
         let selectors = match &self.content {
             Content::Rules(_) => &[][..],
@@ -101,26 +107,30 @@ type ByKey = BTreeMap<NameKey, Arc<ClusterRole>>;
 /// All ClusterRoles.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterRoles {
-    /// Counts only the changes of roles that may be parts.
+    /// The number of changes of roles that a selector may match. It invalidates the cached parts.
     changes: u64,
     /// How many selectors require each label key. `None` counts those that require no label.
     selectors_by_key: BTreeMap<Option<String>, usize>,
     by_name: BTreeMap<Arc<str>, Arc<ClusterRole>>,
-    /// By the key and the value of each label.
+    /// The roles by label key, and then by label value.
     by_label: BTreeMap<String, BTreeMap<String, ByKey>>,
 }
 
 impl ClusterRoles {
     pub(crate) fn of(roles: &[Role]) -> Self {
         let mut all = Self::default();
-        roles.iter().for_each(|role| drop(all.put(Arc::new(ClusterRole::new(role.clone())))));
+        for role in roles {
+            all.put(Arc::new(ClusterRole::new(role.clone())));
+        }
         all
     }
 
-    /// Returns the role that it replaces.
+    /// Adds a role, and returns the previous role of that name.
     pub(super) fn put(&mut self, role: Arc<ClusterRole>) -> Option<Arc<ClusterRole>> {
         let replaced = self.remove(&role.name);
-        role.required_keys().for_each(|key| *self.selectors_by_key.entry(key).or_default() += 1);
+        for key in role.required_keys() {
+            *self.selectors_by_key.entry(key).or_default() += 1;
+        }
         self.count_change(&role);
 
         for (key, value) in &role.labels {
@@ -157,7 +167,7 @@ impl ClusterRoles {
         Some(role)
     }
 
-    /// Makes all aggregated roles search again, unless no selector can match this role.
+    /// Invalidates the cached parts of all aggregated roles, unless no selector can match `role`.
     fn count_change(&mut self, role: &ClusterRole) {
         let mut keys = role.labels.keys().cloned().map(Some).chain([None]);
         self.changes += u64::from(keys.any(|key| self.selectors_by_key.contains_key(&key)));
@@ -253,7 +263,7 @@ impl ClusterRoles {
     }
 }
 
-/// The rules of a role, which stay valid after the policy has changed.
+/// A snapshot of a role's rules, which can be read after the policy's lock is released.
 pub(super) struct Parts {
     rules: Arc<[Rules]>,
     is_aggregated: bool,
@@ -264,7 +274,7 @@ impl Parts {
         Self { rules: Arc::new([Arc::clone(rules)]), is_aggregated: false }
     }
 
-    /// An aggregated role has each rule once.
+    /// Iterates over the rules. Duplicates are skipped only for an aggregated role.
     pub(super) fn iter(&self) -> impl Iterator<Item = &PolicyRule> {
         let mut seen = BTreeSet::new();
         let all = self.rules.iter().flat_map(|rules| rules.iter());
@@ -279,7 +289,7 @@ mod tests {
 
     use super::*;
 
-    /// Unless it is aggregated, it has one rule with its name as the verb.
+    /// Builds a ClusterRole. Without selectors, it has one rule, whose verb is the role's name.
     fn role(name: &str, label: &str, selectors: Option<Value>) -> Role {
         let rule = selectors.map(|it| json!({ "clusterRoleSelectors": it }));
         let rules = rule.is_none().then(|| json!([{ "verbs": [name] }]));

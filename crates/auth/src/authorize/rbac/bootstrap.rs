@@ -1,9 +1,10 @@
 //! The roles and bindings that every server starts with.
 //!
-//! They are kept as data, one object a line, without the label and the annotation that all of them
-//! carry. An object or rule with `when` exists only with that gate or change, or with `!` only
-//! without it. Of several, separated by spaces, all must hold. Fields stand in the order in which
-//! they are stored.
+//! They are kept in `bootstrap-policy.jsonl`, one object per line, without the label and the
+//! annotation that all of them have. An object or rule with a `when` field exists only if the named
+//! feature gate or version change is on, or with the prefix `!`, only if it is off. If `when` has
+//! several names, separated by spaces, all must hold. Fields are listed in the order in which they
+//! are stored.
 
 pub(crate) mod lines;
 
@@ -17,11 +18,11 @@ pub use crate::compat::{objects, policy};
 const POLICY: &str = include_str!("../../../data/bootstrap-policy.jsonl");
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
-/// Default policy that cannot be read; a defect of this crate's data.
+/// A line of the default policy cannot be parsed, which is a bug in this crate's data.
 #[derive(Debug, thiserror::Error)]
 #[error("line {line} of the default policy: {source}")]
 pub struct BootstrapError {
-    /// Line in the data, from 1.
+    /// The line in `bootstrap-policy.jsonl`, from 1.
     pub line: usize,
     /// The parse error.
     pub source: ObjectError,
@@ -29,7 +30,7 @@ pub struct BootstrapError {
 
 /// The default ClusterRoles, ClusterRoleBindings, Roles and RoleBindings as objects to store, each
 /// with `apiVersion`, `kind` and the bootstrap label and annotation. They are parsed one at a time,
-/// since holding all of them would be the peak memory use of a start.
+/// because holding all of them at once would set the peak memory use during startup.
 ///
 /// # Errors
 /// [`BootstrapError`] if the data is broken.
@@ -57,14 +58,15 @@ fn at(index: usize, source: ObjectError) -> BootstrapError {
     BootstrapError { line: index + 1, source }
 }
 
-/// Removes the `when` of an object or rule, and returns whether it holds.
+/// Removes the `when` field of an object or rule, and returns whether its condition holds.
 fn take_condition(fields: &mut Map<String, Value>, features: &Features) -> bool {
     let Some(Value::String(when)) = fields.shift_remove("when") else { return true };
     when.split(' ')
         .all(|term| features.by_name(term.trim_start_matches('!')) == Some(!term.starts_with('!')))
 }
 
-/// The fields of a line that hold with these features; `None` if the object does not exist.
+/// Parses a line, without the rules whose `when` is false. Returns `None` if the `when` of the
+/// whole object is false.
 fn fields(
     line: &str,
     features: &Features,

@@ -60,7 +60,8 @@ fn rights(rule: &PolicyRule) -> impl Iterator<Item = Right<'_>> {
         let any = rule.resource_names.is_empty().then_some(None);
         rule.resource_names.iter().map(|name| Some(name.as_str())).chain(any)
     };
-    // Groups without resources grant nothing, and would be iterated for each verb.
+    // A rule without resources grants nothing in its API groups, so do not loop over them for each
+    // verb.
     let groups = if rule.resources.is_empty() { &[] } else { rule.api_groups.as_slice() };
     rule.verbs.iter().flat_map(move |verb| {
         let resources = groups.iter().flat_map(move |group| {

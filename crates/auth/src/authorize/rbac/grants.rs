@@ -21,26 +21,26 @@ pub(super) struct Grants {
     by_group: BySubject,
 }
 
-/// A binding, which all its grants share.
+/// A binding, prepared for lookups. The grants of all its subjects share it.
 #[derive(Debug)]
 pub(super) struct IndexedBinding {
     key: NameKey,
     pub(super) namespace: String,
     pub(super) role_ref: RoleRef,
-    /// How the reason of a decision names the binding and its role.
+    /// The text that names the binding and its role in the reason of an Allow decision.
     description: String,
-    /// Each subject once, with how that reason names it.
+    /// The distinct subjects, each with the text that names it in the reason of an Allow decision.
     holders: BTreeMap<Holder, Arc<str>>,
 }
 
-/// The name under which a subject's grants are found.
+/// The user or group name under which a subject is indexed. A service account is indexed as a user.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Holder {
     User(Arc<str>),
     Group(Arc<str>),
 }
 
-/// A binding for one of its subjects.
+/// A binding together with one of its subjects.
 #[derive(Debug)]
 pub(super) struct Grant {
     pub(super) binding: Arc<IndexedBinding>,
@@ -75,14 +75,14 @@ impl IndexedBinding {
         }
     }
 
-    /// Identifies its role, by namespace and name.
+    /// The namespace and name of the bound role. The namespace is `None` for a ClusterRole.
     pub(super) fn role(&self) -> (Option<&str>, &str) {
         let is_namespaced = self.role_ref.kind != "ClusterRole";
         (is_namespaced.then_some(&self.namespace), &self.role_ref.name)
     }
 }
 
-/// Whom a subject means, and its description; `None` if it matches no user.
+/// Returns a subject's index key and description, or `None` if the subject can match no user.
 fn holder(subject: &Subject, binding_namespace: &str) -> Option<(Holder, Arc<str>)> {
     let name = subject.name.as_str();
     let namespace =
@@ -104,7 +104,7 @@ impl Grants {
         self.bindings.is_empty()
     }
 
-    /// Returns the binding that it replaces.
+    /// Adds a binding, and returns the previous binding of that name.
     pub(super) fn put(&mut self, binding: Arc<IndexedBinding>) -> Option<Arc<IndexedBinding>> {
         let replaced = self.remove(&binding.key);
         for (holder, subject) in &binding.holders {
@@ -129,7 +129,7 @@ impl Grants {
         Some(binding)
     }
 
-    /// The map that has a subject's grants, and its key there.
+    /// Returns the map that holds a subject's grants, and the subject's key in that map.
     fn place<'h>(&mut self, holder: &'h Holder) -> (&mut BySubject, &'h Arc<str>) {
         match holder {
             Holder::User(name) => (&mut self.by_user, name),
@@ -137,7 +137,8 @@ impl Grants {
         }
     }
 
-    /// One grant for each binding of a user, however many of its subjects mean that user.
+    /// Returns one grant for each binding that applies to a user, even if several of the binding's
+    /// subjects match the user.
     pub(super) fn of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Grant> {
         let mut seen_groups = BTreeSet::new();
         let mut seen_bindings = BTreeSet::new();

@@ -11,7 +11,7 @@ pub(super) enum Right<'a> {
     Path { path: &'a str, verb: &'a str },
 }
 
-/// Something that a rule lists.
+/// One value in the lists of a rule.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Listed<'a> {
     Verb(&'a str),
@@ -28,7 +28,7 @@ enum Listed<'a> {
 
 #[derive(Default)]
 pub(super) struct Held<'a> {
-    /// The numbers of the rules that list each value.
+    /// For each value, the indexes of the rules that list it.
     rules: BTreeMap<Listed<'a>, BTreeSet<usize>>,
     prefix_lengths: BTreeSet<usize>,
 }
@@ -93,7 +93,7 @@ impl<'a> Held<'a> {
     }
 }
 
-/// The rules that cover one part of a permission: those in any of these sets.
+/// The rules that cover one part of a permission, such as its verb: the union of these sets.
 type Covering<'h> = Vec<&'h BTreeSet<usize>>;
 
 fn share_a_rule(parts: &[Covering<'_>]) -> bool {

@@ -1,4 +1,4 @@
-//! The whole RBAC policy: how it changes, and what it decides.
+//! The index of all roles and bindings: applies changes to them, and authorizes requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use crate::authorize::rules::{NonResourceRule, ResourceRule, UserRules};
 use crate::authorize::{Attributes, Authorization, Decision, Target};
 use crate::user::User;
 
-/// Kubernetes lists a role's rules for each of a user's bindings to it. Further copies add nothing but
-/// memory, of which many small bindings to a large role would take gigabytes.
+/// How often one role's rules are repeated in the list of a user's rules. Kubernetes repeats them
+/// for every binding, but many small bindings to a large role would then take gigabytes.
 const ROLE_LISTINGS_MAX: usize = 4;
 
-/// All roles and bindings, ready for lookups. A grant names its role and does not copy it, so that a
-/// change of one object touches no other.
+/// All roles and bindings, ready for lookups. A grant names its role and does not copy it, so that
+/// a change of one object touches no other.
 #[derive(Debug, Default)]
 pub struct RbacIndex {
     roles: Roles,
@@ -28,8 +28,8 @@ pub struct RbacIndex {
     by_namespace: BTreeMap<String, Grants>,
 }
 
-/// A change of one object. All that grows with the object's size is done when this is made, so that
-/// applying it holds the authorizer's lock only briefly.
+/// A change of one object, ready to be applied. The expensive work is done when it is created, so
+/// that applying it holds the authorizer's lock only briefly.
 pub(super) struct Prepared(Edit);
 
 enum Edit {
@@ -39,7 +39,7 @@ enum Edit {
     Delete { kind: String, namespace: String, name: String },
 }
 
-/// What a change has taken out of the index, to be freed after the lock is released.
+/// The objects that changes have removed from the index, to be freed after the lock is released.
 #[derive(Default)]
 pub(super) struct Replaced {
     cluster_roles: Vec<Arc<ClusterRole>>,
@@ -83,7 +83,7 @@ impl Edit {
     }
 }
 
-/// The roles that a user's bindings grant, or the references to those that do not exist.
+/// The rules of each role that is bound to a user, or the `roleRef` if the role does not exist.
 pub(super) struct Granted(Vec<Result<Parts, RoleRef>>);
 
 impl Granted {
@@ -92,7 +92,11 @@ impl Granted {
         let mut errors = Vec::new();
         for role in &self.0 {
             match role {
-                Ok(parts) => parts.iter().for_each(|rule| list_rule(&mut found, rule)),
+                Ok(parts) => {
+                    for rule in parts.iter() {
+                        list_rule(&mut found, rule);
+                    }
+                }
                 Err(error) => errors.push(error),
             }
         }

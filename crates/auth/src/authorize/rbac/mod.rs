@@ -1,13 +1,13 @@
 //! Role-based access control: roles list permissions, and bindings grant them to subjects.
 //!
-//! Policy objects are kept in an [`index::RbacIndex`], which follows their changes; requests only
-//! look things up in it.
+//! Roles and bindings are kept in an [`index::RbacIndex`], which is updated when they change.
+//! Requests only read it.
 //!
-//! Contention: while the index is locked, a change inserts prepared roles and grants. One that
-//! takes the aggregation controller's permission also reads the aggregated roles again. A lookup
-//! scans the rules of one user's bindings. After a change of a ClusterRole that a selector may
-//! match, the first lookup of each aggregated role finds its parts in an index of labels; a
-//! selector with only `NotIn` or `DoesNotExist` scans all ClusterRoles.
+//! Contention: a change locks the index to insert roles and grants that were prepared beforehand. A
+//! change that revokes the permission of the ClusterRole aggregation controller also inserts the
+//! aggregated roles again. A lookup scans the rules of one user's bindings. After a change of a
+//! ClusterRole that a selector may match, the first lookup of each aggregated role searches an
+//! index of labels. A selector with only `NotIn` or `DoesNotExist` scans all ClusterRoles.
 
 pub(crate) mod aggregate;
 pub mod bootstrap;
@@ -53,7 +53,8 @@ impl RbacAuthorizer {
         Self { index: RwLock::new(index), ceiling: ArcSwapOption::empty() }
     }
 
-    /// Sets or removes a second policy, which must allow a request too.
+    /// Sets or removes a second policy as an upper bound: a request is allowed only if both
+    /// policies allow it.
     #[doc(hidden)]
     pub fn set_ceiling(&self, ceiling: Option<Arc<Self>>) {
         self.ceiling.store(ceiling);
@@ -62,17 +63,17 @@ impl RbacAuthorizer {
     /// Replaces the whole policy.
     pub fn replace(&self, index: RbacIndex) {
         let old = std::mem::replace(&mut *self.index.write(), index);
-        // Freed after the lock is released.
+        // The lock is already released, so freeing the old policy blocks no request.
         drop(old);
     }
 
-    /// Applies changes in order. No request sees only some of them.
+    /// Applies changes in order and atomically: no request sees only some of them.
     pub fn apply(&self, changes: Vec<PolicyChange>) {
         self.apply_and_amend(changes, |_| Vec::new());
     }
 
-    /// Applies changes, and then those that `amend` derives from the result. No request sees the policy in
-    /// between. `amend` runs under the authorizer's lock, so it must not ask the authorizer.
+    /// Applies `changes`, and then the further changes that `amend` derives from the result, all
+    /// atomically. `amend` runs under the authorizer's lock, so it must not call the authorizer.
     #[doc(hidden)]
     pub fn apply_and_amend(
         &self,
@@ -85,7 +86,7 @@ impl RbacAuthorizer {
         let amendments = index::Prepared::all(amend(&index));
         let amended = index.apply(amendments);
         drop(index);
-        // Freed after the lock is released.
+        // Free the replaced objects only after the lock is released.
         drop((replaced, amended));
     }
 }

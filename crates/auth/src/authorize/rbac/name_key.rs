@@ -1,4 +1,4 @@
-//! A short stand-in for the name of a role or binding.
+//! An index key of bounded length for the name of a role or binding.
 
 use std::sync::Arc;
 
@@ -6,8 +6,9 @@ use sha2::{Digest as _, Sha256};
 
 const KEPT_BYTES: usize = 256;
 
-/// These names have no length limit, and an index compares them for each subject or label of their
-/// object. So the end of a long name is replaced by its digest. Other names keep their order.
+/// The names of roles and bindings have no length limit, and an index compares a name for each
+/// subject or label of its object. So everything after `KEPT_BYTES` is replaced by its SHA-256
+/// hash. Shorter names keep their sort order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct NameKey(Arc<[u8]>);
 

@@ -40,9 +40,9 @@ pub struct Binding {
 pub struct Metadata {
     /// Name of the object.
     pub name: String,
-    /// Its namespace; empty for cluster-wide objects.
+    /// The namespace; empty for cluster-scoped objects.
     pub namespace: String,
-    /// Its labels.
+    /// The labels, by which aggregated ClusterRoles select other ClusterRoles.
     #[serde(deserialize_with = "null_as_default")]
     pub labels: BTreeMap<String, String>,
 }
@@ -55,7 +55,7 @@ pub struct Subject {
     pub kind: String,
     /// Name of the user, group or service account.
     pub name: String,
-    /// A service account's namespace; empty for that of the binding.
+    /// A service account's namespace. If empty, the binding's namespace is used.
     pub namespace: String,
 }
 
@@ -85,7 +85,7 @@ pub struct LabelSelector {
     /// Labels that must have these values.
     #[serde(deserialize_with = "null_as_default")]
     pub match_labels: BTreeMap<String, String>,
-    /// Other requirements.
+    /// Requirements with an operator.
     #[serde(deserialize_with = "null_as_default")]
     pub match_expressions: Vec<LabelSelectorRequirement>,
 }
@@ -123,11 +123,11 @@ pub enum PolicyChange {
     Put(PolicyObjects),
     /// An object was deleted.
     Delete {
-        /// One of the four kinds.
+        /// `Role`, `ClusterRole`, `RoleBinding` or `ClusterRoleBinding`.
         kind: String,
-        /// Empty for the cluster-wide kinds.
+        /// The object's namespace; empty for the cluster-scoped kinds.
         namespace: String,
-        /// Its name.
+        /// The object's name.
         name: String,
     },
 }
@@ -135,7 +135,7 @@ pub enum PolicyChange {
 /// An object that is not a valid role or binding.
 #[derive(Debug, thiserror::Error)]
 pub enum ObjectError {
-    /// The kind is none of the four.
+    /// The kind is not `Role`, `ClusterRole`, `RoleBinding` or `ClusterRoleBinding`.
     #[error("{0:?} is not a kind of role or binding")]
     UnknownKind(String),
     /// A field has the wrong type.
@@ -173,7 +173,7 @@ impl PolicyObjects {
 }
 
 impl AggregationRule {
-    /// Its selectors in their order, without repetitions.
+    /// The selectors in their original order, without duplicates.
     pub(crate) fn distinct_selectors(&self) -> impl Iterator<Item = &LabelSelector> {
         let mut seen = BTreeSet::new();
         self.cluster_role_selectors.iter().filter(move |&selector| {
@@ -204,7 +204,7 @@ impl LabelSelector {
     }
 }
 
-/// Go writes empty lists as `null`.
+/// Deserializes `null` as the default value, because Go writes nil lists and maps as `null`.
 pub(super) fn null_as_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,

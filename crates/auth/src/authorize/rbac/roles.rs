@@ -13,7 +13,7 @@ pub(super) type Rules = Arc<[PolicyRule]>;
 #[derive(Debug, Default)]
 pub(super) struct Roles {
     pub(super) cluster_wide: ClusterRoles,
-    /// By namespace and name.
+    /// The rules of the Roles, by namespace and name.
     namespaced: BTreeMap<String, BTreeMap<String, Rules>>,
 }
 
@@ -26,7 +26,7 @@ impl Roles {
         }
     }
 
-    /// Whether any of those rules passes the test.
+    /// Whether any rule of the referenced role passes `test`; `None` if there is no such role.
     pub(super) fn any(
         &self,
         role: &RoleRef,
@@ -39,7 +39,7 @@ impl Roles {
         }
     }
 
-    /// Returns the rules that it replaces.
+    /// Adds a Role, and returns the rules of the previous Role of that name.
     pub(super) fn put(&mut self, namespace: String, name: String, rules: Rules) -> Option<Rules> {
         self.namespaced.entry(namespace).or_default().insert(name, rules)
     }

@@ -18,7 +18,7 @@ pub struct PolicyRule {
     /// `pods`, `pods/status` or `*/status`.
     #[serde(deserialize_with = "null_as_default")]
     pub resources: Vec<String>,
-    /// Objects; all if empty.
+    /// The names of the objects that the rule applies to. An empty list means all objects.
     #[serde(deserialize_with = "null_as_default")]
     pub resource_names: Vec<String>,
     /// Non-resource paths; a trailing `*` matches any suffix.
@@ -55,7 +55,8 @@ fn has_or_any(own: &[String], asked: &str) -> bool {
     own.iter().any(|entry| entry == "*" || entry == asked)
 }
 
-/// Compares `resource/subresource` without building it.
+/// Whether an entry of a rule's `resources`, such as `pods/status`, matches the target. This avoids
+/// allocating the string `resource/subresource`.
 fn is_resource(own: &str, target: &ResourceTarget<'_>) -> bool {
     if own == "*" {
         return true;

@@ -9,7 +9,7 @@ use crate::authorize::{Forbidden, Union};
 use crate::request_info::RequestInfo;
 use crate::user::{AUTHENTICATED_GROUP, ServiceAccountName};
 
-/// A user as authentication would make it.
+/// Builds a user with the groups that authentication would add.
 fn user(name: &str) -> User {
     let mut user = match name {
         "anonymous" => User::anonymous(),

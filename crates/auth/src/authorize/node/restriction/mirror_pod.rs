@@ -7,7 +7,8 @@ use super::super::edges::{MIRROR, needs};
 use super::super::graph::VertexKind;
 use super::{Lookup, Refusal, Write, items};
 
-/// The volume and projection sources that need other objects than Secrets and ConfigMaps.
+/// The volume sources and projected sources that need API objects other than Secrets and
+/// ConfigMaps, each with its description for the error message.
 const API_SOURCES: [(&str, &str); 7] = [
     ("csi", "csidrivers (via CSI volumes)"),
     ("glusterfs", "endpoints (via glusterFS volumes)"),
@@ -52,7 +53,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
     Ok(())
 }
 
-/// The first kind of object that the pod references.
+/// Describes the first kind of API object that the pod references, for the error message.
 fn reference(pod: &Value) -> Option<&'static str> {
     let needs = needs("", pod);
     for (kind, what) in [

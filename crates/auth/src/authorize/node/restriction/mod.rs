@@ -1,5 +1,5 @@
-//! The NodeRestriction admission plugin: the limits on a kubelet's writes that depend on the
-//! object, which the authorizer does not see.
+//! The NodeRestriction admission plugin. It limits a kubelet's writes by the content of the object,
+//! which the node authorizer does not see.
 
 mod mirror_pod;
 mod pod_certificate;
@@ -30,7 +30,7 @@ pub enum Operation {
 /// A write to admit.
 #[derive(Debug, Clone, Copy)]
 pub struct Write<'a> {
-    /// Group and resource.
+    /// The API group and the plural name of the resource.
     pub resource: (&'a str, &'a str),
     /// Subresource; empty for the object itself.
     pub subresource: &'a str,
@@ -48,7 +48,7 @@ pub struct Write<'a> {
 
 /// Looks up the other objects and the permissions that the checks need.
 pub trait Lookup {
-    /// A stored object; the namespace is empty if it is cluster-scoped.
+    /// Returns a stored object. The namespace is empty for cluster-scoped objects.
     fn find(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value>;
 
     /// Whether the requesting user has a permission.
@@ -60,7 +60,7 @@ pub trait Lookup {
 pub enum Refusal {
     /// The kubelet may not make this write. The response is 403.
     Forbidden(String),
-    /// An object that the check needs is missing: resource and name. The response is 404.
+    /// An object that the check needs does not exist. Holds its resource and its name, for a 404.
     NotFound(&'static str, String),
 }
 
@@ -109,7 +109,8 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
             if write.old.is_null()
                 && (write.operation, write.subresource) != (Operation::Create, "") =>
         {
-            // kube-apiserver looks up the pod of an eviction in an informer, whose errors use the singular.
+            // For an eviction, kube-apiserver looks up the pod in an informer, whose errors say
+            // "pod" instead of "pods".
             Err(Refusal::NotFound(
                 if write.subresource.is_empty() { "pods" } else { "pod" },
                 write.name.to_owned(),
@@ -200,7 +201,7 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let has_new_source = !source.is_null() && *source != old["spec"]["configSource"];
 
     match write.operation {
-        // kube-apiserver's message does say "pods".
+        // The object is a Node, but kube-apiserver's message says "pods" too.
         Operation::Create if has_new_source => {
             Err(format!("node {quoted} is not allowed to create pods with a non-nil configSource")
                 .into())
@@ -222,7 +223,8 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
             if old["spec"]["taints"] != new["spec"]["taints"] {
                 return Err(format!("node {quoted} is not allowed to modify taints").into());
             }
-            // A Node with a missing owner is garbage-collected, and could return untainted.
+            // By naming a missing owner, a kubelet could have its Node garbage-collected, and then
+            // register it again without taints.
             if old["metadata"]["ownerReferences"] != new["metadata"]["ownerReferences"] {
                 return Err(
                     format!("node {quoted} is not allowed to modify ownerReferences").into()
@@ -254,7 +256,8 @@ fn modified_labels(old: &Value, new: &Value) -> BTreeSet<String> {
     modified.map(|key| (*key).to_owned()).collect()
 }
 
-/// Whether kubelets may not set a label, since it could attract pods to their node.
+/// Whether kubelets are forbidden to set this label, with which they could attract pods to their
+/// node.
 fn is_forbidden(label: &str) -> bool {
     let Some((domain, _)) = label.split_once('/') else { return false };
     let is_in = |of: &str| {
@@ -276,7 +279,9 @@ fn claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
             ),
         ] {
             if let Some(object) = claim.get_mut(place).and_then(Value::as_object_mut) {
-                members.iter().for_each(|member| drop(object.remove(*member)));
+                for member in members {
+                    object.remove(*member);
+                }
             }
         }
         claim
@@ -293,7 +298,7 @@ fn resource_slice(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let (verb, slice) = match write.operation {
         Operation::Create => ("create", write.object),
         Operation::Delete => ("delete", write.old),
-        // The node of a slice never changes.
+        // The `nodeName` of a ResourceSlice is immutable.
         Operation::Update => return Ok(()),
     };
     if slice["spec"]["nodeName"] == node {

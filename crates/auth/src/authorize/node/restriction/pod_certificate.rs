@@ -1,4 +1,5 @@
-//! Restricts a kubelet's PodCertificateRequests to its own pods. Signers trust the names in them.
+//! Restricts a kubelet's PodCertificateRequests to its own pods, because signers trust the pod,
+//! node and service account that a request names.
 
 use serde_json::Value;
 use validation::text::go_quote;
@@ -7,7 +8,8 @@ use super::super::edges::MIRROR;
 use super::{Lookup, Operation, Write, items};
 use crate::authorize::ResourceTarget;
 
-/// The verb that permits a signer that the pod does not name. The signer is checked as the resource.
+/// The verb that lets a kubelet use a signer that the pod does not name. The signer's name is the
+/// resource of that permission.
 const SIGNER_VERB: &str = "request-serviceaccounts-podcertificate-signer";
 
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), String> {

@@ -4,7 +4,7 @@ use super::super::NODES_GROUP;
 use super::super::edges::MIRROR;
 use super::*;
 
-/// Node `n1` with uid `u1`, and pod `p` on it with uid `up`.
+/// The stored objects: Node `n1` with UID `u1`, its pod `p` with UID `up`, and the pod's volumes.
 struct Stored;
 
 impl Lookup for Stored {

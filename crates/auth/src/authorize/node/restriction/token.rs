@@ -7,10 +7,11 @@ use super::super::NODE_PREFIX;
 use super::{Lookup, Refusal, Write, items};
 use crate::authorize::ResourceTarget;
 
-/// The verb that permits tokens for an audience. The audience is checked as the resource.
+/// The verb that lets a kubelet request tokens for an audience that the pod does not name. The
+/// audience is the resource of that permission.
 const AUDIENCE_VERB: &str = "request-serviceaccounts-token-audience";
 
-/// The in-tree volume sources that CSI drivers have taken over.
+/// The in-tree volume sources that have been migrated to CSI, each with its CSI driver.
 const MIGRATED: [(&str, &str); 7] = [
     ("awsElasticBlockStore", "ebs.csi.aws.com"),
     ("azureDisk", "disk.csi.azure.com"),
@@ -94,7 +95,8 @@ fn check_audience(
     Err(why.into())
 }
 
-/// The CSIDriver of a pod's volume: named there, or by the volume of its claim.
+/// Returns the CSIDriver of a pod's volume. For a claim, this is the driver of the bound
+/// PersistentVolume.
 fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
     let of = |source: &Value| {
         let migrated = MIGRATED.iter().find(|(field, _)| source[field].is_object());

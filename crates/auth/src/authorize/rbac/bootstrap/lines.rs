@@ -1,4 +1,4 @@
-//! The default roles and bindings as text, for a reader that parses only some of them.
+//! The default roles and bindings as JSON text, so that the first start need not parse them all.
 
 use std::borrow::Cow;
 
@@ -34,7 +34,7 @@ pub fn policy_lines(
 }
 
 impl PolicyLine {
-    /// The object, as [`super::objects_for`] has it.
+    /// Parses the line into the same object that [`super::objects_for`] returns.
     ///
     /// # Errors
     ///
@@ -43,7 +43,8 @@ impl PolicyLine {
         parse(&self.text).map(complete).map_err(|error| at(self.index, error.into()))
     }
 
-    /// Equal for objects that differ only in their names and in the values of their content.
+    /// A key that is equal for objects that differ only in their names and in their rules or
+    /// subjects and `roleRef`. Such objects can be created as copies of one another.
     #[must_use]
     pub fn form(&self) -> [&str; 2] {
         let [before, _, after, content] = self.parts();
@@ -64,7 +65,8 @@ impl PolicyLine {
         self.parts()[3]
     }
 
-    /// What precedes the name, the name, the rest of the metadata, and the content.
+    /// Splits the JSON into the text before the name, the name, the rest of the metadata, and the
+    /// fields after the metadata.
     fn parts(&self) -> [&str; 4] {
         let text = self.text.strip_suffix('}').unwrap_or_default();
         let (before, rest) = text.split_once(r#""name":""#).unwrap_or_default();
