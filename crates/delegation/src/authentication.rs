@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::Endpoint;
-use crate::cache::{Cache, Sharing};
+use crate::cache::{Cache, ResultSharing};
 
 /// Authenticates tokens with the TokenReview webhook of `--authentication-token-webhook-*`.
 pub struct TokenWebhook {
@@ -36,7 +36,7 @@ impl TokenWebhook {
     #[must_use]
     pub fn new(endpoint: Endpoint, ttl: Duration, api_audiences: Vec<String>) -> Self {
         let endpoint = endpoint.with_one_timeout_for_all_tries();
-        Self { endpoint, ttl, api_audiences, cache: Cache::new(Sharing::All) }
+        Self { endpoint, ttl, api_audiences, cache: Cache::new(ResultSharing::All) }
     }
 
     /// Authenticates a token for one of `audiences`. If that list is empty, the server's own

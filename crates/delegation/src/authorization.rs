@@ -15,8 +15,8 @@ use expressions::internal::is_own_limit;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use crate::cache::{Cache, Sharing};
-use crate::endpoint::Failure;
+use crate::cache::{Cache, ResultSharing};
+use crate::endpoint::ReviewFailure;
 use crate::{Endpoint, Version, selectors};
 
 const CONTRADICTION: &str = "webhook subject access review returned both allow and deny response";
@@ -55,7 +55,7 @@ impl AccessWebhook {
     pub(crate) fn of(endpoint: Result<Endpoint, String>, policy: Policy) -> Self {
         // Failures are not shared: one request must not skip the webhook because the call of
         // another request failed.
-        Self { endpoint, policy, cache: Cache::new(Sharing::OnlyCached) }
+        Self { endpoint, policy, cache: Cache::new(ResultSharing::OnlyCached) }
     }
 
     async fn ask(&self, attributes: &Attributes<'_>) -> Verdict {
@@ -98,7 +98,7 @@ impl AccessWebhook {
             let status = status.inspect_err(|it| endpoint.log_failure("an authorization", &it.why));
             let status = match status {
                 Ok(status) => status,
-                Err(Failure { why, is_restriction: true }) => {
+                Err(ReviewFailure { why, is_restriction: true }) => {
                     if self.policy.on_failure == Decision::NoOpinion {
                         endpoint.log_denial_despite_no_opinion(&why);
                     }
@@ -110,7 +110,7 @@ impl AccessWebhook {
             let Policy { authorized_ttl, unauthorized_ttl, .. } = self.policy;
             let allowed = status.flag("allowed");
             let denied = status.flag("denied");
-            let (decision, lasts) = match (denied, allowed) {
+            let (decision, ttl) = match (denied, allowed) {
                 (true, true) => (Decision::Deny, authorized_ttl),
                 (true, false) => (Decision::Deny, unauthorized_ttl),
                 (false, true) => (Decision::Allow, authorized_ttl),
@@ -119,7 +119,7 @@ impl AccessWebhook {
             let reason = status.text("reason").to_owned().into();
             let failure = (allowed && denied).then(|| CONTRADICTION.to_owned());
             let verdict = Verdict::new(Authorization { decision, reason }, failure);
-            Ok((verdict, is_cacheable(attributes).then_some(lasts)))
+            Ok((verdict, is_cacheable(attributes).then_some(ttl)))
         };
 
         // The whole spec is the cache key, so a decision about one selector is never used for
@@ -260,7 +260,7 @@ impl Chain {
                     // dropped.
                     let decides = verdict.authorization.decision != Decision::NoOpinion;
                     failure = verdict.failure.or(failure.filter(|_| !decides));
-                    decided.push(Arc::new(Decided(verdict.authorization)));
+                    decided.push(Arc::new(FixedDecision(verdict.authorization)));
                 }
             }
         }
@@ -274,7 +274,7 @@ impl Authorizer for Chain {
         let denied = Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION };
         let authorizer = |link: &Link| match link {
             Link::Local(local) => Arc::clone(local),
-            Link::Webhook(_) => Arc::new(Decided(denied.clone())) as _,
+            Link::Webhook(_) => Arc::new(FixedDecision(denied.clone())) as _,
         };
         Union::new(self.0.iter().map(authorizer).collect()).authorize(attributes)
     }
@@ -300,9 +300,9 @@ impl RemoteAuthorizer for Chain {
     }
 }
 
-struct Decided(Authorization);
+struct FixedDecision(Authorization);
 
-impl Authorizer for Decided {
+impl Authorizer for FixedDecision {
     fn authorize(&self, _: &Attributes<'_>) -> Authorization {
         self.0.clone()
     }

@@ -29,7 +29,7 @@ impl Expiry {
         Self { monotonic: Instant::now() + ttl, wall: SystemClock.now() + ttl }
     }
 
-    fn is_ahead(&self) -> bool {
+    fn is_in_future(&self) -> bool {
         Instant::now() < self.monotonic && SystemClock.now() < self.wall
     }
 }
@@ -37,12 +37,12 @@ impl Expiry {
 /// Webhook responses. The key is only a hash of the request, because that may contain a token.
 pub(crate) struct Cache<T> {
     entries: Mutex<BTreeMap<[u8; 32], Entry<T>>>,
-    sharing: Sharing,
+    sharing: ResultSharing,
 }
 
 /// Which results of a call are shared with the equal requests that waited for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Sharing {
+pub(crate) enum ResultSharing {
     /// Every result, including errors.
     All,
     /// Only a result that is cached. After any other result, each request makes its own call.
@@ -50,7 +50,7 @@ pub(crate) enum Sharing {
 }
 
 impl<T: Clone> Cache<T> {
-    pub(crate) fn new(sharing: Sharing) -> Self {
+    pub(crate) fn new(sharing: ResultSharing) -> Self {
         Self { entries: Mutex::default(), sharing }
     }
 
@@ -72,15 +72,15 @@ impl<T: Clone> Cache<T> {
             // poll opens no connection.
             tokio::task::yield_now().await;
             let called = call.as_mut().await;
-            let lasts = called.as_ref().ok().and_then(|(_, lasts)| *lasts);
-            if lasts.is_none() {
+            let ttl = called.as_ref().ok().and_then(|(_, ttl)| *ttl);
+            if ttl.is_none() {
                 self.entries.lock().remove(&key);
             }
-            (Expiry::after(lasts.unwrap_or_default()), called.map(|(value, _)| value))
+            (Expiry::after(ttl.unwrap_or_default()), called.map(|(value, _)| value))
         };
 
         let (end, result) = entry.get_or_init(|| first).await;
-        if has_called || self.sharing == Sharing::All || end.is_ahead() {
+        if has_called || self.sharing == ResultSharing::All || end.is_in_future() {
             return result.clone();
         }
         call.await.map(|(value, _)| value)
@@ -89,7 +89,7 @@ impl<T: Clone> Cache<T> {
     fn entry(&self, key: [u8; 32]) -> Entry<T> {
         let mut entries = self.entries.lock();
         if let Some(entry) =
-            entries.get(&key).filter(|entry| entry.get().is_none_or(|(end, _)| end.is_ahead()))
+            entries.get(&key).filter(|entry| entry.get().is_none_or(|(end, _)| end.is_in_future()))
         {
             return Arc::clone(entry);
         }
@@ -118,10 +118,10 @@ mod tests {
     #[tokio::test]
     async fn a_result_that_is_not_cached_need_not_be_shared() {
         for (sharing, first, expected) in [
-            (Sharing::All, Err(String::new()), Err(String::new())),
-            (Sharing::OnlyCached, Err(String::new()), Ok(2)),
-            (Sharing::OnlyCached, Ok((1, Some(Duration::ZERO))), Ok(2)),
-            (Sharing::OnlyCached, Ok((1, Some(Duration::from_secs(3600)))), Ok(1)),
+            (ResultSharing::All, Err(String::new()), Err(String::new())),
+            (ResultSharing::OnlyCached, Err(String::new()), Ok(2)),
+            (ResultSharing::OnlyCached, Ok((1, Some(Duration::ZERO))), Ok(2)),
+            (ResultSharing::OnlyCached, Ok((1, Some(Duration::from_secs(3600)))), Ok(1)),
         ] {
             let cache = Cache::<u8>::new(sharing);
             let question = Value::Null;
@@ -133,7 +133,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_response_is_shared_until_it_expires_and_an_error_is_not_kept() {
-        let cache = Cache::new(Sharing::All);
+        let cache = Cache::new(ResultSharing::All);
         let calls = AtomicU32::new(0);
         let get = async || {
             let call = async {
@@ -155,7 +155,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_response_also_expires_while_the_machine_sleeps() {
-        let cache = Cache::new(Sharing::All);
+        let cache = Cache::new(ResultSharing::All);
         let hour = Duration::from_secs(3600);
         let get = async |value| {
             cache.get(&Value::Null, std::future::ready(Ok((value, Some(hour))))).await

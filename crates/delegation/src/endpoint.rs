@@ -44,14 +44,14 @@ impl Version {
 }
 
 /// Why a webhook call returned no review.
-pub(crate) struct Failure {
+pub(crate) struct ReviewFailure {
     pub(crate) why: String,
     /// Whether the cause may be a limitation of this server, so that kube-apiserver might have
     /// received a review.
     pub(crate) is_restriction: bool,
 }
 
-impl From<client::Error> for Failure {
+impl From<client::Error> for ReviewFailure {
     fn from(error: client::Error) -> Self {
         Self { why: error.to_string(), is_restriction: may_be_client_restriction(&error) }
     }
@@ -99,7 +99,7 @@ impl Endpoint {
         group: &str,
         kind: &str,
         spec: Value,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ReviewFailure> {
         let api_version = format!("{group}/{}", self.version.name());
         let review = json!({"kind": kind, "apiVersion": api_version, "metadata": {}, "spec": spec});
         let sending =
@@ -108,7 +108,7 @@ impl Endpoint {
         let body = sent.map_err(|_| self.connection.timed_out())??;
         review::status(&body, group, self.version.name(), kind).map_err(|why| {
             let is_restriction = review::may_hold_denial(&body);
-            Failure { why, is_restriction }
+            ReviewFailure { why, is_restriction }
         })
     }
 
@@ -136,13 +136,14 @@ async fn send(
     connection: Arc<Connection>,
     review: Bytes,
     timeout: Duration,
-) -> Result<Bytes, Failure> {
+) -> Result<Bytes, ReviewFailure> {
     let mut pause = FIRST_PAUSE;
     let mut tries = 1;
     loop {
         let sent = connection.send(review.clone(), timeout).await;
         if !is_transient(&sent) || tries == TRIES {
-            return successful_body(sent?).map_err(|why| Failure { why, is_restriction: false });
+            return successful_body(sent?)
+                .map_err(|why| ReviewFailure { why, is_restriction: false });
         }
         tokio::time::sleep(pause).await;
         pause = pause.mul_f64(PAUSE_FACTOR);

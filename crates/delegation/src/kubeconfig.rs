@@ -30,7 +30,7 @@ const POD_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 #[error("{}: {why}", path.display())]
 pub struct KubeconfigError {
     path: PathBuf,
-    why: Problem,
+    why: KubeconfigProblem,
 }
 
 impl KubeconfigError {
@@ -39,21 +39,23 @@ impl KubeconfigError {
     pub(crate) fn is_restriction(&self, is_in_pod: bool) -> bool {
         match &self.why {
             // If no cluster is selected, client-go falls back to the in-cluster configuration.
-            Problem::Missing("context", text) | Problem::Server(text) if text.is_empty() => {
+            KubeconfigProblem::Missing("context", text) | KubeconfigProblem::Server(text)
+                if text.is_empty() =>
+            {
                 is_in_pod
             }
-            Problem::Missing("cluster", _) => is_in_pod,
-            Problem::Unsupported(_)
-            | Problem::Limit(_)
-            | Problem::NamelessCluster
-            | Problem::Missing("user", _)
-            | Problem::Member("tls-server-name", _)
-            | Problem::Authorities(CaFileError::Unsupported(_)) => true,
-            Problem::Unreadable(why) => why.kind() == std::io::ErrorKind::FileTooLarge,
+            KubeconfigProblem::Missing("cluster", _) => is_in_pod,
+            KubeconfigProblem::Unsupported(_)
+            | KubeconfigProblem::Limit(_)
+            | KubeconfigProblem::NamelessCluster
+            | KubeconfigProblem::Missing("user", _)
+            | KubeconfigProblem::Member("tls-server-name", _)
+            | KubeconfigProblem::Authorities(CaFileError::Unsupported(_)) => true,
+            KubeconfigProblem::Unreadable(why) => why.kind() == std::io::ErrorKind::FileTooLarge,
             // Go accepts more kinds of keys, such as RSA keys below 2,048 bits.
-            Problem::Tls(rustls::Error::Other(_)) => true,
+            KubeconfigProblem::Tls(rustls::Error::Other(_)) => true,
             // client-go accepts a `host:port` without a scheme.
-            Problem::Server(server) => server.parse::<http::uri::Authority>().is_ok(),
+            KubeconfigProblem::Server(server) => server.parse::<http::uri::Authority>().is_ok(),
             _ => false,
         }
     }
@@ -68,7 +70,7 @@ pub(crate) fn is_in_pod() -> bool {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Problem {
+enum KubeconfigProblem {
     #[error(transparent)]
     Unreadable(#[from] std::io::Error),
     #[error("{0}")]
@@ -153,23 +155,23 @@ pub fn admission_credentials(path: &Path) -> Result<CredentialsByHost, Kubeconfi
     users(path).map_err(|why| KubeconfigError { path: path.to_owned(), why })
 }
 
-fn parse(path: &Path) -> Result<Value, Problem> {
+fn parse(path: &Path) -> Result<Value, KubeconfigProblem> {
     let text = api::text::read(path)?;
     let problem = |why| match codec::internal::exceeds_yaml_limit(text.as_bytes()) {
-        true => Problem::Limit(why),
-        false => Problem::Syntax(why),
+        true => KubeconfigProblem::Limit(why),
+        false => KubeconfigProblem::Syntax(why),
     };
     Ok(codec::internal::parse_yaml_file(text.as_bytes()).map_err(problem)?.into_value())
 }
 
-fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
+fn users(path: &Path) -> Result<CredentialsByHost, KubeconfigProblem> {
     let config = parse(path)?;
     let directory = path.parent().unwrap_or(path);
     if !matches!(config, Value::Object(_) | Value::Null)
         || !matches!(config.text("kind"), "" | "Config")
         || !matches!(config.member("users"), Value::Array(_) | Value::Null)
     {
-        return Err(Problem::OtherKind);
+        return Err(KubeconfigProblem::OtherKind);
     }
 
     let credentials = |user: &Value| {
@@ -180,9 +182,9 @@ fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
     for entry in config.items("users") {
         let name = entry.text("name");
         let read = credentials(entry.member("user"))
-            .map_err(|why| Problem::User(name.to_owned(), Box::new(why)))?;
+            .map_err(|why| KubeconfigProblem::User(name.to_owned(), Box::new(why)))?;
         if users.insert(name.to_owned(), read).is_some() {
-            return Err(Problem::Duplicate(name.to_owned()));
+            return Err(KubeconfigProblem::Duplicate(name.to_owned()));
         }
     }
 
@@ -192,19 +194,19 @@ fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
     Ok(CredentialsByHost::new(users, current_user.filter(|name| !name.is_empty())))
 }
 
-fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
+fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, KubeconfigProblem> {
     let config = parse(path)?;
     let named = |kind: &'static str, name: &str| {
         let mut all = config.items(&format!("{kind}s")).iter();
         let found = all.find(|each| each.text("name") == name).map(|each| each.member(kind));
-        found.ok_or_else(|| Problem::Missing(kind, name.to_owned()))
+        found.ok_or_else(|| KubeconfigProblem::Missing(kind, name.to_owned()))
     };
 
     let current = config.text("current-context");
     let context = match named("context", current) {
         // Without a current context, client-go would use the cluster whose name is empty.
         Err(_) if current.is_empty() && named("cluster", "").is_ok() => {
-            return Err(Problem::NamelessCluster);
+            return Err(KubeconfigProblem::NamelessCluster);
         }
         context => context?,
     };
@@ -217,7 +219,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
     let server = cluster.text("server");
     let url =
         server.parse::<Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
-    let url = url.ok_or_else(|| Problem::Server(without_password(server)))?;
+    let url = url.ok_or_else(|| KubeconfigProblem::Server(without_password(server)))?;
 
     let directory = path.parent().unwrap_or(path);
     let identity = identity(user, directory)?;
@@ -225,12 +227,12 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
     let name = name
         .map(ServerName::try_from)
         .transpose()
-        .map_err(|why| Problem::Member("tls-server-name", why.to_string()))?;
+        .map_err(|why| KubeconfigProblem::Member("tls-server-name", why.to_string()))?;
 
     let (roots, ca_file) =
         if reloads_ca && is_file(cluster, CA) && !cluster.flag("insecure-skip-tls-verify") {
             let file = watch(cluster, CA, directory)?;
-            (roots_in(&file).map_err(Problem::Authorities)?, Some(file))
+            (roots_in(&file).map_err(KubeconfigProblem::Authorities)?, Some(file))
         } else {
             (roots(cluster, directory)?, None)
         };
@@ -243,22 +245,26 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
     Ok(Connection { token: credentials_in(&url).unwrap_or(token), url, client })
 }
 
-fn check_supported(holder: &Value) -> Result<(), Problem> {
+fn check_supported(holder: &Value) -> Result<(), KubeconfigProblem> {
     let found = UNSUPPORTED.into_iter().find(|member| !holder.is_blank(member));
-    found.map_or(Ok(()), |member| Err(Problem::Unsupported(member)))
+    found.map_or(Ok(()), |member| Err(KubeconfigProblem::Unsupported(member)))
 }
 
 fn is_file(holder: &Value, member: &str) -> bool {
     !holder.text(member).is_empty() && holder.is_blank(&format!("{member}-data"))
 }
 
-fn watch(holder: &Value, member: &'static str, directory: &Path) -> Result<WatchedFile, Problem> {
+fn watch(
+    holder: &Value,
+    member: &'static str,
+    directory: &Path,
+) -> Result<WatchedFile, KubeconfigProblem> {
     let path = directory.join(holder.text(member));
     WatchedFile::open(&path)
-        .map_err(|why| Problem::Member(member, format!("{}: {why}", path.display())))
+        .map_err(|why| KubeconfigProblem::Member(member, format!("{}: {why}", path.display())))
 }
 
-fn identity(user: &Value, directory: &Path) -> Result<Option<Identity>, Problem> {
+fn identity(user: &Value, directory: &Path) -> Result<Option<Identity>, KubeconfigProblem> {
     const CHAIN: &str = "client-certificate";
     const KEY: &str = "client-key";
     // As in client-go, the certificate and key are reloaded only if both are given as files.
@@ -283,25 +289,26 @@ fn credentials_in(url: &Uri) -> Option<Token> {
     Some(Token::basic(&decoded))
 }
 
-fn roots(cluster: &Value, directory: &Path) -> Result<Roots, Problem> {
+fn roots(cluster: &Value, directory: &Path) -> Result<Roots, KubeconfigProblem> {
     match (pem(cluster, CA, directory)?, cluster.flag("insecure-skip-tls-verify")) {
-        (Some(_), true) => Err(Problem::Contradiction),
+        (Some(_), true) => Err(KubeconfigProblem::Contradiction),
         (None, true) => Ok(Roots::Unverified),
         (None, false) => Ok(Roots::System),
-        (Some(pem), false) => roots_of(&pem).map_err(Problem::Authorities),
+        (Some(pem), false) => roots_of(&pem).map_err(KubeconfigProblem::Authorities),
     }
 }
 
-fn token(user: &Value, directory: &Path) -> Result<Token, Problem> {
+fn token(user: &Value, directory: &Path) -> Result<Token, KubeconfigProblem> {
     // YAML reads an unquoted `1234` as a number, which must not count as an absent password.
     let text = |member| match user.member(member) {
         Value::Null | Value::String(_) => Ok(user.text(member)),
-        _ => Err(Problem::Member(member, "it must be a string".to_owned())),
+        _ => Err(KubeconfigProblem::Member(member, "it must be a string".to_owned())),
     };
 
     let bearer = |member, token: &str| {
-        Token::bearer(token)
-            .ok_or_else(|| Problem::Member(member, "it must be one line with a token".to_owned()))
+        Token::bearer(token).ok_or_else(|| {
+            KubeconfigProblem::Member(member, "it must be one line with a token".to_owned())
+        })
     };
 
     match (text("tokenFile")?, text("token")?, text("username")?, text("password")?) {
@@ -311,16 +318,20 @@ fn token(user: &Value, directory: &Path) -> Result<Token, Problem> {
         (file, _, "", "") => {
             let path = directory.join(file);
             let token = api::text::read(&path).map_err(|why| {
-                Problem::Member("tokenFile", format!("{}: {why}", path.display()))
+                KubeconfigProblem::Member("tokenFile", format!("{}: {why}", path.display()))
             })?;
             Ok(bearer("tokenFile", &token)?.reloaded_from(path))
         }
-        _ => Err(Problem::TwoTokens),
+        _ => Err(KubeconfigProblem::TwoTokens),
     }
 }
 
 /// The PEM in the field `<member>-data`, or in the file `<member>`, relative to the kubeconfig.
-fn pem(holder: &Value, member: &'static str, directory: &Path) -> Result<Option<String>, Problem> {
+fn pem(
+    holder: &Value,
+    member: &'static str,
+    directory: &Path,
+) -> Result<Option<String>, KubeconfigProblem> {
     let bytes = match (holder.text(&format!("{member}-data")), directory.join(holder.text(member)))
     {
         ("", _) if holder.is_blank(member) => return Ok(None),
@@ -331,7 +342,7 @@ fn pem(holder: &Value, member: &'static str, directory: &Path) -> Result<Option<
             STANDARD.decode(data.replace(char::is_whitespace, "")).map_err(|why| why.to_string())
         }
     };
-    Ok(Some(auth::pem::text_of_file(&bytes.map_err(|why| Problem::Member(member, why))?)))
+    Ok(Some(auth::pem::text_of_file(&bytes.map_err(|why| KubeconfigProblem::Member(member, why))?)))
 }
 
 #[cfg(test)]

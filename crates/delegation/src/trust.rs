@@ -29,7 +29,7 @@ pub(crate) struct ClientSettings {
 }
 
 impl ClientSettings {
-    fn trusting(&self, roots: Roots) -> Result<Client, rustls::Error> {
+    fn client_trusting(&self, roots: Roots) -> Result<Client, rustls::Error> {
         let tls = offering_http2(client_config(roots, self.identity.clone())?);
         Ok(Client::for_url(tls, self.name.clone(), RESPONSE_BYTES_MAX))
     }
@@ -53,7 +53,7 @@ impl ReloadingClient {
         ca_file: Option<WatchedFile>,
     ) -> Result<Self, rustls::Error> {
         Ok(Self {
-            last_good: Some(settings.trusting(roots)?),
+            last_good: Some(settings.client_trusting(roots)?),
             settings,
             ca_file,
             read_at: Instant::now(),
@@ -94,7 +94,8 @@ impl ReloadingClient {
             read => read,
         };
 
-        let client = roots.and_then(|it| self.settings.trusting(it).map_err(CaFileError::Tls));
+        let client =
+            roots.and_then(|it| self.settings.client_trusting(it).map_err(CaFileError::Tls));
         match client {
             Ok(client) => {
                 tracing::info!(%file, "reloaded a webhook's CAs");

@@ -54,7 +54,7 @@ pub struct BootstrapTokens<L> {
 impl<L: SecretLookup> BootstrapTokens<L> {
     /// Returns the token's user, if the token matches a valid Secret that has not expired.
     fn user(&self, token: &str, now_unix_seconds: i64) -> Option<User> {
-        let (id, key) = parts(token)?;
+        let (id, key) = split_token(token)?;
         let secret = self.secrets.find(&format!("{SECRET_PREFIX}{id}"))?;
         let stored = secret.data.get("token-secret").map(Vec::as_slice).unwrap_or_default();
         let expires = secret.text("expiration");
@@ -89,7 +89,7 @@ impl<L: SecretLookup> TokenAuthenticator for BootstrapTokens<L> {
 }
 
 /// Splits a token into its ID and its secret. Returns `None` if the format is wrong.
-fn parts(token: &str) -> Option<(&str, &str)> {
+fn split_token(token: &str) -> Option<(&str, &str)> {
     let (id, key) = token.split_once('.')?;
     let is_plain = |text: &str| text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
     let fits = id.len() == ID_CHARACTERS && key.len() == SECRET_CHARACTERS;

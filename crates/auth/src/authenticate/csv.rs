@@ -34,7 +34,7 @@ pub(super) struct Record {
 
 pub(super) fn records(text: &str) -> Result<Vec<Record>, CsvError> {
     let text = text.replace("\r\n", "\n");
-    let mut reader = Reader { rest: &text, line: 1 };
+    let mut reader = CsvReader { rest: &text, line: 1 };
     let mut records = Vec::new();
     while !reader.rest.is_empty() {
         if let Some(rest) = reader.rest.strip_prefix('\n') {
@@ -47,12 +47,12 @@ pub(super) fn records(text: &str) -> Result<Vec<Record>, CsvError> {
     Ok(records)
 }
 
-struct Reader<'a> {
+struct CsvReader<'a> {
     rest: &'a str,
     line: usize,
 }
 
-impl Reader<'_> {
+impl CsvReader<'_> {
     fn record(&mut self) -> Result<Record, CsvError> {
         let mut record = Record { line: self.line, fields: Vec::new() };
         loop {

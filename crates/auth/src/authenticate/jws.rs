@@ -27,7 +27,7 @@ pub(super) struct Header {
 }
 
 /// Decodes a token's header and payload without verifying its signature.
-pub(super) fn unverified<T: DeserializeOwned>(token: &str) -> Option<(Header, T)> {
+pub(super) fn decode_unverified<T: DeserializeOwned>(token: &str) -> Option<(Header, T)> {
     fn part<T: DeserializeOwned>(encoded: &str) -> Option<T> {
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()
     }
@@ -57,21 +57,24 @@ pub(super) const CURVES: [Curve; 3] = [
 
 /// The components of a public key, as big-endian numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Material {
+pub(super) enum KeyMaterial {
     Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
     Ec { curve: Curve, x: Vec<u8>, y: Vec<u8> },
 }
 
-impl Material {
+impl KeyMaterial {
     /// Trims leading zeros, which DER and Java issuers add to numbers whose top bit is set.
     pub(super) fn rsa(modulus: &[u8], exponent: &[u8]) -> Self {
-        Self::Rsa { modulus: trimmed(modulus).to_vec(), exponent: trimmed(exponent).to_vec() }
+        Self::Rsa {
+            modulus: without_leading_zeros(modulus).to_vec(),
+            exponent: without_leading_zeros(exponent).to_vec(),
+        }
     }
 
     /// Pads the coordinates to the curve's size. Returns `None` if one is too long.
     pub(super) fn ec(curve: Curve, x: &[u8], y: &[u8]) -> Option<Self> {
         let padded = |number: &[u8]| {
-            let number = trimmed(number);
+            let number = without_leading_zeros(number);
             Some([&vec![0; curve.coordinate_bytes.checked_sub(number.len())?], number].concat())
         };
         Some(Self::Ec { curve, x: padded(x)?, y: padded(y)? })
@@ -86,14 +89,14 @@ impl Material {
     }
 
     /// The key's size in bits, if it is an RSA key below the minimum.
-    pub(super) fn too_few_bits(&self) -> Option<usize> {
+    pub(super) fn rsa_bits_if_too_short(&self) -> Option<usize> {
         let Self::Rsa { modulus, .. } = self else { return None };
         let unused = modulus.first().map_or(0, |byte| byte.leading_zeros() as usize);
         Some(8 * modulus.len() - unused).filter(|bits| *bits < RSA_BITS_MIN)
     }
 
     /// Whether this key signed the token, with the algorithm in its header.
-    pub(super) fn signed(&self, token: &str, header: &Header) -> bool {
+    pub(super) fn has_signed(&self, token: &str, header: &Header) -> bool {
         let Some((message, signature)) = token.rsplit_once('.') else { return false };
         let Ok(algorithm) = header.alg.parse::<SigningAlgorithm>() else { return false };
         if !header.crit.is_empty() {
@@ -111,7 +114,7 @@ impl Material {
             Self::Ec { x, y, .. } => {
                 let point = [&[UNCOMPRESSED], x.as_slice(), y].concat();
                 if algorithm == SigningAlgorithm::Es512 {
-                    return signed_on_p521(&point, message, signature);
+                    return verify_es512(&point, message, signature);
                 }
                 DecodingKey::from_ec_der(&point)
             }
@@ -125,11 +128,11 @@ impl Material {
 }
 
 /// Verifies `ES512`, which jsonwebtoken does not support.
-fn signed_on_p521(point: &[u8], message: &str, signature: &str) -> bool {
+fn verify_es512(point: &[u8], message: &str, signature: &str) -> bool {
     let key = UnparsedPublicKey::new(&ECDSA_P521_SHA512_FIXED, point);
     URL_SAFE_NO_PAD.decode(signature).is_ok_and(|it| key.verify(message.as_bytes(), &it).is_ok())
 }
 
-fn trimmed(number: &[u8]) -> &[u8] {
+fn without_leading_zeros(number: &[u8]) -> &[u8] {
     &number[number.iter().take_while(|byte| **byte == 0).count()..]
 }

@@ -16,7 +16,7 @@ pub(super) type Key = [u8; 32];
 
 /// The values that were stored in the last ten seconds. Each `now` argument is in Unix seconds.
 #[derive(Debug)]
-pub(super) struct Recent<T>(Mutex<BTreeMap<Key, Entry<T>>>);
+pub(super) struct RecentValues<T>(Mutex<BTreeMap<Key, Entry<T>>>);
 
 #[derive(Debug)]
 struct Entry<T> {
@@ -31,13 +31,13 @@ impl<T> Entry<T> {
     }
 }
 
-impl<T> Default for Recent<T> {
+impl<T> Default for RecentValues<T> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T: Clone> Recent<T> {
+impl<T: Clone> RecentValues<T> {
     pub(super) fn get(&self, key: &Key, now: i64) -> Option<T> {
         let mut entries = self.0.lock();
         let entry = entries.get(key)?;
@@ -82,7 +82,7 @@ mod tests {
             (TTL, 10_000, None),
             (TTL, 10_000 - 3600, None),
         ] {
-            let recent = Recent::default();
+            let recent = RecentValues::default();
             recent.put(KEY, (), 10_000);
             recent.0.lock().get_mut(&KEY).unwrap().stored -= passed;
             assert_eq!(recent.get(&KEY, now), expected, "{passed:?} {now}");
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn an_entry_that_has_ended_stays_ended_if_the_clock_steps_back() {
-        let recent = Recent::default();
+        let recent = RecentValues::default();
         recent.put(KEY, (), 10_000);
         assert_eq!(recent.get(&KEY, 10_010), None);
         assert_eq!(recent.get(&KEY, 10_010 - 3600), None);
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn the_number_of_entries_is_bounded() {
-        let recent = Recent::default();
+        let recent = RecentValues::default();
         for index in 0..ENTRIES_MAX + 10 {
             recent.put(Sha256::digest(index.to_string()).into(), (), 100);
         }

@@ -8,13 +8,13 @@
 
 use sha2::{Digest as _, Sha256};
 
-use super::recent::{Key, Recent};
+use super::recent::{Key, RecentValues};
 use super::token::Known;
 
 /// A cache of authenticated tokens, keyed by hash.
 #[derive(Debug, Default)]
 pub struct TokenCache {
-    entries: Recent<Known>,
+    entries: RecentValues<Known>,
 }
 
 impl TokenCache {

@@ -68,7 +68,7 @@ impl Holder {
 fn certificate_user(der: &[u8], reads_uid: bool) -> Result<Option<User>, CertificateError> {
     let certificate = parse(der)?;
     let subject = &certificate.subject;
-    let mut user = named(subject);
+    let mut user = user_of_subject(subject);
     if user.name.is_empty() {
         return Ok(None);
     }
@@ -87,10 +87,10 @@ fn certificate_user(der: &[u8], reads_uid: bool) -> Result<Option<User>, Certifi
 pub fn requested_subject(request: &str) -> Result<User, String> {
     let pem = STANDARD.decode(request).map_err(|error| error.to_string())?;
     let der = Request::der_of_pem(&pem).map_err(|error| error.to_string())?;
-    Ok(named(&Request::parse(&der).map_err(|error| error.to_string())?.subject))
+    Ok(user_of_subject(&Request::parse(&der).map_err(|error| error.to_string())?.subject))
 }
 
-fn named(subject: &Name<'_>) -> User {
+fn user_of_subject(subject: &Name<'_>) -> User {
     User::new(subject.common_name()).with_groups(subject.organizations())
 }
 

@@ -53,11 +53,11 @@ pub async fn decide(authorizer: &dyn Authorizer, attributes: &Attributes<'_>) ->
 /// about a permission only once.
 pub struct Deferred<'a> {
     authorizer: &'a dyn Authorizer,
-    state: Mutex<State>,
+    state: Mutex<DeferredState>,
 }
 
 #[derive(Default)]
-struct State {
+struct DeferredState {
     /// The users of the questions. A question holds only an index, because a user can be large.
     users: Vec<User>,
     decided: BTreeMap<Question, Verdict>,
@@ -154,7 +154,7 @@ impl Authorizer for Deferred<'_> {
     }
 }
 
-impl State {
+impl DeferredState {
     fn question(&mut self, Attributes { user, verb, target }: &Attributes<'_>) -> Question {
         let user = self.users.iter().position(|known| known == *user).unwrap_or_else(|| {
             self.users.push((*user).clone());

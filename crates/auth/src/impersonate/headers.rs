@@ -23,7 +23,7 @@ pub struct NoUserName {
 /// # Errors
 /// [`NoUserName`] if they ask for groups, a uid or extras without a user.
 pub fn requested_user(headers: &HeaderMap) -> Result<Option<User>, NoUserName> {
-    if !headers.keys().any(is_ours) {
+    if !headers.keys().any(is_impersonation_header) {
         return Ok(None);
     }
 
@@ -46,13 +46,14 @@ pub fn requested_user(headers: &HeaderMap) -> Result<Option<User>, NoUserName> {
 
 /// Removes the impersonation headers, so that later handlers see an ordinary request.
 pub fn strip_headers(headers: &mut HeaderMap) {
-    let ours: Vec<HeaderName> = headers.keys().filter(|name| is_ours(name)).cloned().collect();
+    let ours: Vec<HeaderName> =
+        headers.keys().filter(|name| is_impersonation_header(name)).cloned().collect();
     for name in ours {
         headers.remove(name);
     }
 }
 
-fn is_ours(name: &HeaderName) -> bool {
+fn is_impersonation_header(name: &HeaderName) -> bool {
     matches!(name.as_str(), USER | UID | GROUP) || name.as_str().starts_with(EXTRA_PREFIX)
 }
 

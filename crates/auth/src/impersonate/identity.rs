@@ -1,6 +1,6 @@
 //! Authorizes each attribute of an impersonated identity separately: name, UID, groups and extras.
 
-use super::{Mode, extra};
+use super::{ConstrainedMode, extra};
 use crate::authorize::{Attributes, Authorizer, Forbidden, ResourceTarget, Target};
 use crate::user::{MASTERS_GROUP, NODES_GROUP, ServiceAccountName, User, node_name};
 
@@ -8,17 +8,17 @@ const AUTHENTICATION_GROUP: &str = "authentication.k8s.io";
 
 /// With at least this many groups or extra values, constrained impersonation first checks for a
 /// wildcard permission that covers all of them.
-const MANY: usize = 4;
+const WILDCARD_THRESHOLD: usize = 4;
 
 /// Checks the permission to impersonate an identity in one mode.
-pub(super) struct Permission<'a> {
+pub(super) struct IdentityCheck<'a> {
     authorizer: &'a dyn Authorizer,
     requester: &'a User,
     /// The constrained mode, or `None` for the classic `impersonate` verb.
-    mode: Option<Mode>,
+    mode: Option<ConstrainedMode>,
 }
 
-impl<'a> Permission<'a> {
+impl<'a> IdentityCheck<'a> {
     pub(super) fn classic(authorizer: &'a dyn Authorizer, requester: &'a User) -> Self {
         Self { authorizer, requester, mode: None }
     }
@@ -26,7 +26,7 @@ impl<'a> Permission<'a> {
     pub(super) fn constrained(
         authorizer: &'a dyn Authorizer,
         requester: &'a User,
-        mode: Mode,
+        mode: ConstrainedMode,
     ) -> Self {
         Self { authorizer, requester, mode: Some(mode) }
     }
@@ -50,7 +50,7 @@ impl<'a> Permission<'a> {
             && let Some(node) = node_name(&name)
         {
             // The permission for the token's own node does not depend on the node's name.
-            let node = if self.mode == Some(Mode::AssociatedNode) { "*" } else { node };
+            let node = if self.mode == Some(ConstrainedMode::AssociatedNode) { "*" } else { node };
             target = self.in_identity_group("nodes", node);
             user.groups = vec![NODES_GROUP.to_owned()];
         }
@@ -76,7 +76,9 @@ impl<'a> Permission<'a> {
                 let reason = "impersonating the system:masters group is not allowed";
                 return Err(self.refuse(self.in_identity_group("groups", MASTERS_GROUP), reason));
             }
-            if groups.len() >= MANY && self.ask(self.in_identity_group("groups", "*")).is_ok() {
+            if groups.len() >= WILDCARD_THRESHOLD
+                && self.ask(self.in_identity_group("groups", "*")).is_ok()
+            {
                 return Ok(());
             }
         }
@@ -89,7 +91,7 @@ impl<'a> Permission<'a> {
                 return Err(self.refuse(authentication("userextras", ""), &reason));
             }
             let values: usize = wanted.extra.values().map(Vec::len).sum();
-            if values >= MANY && self.ask(extra_value("*", "*")).is_ok() {
+            if values >= WILDCARD_THRESHOLD && self.ask(extra_value("*", "*")).is_ok() {
                 return Ok(());
             }
         }
@@ -117,7 +119,7 @@ impl<'a> Permission<'a> {
     }
 
     fn attributes<'t>(&'t self, target: ResourceTarget<'t>) -> Attributes<'t> {
-        let verb = self.mode.map_or("impersonate", Mode::identity_verb);
+        let verb = self.mode.map_or("impersonate", ConstrainedMode::identity_verb);
         Attributes { user: self.requester, verb, target: Target::Resource(target) }
     }
 }

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use crate::authorize::{Attributes, Authorizer, Forbidden};
 use crate::user::{ANONYMOUS, NODE_NAME_KEY, ServiceAccountName, UNAUTHENTICATED_GROUP, User};
 use crate::user::{is_service_account, node_name};
-use identity::Permission;
+use identity::IdentityCheck;
 
 /// Whether constrained impersonation is on (feature gate `ConstrainedImpersonation`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum ConstrainedImpersonation {
 
 /// A mode of constrained impersonation. The modes are tried in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum ConstrainedMode {
     /// A service account acts as the node that its own token is bound to.
     AssociatedNode,
     /// Any requester acts as any node.
@@ -69,7 +69,9 @@ pub fn impersonate(
 ) -> Result<Impersonated, Forbidden> {
     let mut first_refusal = None;
     if gate == ConstrainedImpersonation::Enabled {
-        for mode in Mode::ALL.into_iter().filter(|mode| mode.applies(attributes.user, wanted)) {
+        for mode in
+            ConstrainedMode::ALL.into_iter().filter(|mode| mode.applies(attributes.user, wanted))
+        {
             match mode.try_impersonate(authorizer, attributes, wanted) {
                 Ok(user) => {
                     return Ok(Impersonated { user, constraint: Some(mode.identity_verb()) });
@@ -79,13 +81,13 @@ pub fn impersonate(
         }
     }
 
-    match Permission::classic(authorizer, attributes.user).check(wanted) {
-        Ok(user) => Ok(Impersonated { user: complete(user), constraint: None }),
+    match IdentityCheck::classic(authorizer, attributes.user).check(wanted) {
+        Ok(user) => Ok(Impersonated { user: with_implied_group(user), constraint: None }),
         Err(refusal) => Err(first_refusal.unwrap_or(refusal)),
     }
 }
 
-impl Mode {
+impl ConstrainedMode {
     const ALL: [Self; 4] =
         [Self::AssociatedNode, Self::ArbitraryNode, Self::ServiceAccount, Self::UserInfo];
 
@@ -129,7 +131,9 @@ impl Mode {
         let requester = masked.as_ref().unwrap_or(attributes.user);
         let verb = format!("impersonate-on:{}:{}", self.name(), attributes.verb);
         authorizer.check(&Attributes { user: requester, verb: &verb, ..*attributes })?;
-        Permission::constrained(authorizer, requester, self).check(wanted).map(complete)
+        IdentityCheck::constrained(authorizer, requester, self)
+            .check(wanted)
+            .map(with_implied_group)
     }
 }
 
@@ -149,7 +153,7 @@ fn mask_extra(requester: &User) -> User {
 }
 
 /// Adds `system:authenticated` or `system:unauthenticated`.
-fn complete(mut user: User) -> User {
+fn with_implied_group(mut user: User) -> User {
     if user.name == ANONYMOUS {
         user.ensure_group(UNAUTHENTICATED_GROUP);
     }

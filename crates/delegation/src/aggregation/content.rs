@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use validation::format::path_segment;
 
-use super::forwarding::identify;
+use super::forwarding::set_identity_headers;
 use super::{ForwardError, Remote};
 
 const CALL_MAX: Duration = Duration::from_secs(60);
@@ -317,7 +317,7 @@ impl RemoteNamespace<'_> {
         request.headers_mut().insert(header, HeaderValue::from_static(value));
         *request.method_mut() = method;
         *request.uri_mut() = self.remote.url(path).map_err(ForwardError::Unreachable)?;
-        identify(request.headers_mut(), self.user)?;
+        set_identity_headers(request.headers_mut(), self.user)?;
         request.extensions_mut().insert(self.remote.proxy_target(self.services));
         Ok(request)
     }

@@ -85,12 +85,12 @@ impl Remote {
             return Err(ForwardError::Upgrade);
         }
 
-        let addresses = self.readdress(services, sender, &mut request)?;
+        let addresses = self.rewrite_request(services, sender, &mut request)?;
         request.extensions_mut().insert(self.proxy_target(services));
 
         let request_for = |address: &Address| {
             let mut request = request.clone();
-            name_replica(request.headers_mut(), address);
+            set_forwarded_host(request.headers_mut(), address);
             request
         };
         let mut response = stream_to_any(client, &addresses, request_for).await.map_err(|why| {
@@ -124,10 +124,10 @@ impl Remote {
         let config = Arc::clone(config.ok_or(ForwardError::Unavailable)?);
         let client = self.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
 
-        let addresses = self.readdress(services, sender, request)?;
+        let addresses = self.rewrite_request(services, sender, request)?;
         let mut replicas = client.order(&addresses).into_iter();
         let first = replicas.next().ok_or(ForwardError::Unavailable)?;
-        name_replica(request.headers_mut(), first);
+        set_forwarded_host(request.headers_mut(), first);
         let Address(address) = first;
 
         let url = std::mem::take(request.uri_mut());
@@ -148,7 +148,7 @@ impl Remote {
 
     /// Sets a request's URL to that of the aggregated server, and adds the front proxy headers.
     /// Returns the addresses of the server's replicas.
-    fn readdress<B>(
+    fn rewrite_request<B>(
         &self,
         services: &dyn Services,
         sender: Sender<'_>,
@@ -160,18 +160,18 @@ impl Remote {
         *request.uri_mut() = url;
         *request.version_mut() = Version::HTTP_11;
         let path = request.uri().path().to_owned();
-        rewrite(request.headers_mut(), sender, &path)?;
+        rewrite_headers(request.headers_mut(), sender, &path)?;
         Ok(addresses)
     }
 }
 
-fn name_replica(headers: &mut HeaderMap, Address(address): &Address) {
+fn set_forwarded_host(headers: &mut HeaderMap, Address(address): &Address) {
     if let Ok(value) = address.as_str().parse() {
         headers.insert("x-forwarded-host", value);
     }
 }
 
-fn rewrite(
+fn rewrite_headers(
     headers: &mut HeaderMap,
     Sender { user, peer, audit_id }: Sender<'_>,
     path: &str,
@@ -181,12 +181,15 @@ fn rewrite(
     headers.insert("x-forwarded-proto", HeaderValue::from_static("https"));
     headers.insert("x-forwarded-uri", path.parse()?);
     headers.insert("audit-id", audit_id.parse()?);
-    identify(headers, user)
+    set_identity_headers(headers, user)
 }
 
 /// Writes the user into the `X-Remote-*` headers, which aggregated servers usually have in their
 /// `--requestheader-*` flags.
-pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), InvalidHeaderValue> {
+pub(super) fn set_identity_headers(
+    headers: &mut HeaderMap,
+    user: &User,
+) -> Result<(), InvalidHeaderValue> {
     static LEFT_OUT: LogLimit = LogLimit::new();
 
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
@@ -260,13 +263,13 @@ mod tests {
 
         let mut user = User::new("zoë").with_groups(["a", "b"]);
         user.extra.insert("example.com/k".to_owned(), vec!["v".to_owned()]);
-        rewrite(
+        rewrite_headers(
             &mut headers,
             Sender { user: &user, peer: [192, 0, 2, 1].into(), audit_id: "1" },
             "/apis/c",
         )
         .unwrap();
-        name_replica(&mut headers, &Address("b:1".parse().unwrap()));
+        set_forwarded_host(&mut headers, &Address("b:1".parse().unwrap()));
 
         let mut found: Vec<_> = headers
             .iter()
@@ -290,10 +293,10 @@ mod tests {
 
     #[test]
     fn a_name_that_would_arrive_as_another_is_not_sent() {
-        assert!(identify(&mut HeaderMap::new(), &User::new("root ")).is_err());
+        assert!(set_identity_headers(&mut HeaderMap::new(), &User::new("root ")).is_err());
         let user = User::new("a b").with_groups(["\tsystem:masters", "c d", " e"]);
         let mut headers = HeaderMap::new();
-        identify(&mut headers, &user).unwrap();
+        set_identity_headers(&mut headers, &user).unwrap();
         assert_eq!(headers["x-remote-user"], "a b");
         assert_eq!(Vec::from_iter(headers.get_all("x-remote-group")), ["c d"]);
     }

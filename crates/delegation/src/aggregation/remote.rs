@@ -20,13 +20,13 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::discovery;
-use super::forwarding::identify;
+use super::forwarding::set_identity_headers;
 
 const CHECK_MAX: Duration = Duration::from_secs(5);
 /// How many replicas an availability check calls at once. It succeeds if one of them responds.
 const CHECKED_REPLICAS_MAX: usize = 5;
-const AFTER_SUCCESS: Duration = Duration::from_secs(30);
-const AFTER_FAILURE: Duration = Duration::from_secs(1);
+const RECHECK_AFTER_SUCCESS: Duration = Duration::from_secs(30);
+const RECHECK_AFTER_FAILURE: Duration = Duration::from_secs(1);
 const DISCOVERY_BYTES_MAX: usize = 8 << 20;
 
 /// The aggregated API server of one group version.
@@ -37,13 +37,13 @@ pub struct Remote {
     pub(super) client: Result<Client, String>,
     /// The TLS configuration of `client` without HTTP/2, for upgraded connections.
     pub(super) tls: Option<Arc<ClientConfig>>,
-    checked: Mutex<Option<Checked>>,
+    checked: Mutex<Option<CheckResult>>,
     /// Checks run on these threads. If busy connections made a check time out, the webhooks on the
     /// aggregated server would count as failed, and `failurePolicy: Ignore` would skip them.
     threads: Arc<WebhookThreads>,
 }
 
-struct Checked {
+struct CheckResult {
     addresses: Vec<Address>,
     due: Instant,
     /// The server's resources in the form of aggregated discovery, or why the check failed.
@@ -153,17 +153,18 @@ impl Remote {
     pub async fn check(&self, services: &dyn Services) -> Result<(), String> {
         let addresses = self.addresses(services).inspect_err(|_| self.forget())?;
 
-        let is_fresh = |checked: &Checked| {
+        let is_fresh = |checked: &CheckResult| {
             let before = checked.addresses.iter().map(|address| &address.0);
             before.eq(addresses.iter().map(|address| &address.0)) && Instant::now() < checked.due
         };
 
         if !self.checked.lock().as_ref().is_some_and(is_fresh) {
             let found = self.discover(&addresses, &self.proxy_target(services)).await;
-            let due = Instant::now() + if found.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
+            let due = Instant::now()
+                + if found.is_ok() { RECHECK_AFTER_SUCCESS } else { RECHECK_AFTER_FAILURE };
             let has_openapi = matches!(found, Ok((_, true)));
             let resources = found.map(|(resources, _)| resources);
-            *self.checked.lock() = Some(Checked { addresses, due, resources, has_openapi });
+            *self.checked.lock() = Some(CheckResult { addresses, due, resources, has_openapi });
         }
 
         let checked = self.checked.lock();
@@ -221,7 +222,7 @@ impl Remote {
         let mut request = Request::new(Bytes::new());
         *request.uri_mut() = self.url(path)?;
         let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
-        identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
+        set_identity_headers(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
         request.extensions_mut().insert(target.clone());
 
         let client = self.client.clone()?;

@@ -13,13 +13,13 @@ pub(super) struct Claims {
     members: Map<String, Value>,
     /// The claims as a CEL value, built on first use.
     #[serde(skip)]
-    seen: OnceCell<Seen>,
+    cel_value: OnceCell<Seen>,
 }
 
 impl Claims {
     /// The claims as a CEL value.
-    pub(super) fn seen(&self) -> &Seen {
-        self.seen.get_or_init(|| Seen::claims(Value::Object(self.members.clone())))
+    pub(super) fn cel_value(&self) -> &Seen {
+        self.cel_value.get_or_init(|| Seen::claims(Value::Object(self.members.clone())))
     }
 
     pub(super) fn get(&self, claim: &str) -> Option<&Value> {

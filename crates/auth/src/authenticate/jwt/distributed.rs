@@ -10,7 +10,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::claims::Claims;
-use crate::authenticate::recent::Recent;
+use crate::authenticate::recent::RecentValues;
 
 /// The endpoint from which a distributed claim is fetched.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,9 +55,9 @@ impl ClaimSource {
 
 /// The recently fetched distributed claims and fetch errors, keyed by the hash of the token.
 #[derive(Debug, Default)]
-pub(super) struct Fetched(Recent<Result<Value, String>>);
+pub(super) struct FetchedClaims(RecentValues<Result<Value, String>>);
 
-impl Fetched {
+impl FetchedClaims {
     pub(super) fn get(&self, token: &str, now: i64) -> Option<Result<Value, String>> {
         self.0.get(&Sha256::digest(token).into(), now)
     }

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::authenticate::jws::{CURVES, Header, Material, RSA_BITS_MIN};
+use crate::authenticate::jws::{CURVES, Header, KeyMaterial, RSA_BITS_MIN};
 
 /// The maximum number of keys in a set.
 const KEYS_MAX: usize = 256;
@@ -30,7 +30,7 @@ pub struct KeySet(Vec<Key>);
 
 struct Key {
     id: Option<String>,
-    material: Material,
+    material: KeyMaterial,
 }
 
 impl KeySet {
@@ -69,10 +69,10 @@ impl KeySet {
         let id = header.kid.as_deref().filter(|id| !id.is_empty());
         let keys = self.0.iter().filter(|key| id.is_none() || key.id.as_deref() == id);
         let mut keys = keys.map(|key| &key.material);
-        if keys.clone().any(|key| key.signed(token, header)) {
+        if keys.clone().any(|key| key.has_signed(token, header)) {
             return Ok(());
         }
-        Err(match keys.find_map(Material::too_few_bits) {
+        Err(match keys.find_map(KeyMaterial::rsa_bits_if_too_short) {
             Some(bits) => format!(
                 "failed to verify signature: the issuer's RSA key has {bits} bits, and at least \
                  {RSA_BITS_MIN} are required"
@@ -95,10 +95,10 @@ impl Key {
             return None;
         }
         let material = match key["kty"].as_str()? {
-            "RSA" => Material::rsa(&number("n")?, &number("e")?),
+            "RSA" => KeyMaterial::rsa(&number("n")?, &number("e")?),
             "EC" => {
                 let curve = CURVES.into_iter().find(|curve| key["crv"] == curve.name)?;
-                Material::ec(curve, &number("x")?, &number("y")?)?
+                KeyMaterial::ec(curve, &number("x")?, &number("y")?)?
             }
             _ => return None,
         };

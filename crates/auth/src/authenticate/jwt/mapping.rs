@@ -19,14 +19,14 @@ impl JwtIssuer {
 
         self.check_required(claims)?;
         if !self.claim_rules.is_empty() {
-            check(&self.claim_rules, claims.seen()).map_err(|why| {
+            check(&self.claim_rules, claims.cel_value()).map_err(|why| {
                 format!("oidc: error evaluating claim validation expression: {why}")
             })?;
         }
 
         if !self.user_rules.is_empty() {
-            let seen = Seen::user(&user.name, &user.uid, &user.groups, &user.extra);
-            check(&self.user_rules, &seen).map_err(|why| {
+            let cel_value = Seen::user(&user.name, &user.uid, &user.groups, &user.extra);
+            check(&self.user_rules, &cel_value).map_err(|why| {
                 format!("oidc: error evaluating user info validation rule: {why}")
             })?;
         }
@@ -59,7 +59,7 @@ impl JwtIssuer {
             }
             Some(Source::Claim(_)) => Ok(Vec::new()),
             Some(Source::Expression(expression)) => {
-                let groups = expression.texts(claims.seen());
+                let groups = expression.texts(claims.cel_value());
                 groups
                     .map_err(|why| format!("oidc: error evaluating group claim expression: {why}"))
             }
@@ -81,7 +81,7 @@ impl JwtIssuer {
 
     fn add_extra(&self, claims: &Claims, user: &mut User) -> Result<(), String> {
         for (key, expression) in &self.extra {
-            let values = expression.texts(claims.seen()).map_err(|why| {
+            let values = expression.texts(claims.cel_value()).map_err(|why| {
                 let text = expression.text();
                 format!("oidc: error evaluating extra claim expression: {text}: {why}")
             })?;
@@ -125,13 +125,13 @@ fn name_claim(username: &PrefixedClaim, claims: &Claims) -> Result<String, Strin
 }
 
 fn one_text(expression: &Expression, claims: &Claims, what: &str) -> Result<String, String> {
-    let text = expression.one_text(claims.seen(), what);
+    let text = expression.one_text(claims.cel_value(), what);
     text.map_err(|why| format!("oidc: error evaluating {what} claim expression: {why}"))
 }
 
-fn check(rules: &[Rule], seen: &Seen) -> Result<(), String> {
+fn check(rules: &[Rule], cel_value: &Seen) -> Result<(), String> {
     for Rule { condition, message } in rules {
-        if !condition.holds(seen)? {
+        if !condition.holds(cel_value)? {
             let text = condition.text();
             return Err(format!("validation expression '{text}' failed: {message}"));
         }

@@ -7,9 +7,9 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 use super::claims::Claims;
-use super::distributed::{ClaimSource, Fetched};
+use super::distributed::{ClaimSource, FetchedClaims};
 use super::{IssuerKeys, JwtIssuer, Source};
-use crate::authenticate::jws::{Header, unverified};
+use crate::authenticate::jws::{Header, decode_unverified};
 use crate::authenticate::token::{TokenAuthenticator, TokenUser, implicit_audiences, quote_list};
 
 /// The clock skew allowed for the `nbf` claim.
@@ -18,7 +18,7 @@ const NOT_BEFORE_LEEWAY_SECONDS: i64 = 60;
 /// The unverified `iss` claim of a token.
 #[must_use]
 pub fn claimed_issuer(token: &str) -> Option<String> {
-    let (_, claims) = unverified::<Claims>(token)?;
+    let (_, claims) = decode_unverified::<Claims>(token)?;
     claims.text("iss").ok().map(str::to_owned)
 }
 
@@ -43,7 +43,7 @@ impl JwtTokens {
         jwt: &str,
         now_unix_seconds: i64,
     ) -> Result<Value, String> {
-        let own = unverified::<Claims>(jwt);
+        let own = decode_unverified::<Claims>(jwt);
         let own = own.filter(|(_, claims)| claims.text("iss") == Ok(&self.issuer.url));
         let (header, claims) = own.ok_or("verify distributed claim token: oidc: malformed jwt")?;
         self.verify(&header, &claims, jwt, now_unix_seconds)
@@ -131,7 +131,7 @@ fn check_times(claims: &Claims, now: i64) -> Result<(), String> {
 #[derive(Debug, Clone, Default)]
 pub struct ExternalTokens {
     current: Arc<ArcSwap<Vec<JwtTokens>>>,
-    fetched: Arc<Fetched>,
+    fetched: Arc<FetchedClaims>,
     api_audiences: Vec<String>,
 }
 
@@ -151,7 +151,7 @@ impl ExternalTokens {
     /// The issuer may have rotated its keys, so the caller should fetch them again.
     #[must_use]
     pub fn issuer_to_ask(&self, token: &str) -> Option<String> {
-        let (header, claims) = unverified(token)?;
+        let (header, claims) = decode_unverified(token)?;
         let issuers = self.current.load();
         let issuer = issuer_of(&issuers, &claims)?;
         issuer.check_algorithm(&header.alg).ok()?;
@@ -162,7 +162,7 @@ impl ExternalTokens {
     /// verified first, so that a forged token cannot make the server call a URL.
     #[must_use]
     pub fn claim_to_fetch(&self, token: &str, now_unix_seconds: i64) -> Option<ClaimSource> {
-        let (header, claims) = unverified(token)?;
+        let (header, claims) = decode_unverified(token)?;
         let issuers = self.current.load();
         let issuer = issuer_of(&issuers, &claims)?;
         let source = issuer.groups_source(&claims).ok()??;
@@ -187,7 +187,7 @@ impl TokenAuthenticator for ExternalTokens {
         audiences: &[String],
         now_unix_seconds: i64,
     ) -> Result<Option<TokenUser>, String> {
-        let Some((header, mut claims)) = unverified(token) else { return Ok(None) };
+        let Some((header, mut claims)) = decode_unverified(token) else { return Ok(None) };
         let issuers = self.current.load();
         let Some(issuer) = issuer_of(&issuers, &claims) else { return Ok(None) };
         let Some(audiences) = implicit_audiences(&self.api_audiences, audiences) else {

@@ -6,7 +6,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Serialize;
 
 use super::keys::PublicKey;
-use crate::authenticate::jws::Material;
+use crate::authenticate::jws::KeyMaterial;
 
 /// The document at `/openid/v1/jwks`, with the public keys that verify service account tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -82,10 +82,10 @@ impl JsonWebKey {
             e: None,
         };
         match &key.material {
-            Material::Rsa { modulus, exponent } => {
+            KeyMaterial::Rsa { modulus, exponent } => {
                 Self { n: number(modulus), e: number(exponent), ..empty }
             }
-            Material::Ec { curve, x, y } => {
+            KeyMaterial::Ec { curve, x, y } => {
                 Self { kty: "EC", crv: Some(curve.name), x: number(x), y: number(y), ..empty }
             }
         }

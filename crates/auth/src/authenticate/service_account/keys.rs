@@ -15,7 +15,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::signer::Signer;
-use crate::authenticate::jws::Material;
+use crate::authenticate::jws::KeyMaterial;
 use crate::authenticate::jwt::SigningAlgorithm;
 use crate::pem::{self, Block};
 use crate::pkix::{Certificate, Key, KeyInfo};
@@ -73,7 +73,7 @@ impl KeyAlgorithm {
 pub struct PublicKey {
     /// The SHA-256 hash of the DER-encoded key, in base64url.
     id: String,
-    pub(super) material: Material,
+    pub(super) material: KeyMaterial,
 }
 
 impl PublicKey {
@@ -87,8 +87,8 @@ impl PublicKey {
     #[must_use]
     pub fn signing_algorithm(&self) -> SigningAlgorithm {
         match &self.material {
-            Material::Rsa { .. } => SigningAlgorithm::Rs256,
-            Material::Ec { curve, .. } => curve.algorithm,
+            KeyMaterial::Rsa { .. } => SigningAlgorithm::Rs256,
+            KeyMaterial::Ec { curve, .. } => curve.algorithm,
         }
     }
 
@@ -106,8 +106,8 @@ impl PublicKey {
     /// Reads a `SubjectPublicKeyInfo`; `None` if the key is invalid or unsupported.
     fn from_spki(der: &[u8]) -> Option<Self> {
         let material = match KeyInfo::parse(der).ok()?.key {
-            Key::Rsa { modulus, exponent } => Material::rsa(modulus, exponent),
-            Key::Ecdsa(_, point) => Material::of_point(point)?,
+            Key::Rsa { modulus, exponent } => KeyMaterial::rsa(modulus, exponent),
+            Key::Ecdsa(_, point) => KeyMaterial::of_point(point)?,
             _ => return None,
         };
         Some(Self { id: URL_SAFE_NO_PAD.encode(digest(&SHA256, der)), material })

@@ -9,7 +9,7 @@ use super::claims::Audiences;
 use super::issue::{IssueError, TokenIssuer};
 use super::keys::PublicKey;
 use super::verify::{ObjectKind, ObjectLookup, shared_audiences, verify_signature};
-use crate::authenticate::jws::unverified;
+use crate::authenticate::jws::decode_unverified;
 use crate::authenticate::token::{TokenAuthenticator, TokenUser};
 use crate::user::{ServiceAccountName, User};
 
@@ -34,7 +34,7 @@ impl SecretClaims {
     /// Reads a token's claims without verifying it; `None` if it is not a legacy token.
     #[must_use]
     pub fn of(token: &str) -> Option<Self> {
-        let (_, Claims { iss, namespace, secret, name, .. }) = unverified(token)?;
+        let (_, Claims { iss, namespace, secret, name, .. }) = decode_unverified(token)?;
         (iss == ISSUER).then_some(Self { namespace, secret, account: name })
     }
 }

@@ -1,7 +1,7 @@
 //! The claims of a service account token that audit annotations and metrics report.
 
 use super::claims::Claims;
-use crate::authenticate::jws::unverified;
+use crate::authenticate::jws::decode_unverified;
 
 /// The facts about a token that audit annotations and metrics need.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,7 +19,7 @@ impl TokenRemarks {
     /// Reads a token without verifying it.
     #[must_use]
     pub fn of(token: &str, now_unix_seconds: i64) -> Option<Self> {
-        let (_, Claims { sub, aud, kubernetes, .. }) = unverified(token)?;
+        let (_, Claims { sub, aud, kubernetes, .. }) = decode_unverified(token)?;
         let warn_after = kubernetes.warnafter.filter(|time| *time != 0);
         Some(Self {
             subject: sub,

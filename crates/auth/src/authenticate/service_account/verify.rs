@@ -8,7 +8,7 @@ use validation::text::go_quote;
 
 use super::claims::{Audiences, Claims, ObjectRef};
 use super::keys::PublicKey;
-use crate::authenticate::jws::unverified;
+use crate::authenticate::jws::decode_unverified;
 use crate::authenticate::token::{TokenAuthenticator, TokenUser, intersect, quote_list};
 use crate::user::{
     CREDENTIAL_ID_KEY, NODE_NAME_KEY, NODE_UID_KEY, POD_NAME_KEY, POD_UID_KEY, ServiceAccountName,
@@ -98,7 +98,7 @@ impl ServiceAccountTokens {
         struct Issuer {
             iss: String,
         }
-        unverified(token).is_some_and(|(_, Issuer { iss })| self.issuers.contains(&iss))
+        decode_unverified(token).is_some_and(|(_, Issuer { iss })| self.issuers.contains(&iss))
     }
 
     fn check_objects(&self, claims: &Claims, now: i64) -> Result<(), String> {
@@ -172,7 +172,7 @@ pub(super) fn verify_signature<T: DeserializeOwned>(
     keys: &[PublicKey],
     token: &str,
 ) -> Result<T, String> {
-    let (header, claims) = unverified(token).ok_or("the token's claims are malformed")?;
+    let (header, claims) = decode_unverified(token).ok_or("the token's claims are malformed")?;
     if keys.is_empty() {
         return Err("invalid signature, no keys found".to_owned());
     }
@@ -182,7 +182,7 @@ pub(super) fn verify_signature<T: DeserializeOwned>(
     let is_signed = keys
         .iter()
         .filter(|key| !names_one || is_named(key))
-        .any(|key| key.material.signed(token, &header));
+        .any(|key| key.material.has_signed(token, &header));
     if is_signed { Ok(claims) } else { Err(WRONG_SIGNATURE.to_owned()) }
 }
 

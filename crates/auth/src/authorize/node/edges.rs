@@ -6,7 +6,7 @@ use super::graph::{Edge, Vertex, VertexKind};
 
 /// The annotation that marks mirror pods. A kubelet gets no access to the objects that a mirror pod
 /// references.
-pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
+pub(super) const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 
 pub(super) const POD_CERTIFICATE_REQUESTS: (&str, &str) =
     ("certificates.k8s.io", "podcertificaterequests");
@@ -92,7 +92,7 @@ fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
     let spec = &pod["spec"];
     let Some(node) = text(&spec["nodeName"]) else { return Vec::new() };
     let mut edges = vec![(own.clone(), Vertex::new(VertexKind::Node, "", node))];
-    if !pod["metadata"]["annotations"][MIRROR].is_null() {
+    if !pod["metadata"]["annotations"][MIRROR_ANNOTATION].is_null() {
         return edges;
     }
 
@@ -104,11 +104,11 @@ fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
     edges
 }
 
-type Needs = Vec<(VertexKind, String)>;
+type PodReferences = Vec<(VertexKind, String)>;
 
 /// The objects that a pod references in its namespace, in the order of its fields. A field that an
 /// update can change must also be in `CHANGING_REFERENCES` of `controllers::node_graph`.
-pub(super) fn needs(name: &str, pod: &Value) -> Needs {
+pub(super) fn needs(name: &str, pod: &Value) -> PodReferences {
     let spec = &pod["spec"];
     let mut needs = Vec::new();
     need(&mut needs, VertexKind::ServiceAccount, &spec["serviceAccountName"]);
@@ -118,12 +118,12 @@ pub(super) fn needs(name: &str, pod: &Value) -> Needs {
 
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         for container in items(&spec[list]) {
-            environment(&mut needs, container);
+            add_env_references(&mut needs, container);
         }
     }
 
     for volume in items(&spec["volumes"]) {
-        mounted(&mut needs, volume);
+        add_volume_references(&mut needs, volume);
         if let (Some(volume), true) = (text(&volume["name"]), volume["ephemeral"].is_object()) {
             needs.push((VertexKind::Claim, format!("{name}-{volume}")));
         }
@@ -138,11 +138,11 @@ pub(super) fn needs(name: &str, pod: &Value) -> Needs {
     needs
 }
 
-fn need(needs: &mut Needs, kind: VertexKind, name: &Value) {
+fn need(needs: &mut PodReferences, kind: VertexKind, name: &Value) {
     needs.extend(text(name).map(|name| (kind, name.to_owned())));
 }
 
-fn environment(needs: &mut Needs, container: &Value) {
+fn add_env_references(needs: &mut PodReferences, container: &Value) {
     for source in items(&container["envFrom"]) {
         need(needs, VertexKind::Secret, &source["secretRef"]["name"]);
         need(needs, VertexKind::ConfigMap, &source["configMapRef"]["name"]);
@@ -154,7 +154,7 @@ fn environment(needs: &mut Needs, container: &Value) {
     }
 }
 
-fn mounted(needs: &mut Needs, volume: &Value) {
+fn add_volume_references(needs: &mut PodReferences, volume: &Value) {
     need(needs, VertexKind::Secret, &volume["secret"]["secretName"]);
     need(needs, VertexKind::Secret, &volume["azureFile"]["secretName"]);
     need(needs, VertexKind::Secret, &volume["csi"]["nodePublishSecretRef"]["name"]);

@@ -42,13 +42,13 @@ pub(super) struct Graph {
     /// The objects that each vertex references.
     needs: BTreeMap<Vertex, BTreeSet<Vertex>>,
     /// The edges that each object has added.
-    told: BTreeMap<Vertex, Vec<Edge>>,
+    edges_by_source: BTreeMap<Vertex, Vec<Edge>>,
 }
 
 impl Graph {
-    /// Replaces the edges that the object `teller` added.
-    pub(super) fn put(&mut self, teller: Vertex, edges: Vec<Edge>) {
-        for (from, to) in self.told.remove(&teller).into_iter().flatten() {
+    /// Replaces the edges that the object `source` added.
+    pub(super) fn put(&mut self, source: Vertex, edges: Vec<Edge>) {
+        for (from, to) in self.edges_by_source.remove(&source).into_iter().flatten() {
             if let Some(targets) = self.needs.get_mut(&to) {
                 targets.remove(&from);
                 if targets.is_empty() {
@@ -63,15 +63,19 @@ impl Graph {
         for (from, to) in &edges {
             self.needs.entry(to.clone()).or_default().insert(from.clone());
         }
-        self.told.insert(teller, edges);
+        self.edges_by_source.insert(source, edges);
     }
 
     /// Removes the edges that were added by objects of the same kind as `like`.
     pub(super) fn forget(&mut self, like: &Vertex) {
-        let tellers: Vec<Vertex> =
-            self.told.keys().filter(|teller| teller.kind == like.kind).cloned().collect();
-        for teller in tellers {
-            self.put(teller, Vec::new());
+        let sources: Vec<Vertex> = self
+            .edges_by_source
+            .keys()
+            .filter(|source| source.kind == like.kind)
+            .cloned()
+            .collect();
+        for source in sources {
+            self.put(source, Vec::new());
         }
     }
 

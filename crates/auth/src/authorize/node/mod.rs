@@ -24,9 +24,9 @@ use graph::{Graph, Vertex, VertexKind};
 pub use edges::{GraphSource, NodeObject};
 
 /// The namespace of the nodes' Leases.
-const LEASES: &str = "kube-node-lease";
+const LEASE_NAMESPACE: &str = "kube-node-lease";
 /// The default ClusterRole whose rules decide the requests that have no special handling.
-const ROLE: &str = "system:node";
+const NODE_ROLE: &str = "system:node";
 
 /// Authorizes the requests of kubelets, and has no opinion about other users.
 #[derive(Debug)]
@@ -46,8 +46,8 @@ impl NodeAuthorizer {
     /// # Errors
     /// [`bootstrap::BootstrapError`] if the default policy cannot be read.
     pub fn for_features(features: &Features) -> Result<Self, bootstrap::BootstrapError> {
-        let policy = bootstrap::policy_mentioning(ROLE, features)?;
-        let role = policy.cluster_roles.into_iter().find(|role| role.metadata.name == ROLE);
+        let policy = bootstrap::policy_mentioning(NODE_ROLE, features)?;
+        let role = policy.cluster_roles.into_iter().find(|role| role.metadata.name == NODE_ROLE);
         let rules = role.map(|role| role.rules).unwrap_or_default();
         Ok(Self {
             graph: RwLock::default(),
@@ -91,36 +91,41 @@ impl NodeAuthorizer {
         self.graph.write().forget(&source.vertex("", ""));
     }
 
-    fn resource(&self, node: &str, asked: &Asked<'_>) -> Option<Answer> {
+    fn resource(&self, node: &str, request: &KubeletRequest<'_>) -> Option<NodeDecision> {
         use VertexKind::{Claim, ConfigMap, ResourceClaim, Secret, Volume, VolumeAttachment};
-        let ResourceTarget { group, resource, subresource, .. } = asked.target;
+        let ResourceTarget { group, resource, subresource, .. } = request.target;
 
         Some(match (group, resource) {
-            ("", "secrets") => self.read(node, Secret, asked),
-            ("", "configmaps") => self.read(node, ConfigMap, asked),
-            ("", "persistentvolumeclaims") if subresource == "status" => match asked.verb {
-                "update" | "patch" => self.related(node, Claim, asked),
+            ("", "secrets") => self.read(node, Secret, request),
+            ("", "configmaps") => self.read(node, ConfigMap, request),
+            ("", "persistentvolumeclaims") if subresource == "status" => match request.verb {
+                "update" | "patch" => self.check_related(node, Claim, request),
                 _ => Err("can only get/update/patch this type".into()),
             },
-            ("", "persistentvolumeclaims") => self.get(node, Claim, asked),
-            ("", "persistentvolumes") => self.get(node, Volume, asked),
-            ("resource.k8s.io", "resourceclaims") => self.get(node, ResourceClaim, asked),
-            ("storage.k8s.io", "volumeattachments") => self.get(node, VolumeAttachment, asked),
-            ("", "serviceaccounts") => self.service_account(node, asked),
-            ("coordination.k8s.io", "leases") => lease(node, asked),
-            ("storage.k8s.io", "csinodes") => csi_node(node, asked),
-            ("resource.k8s.io", "resourceslices") => self.resource_slice(node, asked),
+            ("", "persistentvolumeclaims") => self.get(node, Claim, request),
+            ("", "persistentvolumes") => self.get(node, Volume, request),
+            ("resource.k8s.io", "resourceclaims") => self.get(node, ResourceClaim, request),
+            ("storage.k8s.io", "volumeattachments") => self.get(node, VolumeAttachment, request),
+            ("", "serviceaccounts") => self.service_account(node, request),
+            ("coordination.k8s.io", "leases") => check_lease(node, request),
+            ("storage.k8s.io", "csinodes") => check_csi_node(node, request),
+            ("resource.k8s.io", "resourceslices") => self.check_resource_slice(node, request),
             edges::POD_CERTIFICATE_REQUESTS if self.has_pod_certificates => {
-                self.pod_certificate_request(node, asked)
+                self.pod_certificate_request(node, request)
             }
-            ("", "nodes") if self.needs_selectors => own_node(node, asked),
-            ("", "pods") if self.needs_selectors => self.pod(node, asked),
+            ("", "nodes") if self.needs_selectors => check_own_node(node, request),
+            ("", "pods") if self.needs_selectors => self.pod(node, request),
             _ => return None,
         })
     }
 
-    fn related(&self, node: &str, kind: VertexKind, asked: &Asked<'_>) -> Answer {
-        let ResourceTarget { namespace, name, .. } = asked.target;
+    fn check_related(
+        &self,
+        node: &str,
+        kind: VertexKind,
+        request: &KubeletRequest<'_>,
+    ) -> NodeDecision {
+        let ResourceTarget { namespace, name, .. } = request.target;
         if name.is_empty() {
             return Err("No Object name found".into());
         }
@@ -130,55 +135,57 @@ impl NodeAuthorizer {
         Err(format!("no relationship found between node '{node}' and this object").into())
     }
 
-    fn get(&self, node: &str, kind: VertexKind, asked: &Asked<'_>) -> Answer {
-        match (asked.verb, asked.target.subresource) {
-            ("get", "") => self.related(node, kind, asked),
+    fn get(&self, node: &str, kind: VertexKind, request: &KubeletRequest<'_>) -> NodeDecision {
+        match (request.verb, request.target.subresource) {
+            ("get", "") => self.check_related(node, kind, request),
             ("get", _) => Err("cannot get subresource".into()),
             _ => Err("can only get individual resources of this type".into()),
         }
     }
 
-    fn read(&self, node: &str, kind: VertexKind, asked: &Asked<'_>) -> Answer {
-        if !matches!(asked.verb, "get" | "list" | "watch") {
+    fn read(&self, node: &str, kind: VertexKind, request: &KubeletRequest<'_>) -> NodeDecision {
+        if !matches!(request.verb, "get" | "list" | "watch") {
             return Err("can only read resources of this type".into());
         }
-        if !asked.target.subresource.is_empty() {
+        if !request.target.subresource.is_empty() {
             return Err("cannot read subresource".into());
         }
-        if asked.target.namespace.is_empty() {
+        if request.target.namespace.is_empty() {
             return Err("can only read namespaced object of this type".into());
         }
-        self.related(node, kind, asked)
+        self.check_related(node, kind, request)
     }
 
-    fn service_account(&self, node: &str, asked: &Asked<'_>) -> Answer {
-        if (asked.verb, asked.target.subresource) == ("get", "") {
+    fn service_account(&self, node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+        if (request.verb, request.target.subresource) == ("get", "") {
             if !self.reads_service_accounts {
                 return Err("not allowed to get service accounts".into());
             }
-            return self.related(node, VertexKind::ServiceAccount, asked);
+            return self.check_related(node, VertexKind::ServiceAccount, request);
         }
-        if asked.verb != "create" || asked.target.name.is_empty() {
+        if request.verb != "create" || request.target.name.is_empty() {
             return Err("can only create tokens for individual service accounts".into());
         }
-        if asked.target.subresource != "token" {
+        if request.target.subresource != "token" {
             return Err("can only create token subresource of serviceaccount".into());
         }
-        self.related(node, VertexKind::ServiceAccount, asked)
+        self.check_related(node, VertexKind::ServiceAccount, request)
     }
 
-    fn resource_slice(&self, node: &str, asked: &Asked<'_>) -> Answer {
-        if !asked.target.subresource.is_empty() {
+    fn check_resource_slice(&self, node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+        if !request.target.subresource.is_empty() {
             return Err("cannot authorize ResourceSlice subresources".into());
         }
-        match asked.verb {
+        match request.verb {
             "create" => Ok(()),
             "get" | "update" | "patch" | "delete" => {
-                self.related(node, VertexKind::ResourceSlice, asked)
+                self.check_related(node, VertexKind::ResourceSlice, request)
             }
             // For `deletecollection`, the NodeRestriction plugin checks each deleted slice.
             "watch" | "list" | "deletecollection" if !self.needs_selectors => Ok(()),
-            "watch" | "list" | "deletecollection" if asked.selects("spec.nodeName", node) => Ok(()),
+            "watch" | "list" | "deletecollection" if request.selects("spec.nodeName", node) => {
+                Ok(())
+            }
             "watch" | "list" | "deletecollection" => {
                 Err("can only list/watch/deletecollection resourceslices with nodeName field \
                      selector"
@@ -192,11 +199,11 @@ impl NodeAuthorizer {
         }
     }
 
-    fn pod_certificate_request(&self, node: &str, asked: &Asked<'_>) -> Answer {
-        match (asked.target.subresource, asked.verb) {
+    fn pod_certificate_request(&self, node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+        match (request.target.subresource, request.verb) {
             ("", "create") => Ok(()),
-            ("", "get") => self.related(node, VertexKind::PodCertificateRequest, asked),
-            ("", "list" | "watch") if asked.selects("spec.nodeName", node) => Ok(()),
+            ("", "get") => self.check_related(node, VertexKind::PodCertificateRequest, request),
+            ("", "list" | "watch") if request.selects("spec.nodeName", node) => Ok(()),
             ("", "list" | "watch") => {
                 Err("can only list/watch podcertificaterequests with nodeName field selector"
                     .into())
@@ -208,12 +215,12 @@ impl NodeAuthorizer {
         }
     }
 
-    fn pod(&self, node: &str, asked: &Asked<'_>) -> Answer {
-        match (asked.target.subresource, asked.verb) {
-            ("", "get") => self.get(node, VertexKind::Pod, asked),
-            ("", "list" | "watch") if asked.selects("spec.nodeName", node) => Ok(()),
-            ("", "list" | "watch") if !asked.target.name.is_empty() => {
-                self.related(node, VertexKind::Pod, asked)
+    fn pod(&self, node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+        match (request.target.subresource, request.verb) {
+            ("", "get") => self.get(node, VertexKind::Pod, request),
+            ("", "list" | "watch") if request.selects("spec.nodeName", node) => Ok(()),
+            ("", "list" | "watch") if !request.target.name.is_empty() => {
+                self.check_related(node, VertexKind::Pod, request)
             }
             ("", "list" | "watch") => {
                 Err("can only list/watch pods with spec.nodeName field selector".into())
@@ -227,15 +234,15 @@ impl NodeAuthorizer {
 }
 
 /// `Ok` if a kubelet's request is allowed, and otherwise the reason why it is not.
-type Answer = Result<(), Cow<'static, str>>;
+type NodeDecision = Result<(), Cow<'static, str>>;
 
 /// A kubelet's request.
-struct Asked<'a> {
+struct KubeletRequest<'a> {
     verb: &'a str,
     target: ResourceTarget<'a>,
 }
 
-impl Asked<'_> {
+impl KubeletRequest<'_> {
     /// Whether the field selector requires `field` to equal `value`. False if the selector is
     /// invalid.
     fn selects(&self, field: &str, value: &str) -> bool {
@@ -245,36 +252,36 @@ impl Asked<'_> {
     }
 }
 
-fn lease(node: &str, asked: &Asked<'_>) -> Answer {
-    let ResourceTarget { namespace, name, .. } = asked.target;
-    if !matches!(asked.verb, "get" | "create" | "update" | "patch" | "delete") {
+fn check_lease(node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+    let ResourceTarget { namespace, name, .. } = request.target;
+    if !matches!(request.verb, "get" | "create" | "update" | "patch" | "delete") {
         return Err("can only get, create, update, patch, or delete a node lease".into());
     }
-    if namespace != LEASES {
-        let namespace = go_quote(LEASES);
+    if namespace != LEASE_NAMESPACE {
+        let namespace = go_quote(LEASE_NAMESPACE);
         return Err(format!("can only access leases in the {namespace} system namespace").into());
     }
-    if asked.verb != "create" && name != node {
+    if request.verb != "create" && name != node {
         return Err("can only access node lease with the same name as the requesting node".into());
     }
     Ok(())
 }
 
-fn csi_node(node: &str, asked: &Asked<'_>) -> Answer {
-    if !matches!(asked.verb, "get" | "create" | "update" | "patch" | "delete") {
+fn check_csi_node(node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+    if !matches!(request.verb, "get" | "create" | "update" | "patch" | "delete") {
         return Err("can only get, create, update, patch, or delete a CSINode".into());
     }
-    if !asked.target.subresource.is_empty() {
+    if !request.target.subresource.is_empty() {
         return Err("cannot authorize CSINode subresources".into());
     }
-    if asked.verb != "create" && asked.target.name != node {
+    if request.verb != "create" && request.target.name != node {
         return Err("can only access CSINode with the same name as the requesting node".into());
     }
     Ok(())
 }
 
-fn own_node(node: &str, asked: &Asked<'_>) -> Answer {
-    match (asked.target.subresource, asked.verb, asked.target.name) {
+fn check_own_node(node: &str, request: &KubeletRequest<'_>) -> NodeDecision {
+    match (request.target.subresource, request.verb, request.target.name) {
         ("", "create" | "update" | "patch", _) | ("status", "update" | "patch", _) => Ok(()),
         ("", "get" | "list" | "watch", name) if name == node => Ok(()),
         ("", "get" | "list" | "watch", "") => {
@@ -289,7 +296,9 @@ fn own_node(node: &str, asked: &Asked<'_>) -> Answer {
 
 impl Authorizer for NodeAuthorizer {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
-        let Some(node) = identity(attributes.user) else { return Authorization::NO_OPINION };
+        let Some(node) = kubelet_node_name(attributes.user) else {
+            return Authorization::NO_OPINION;
+        };
         let no_opinion = |reason| Authorization { decision: Decision::NoOpinion, reason };
         if node.is_empty() {
             let user = go_quote(&attributes.user.name);
@@ -299,7 +308,7 @@ impl Authorizer for NodeAuthorizer {
         let answer = match attributes.target {
             Target::NonResource { .. } => None,
             Target::Resource(target) => {
-                self.resource(node, &Asked { verb: attributes.verb, target })
+                self.resource(node, &KubeletRequest { verb: attributes.verb, target })
             }
         };
 
@@ -312,7 +321,7 @@ impl Authorizer for NodeAuthorizer {
     }
 
     fn rules_for(&self, user: &User, _: &str) -> UserRules {
-        let is_node = identity(user).is_some();
+        let is_node = kubelet_node_name(user).is_some();
         let error = "node authorizer does not support user rule resolution";
         UserRules {
             incomplete: is_node,
@@ -327,7 +336,7 @@ impl Authorizer for NodeAuthorizer {
 #[doc(hidden)]
 pub fn needs_graph(attributes: &Attributes<'_>) -> bool {
     let Target::Resource(target) = attributes.target else { return false };
-    identity(attributes.user).is_some()
+    kubelet_node_name(attributes.user).is_some()
         && !matches!(
             (target.resource, target.subresource),
             ("leases" | "nodes" | "events", _) | ("pods", "status")
@@ -335,6 +344,6 @@ pub fn needs_graph(attributes: &Attributes<'_>) -> bool {
 }
 
 /// The node name, if the user is a kubelet.
-fn identity(user: &User) -> Option<&str> {
+fn kubelet_node_name(user: &User) -> Option<&str> {
     user.name.strip_prefix(NODE_PREFIX).filter(|_| user.is_in(NODES_GROUP))
 }

@@ -35,21 +35,21 @@ pub(super) struct ClusterRole {
     name: Arc<str>,
     key: NameKey,
     labels: BTreeMap<String, String>,
-    content: Content,
+    content: RoleContent,
 }
 
 #[derive(Debug)]
-enum Content {
+enum RoleContent {
     Rules(Rules),
     /// An aggregated role: its stored rules, its selectors, and the cached rules of its parts. The
     /// stored rules apply in addition to those of the parts, until a controller replaces them.
-    Aggregation(Rules, Vec<PartSelector>, Mutex<Option<Found>>),
+    Aggregation(Rules, Vec<PartSelector>, Mutex<Option<CachedParts>>),
 }
 
 /// The cached rules of an aggregated role's parts. They are valid while `changes` equals
 /// `ClusterRoles::changes`.
 #[derive(Debug)]
-struct Found {
+struct CachedParts {
     changes: u64,
     rules: Arc<[Rules]>,
 }
@@ -65,12 +65,12 @@ struct PartSelector {
 impl ClusterRole {
     pub(super) fn new(role: Role) -> Self {
         let content = match &role.aggregation_rule {
-            Some(rule) => Content::Aggregation(
+            Some(rule) => RoleContent::Aggregation(
                 role.rules.into(),
                 rule.distinct_selectors().map(PartSelector::new).collect(),
                 Mutex::default(),
             ),
-            None => Content::Rules(role.rules.into()),
+            None => RoleContent::Rules(role.rules.into()),
         };
         let key = NameKey::of(&role.metadata.name);
         Self { name: role.metadata.name.into(), key, labels: role.metadata.labels, content }
@@ -79,8 +79,8 @@ impl ClusterRole {
     /// For each of the role's selectors, the key of the label that the selector requires, if any.
     fn required_keys(&self) -> impl Iterator<Item = Option<String>> {
         let selectors = match &self.content {
-            Content::Rules(_) => &[][..],
-            Content::Aggregation(_, selectors, _) => selectors,
+            RoleContent::Rules(_) => &[][..],
+            RoleContent::Aggregation(_, selectors, _) => selectors,
         };
         selectors.iter().map(|it| it.required.as_ref().map(|(key, _)| key.clone()))
     }
@@ -131,7 +131,7 @@ impl ClusterRoles {
         for key in role.required_keys() {
             *self.selectors_by_key.entry(key).or_default() += 1;
         }
-        self.count_change(&role);
+        self.invalidate_cached_parts(&role);
 
         for (key, value) in &role.labels {
             let roles = self.by_label.entry(key.clone()).or_default().entry(value.clone());
@@ -143,7 +143,7 @@ impl ClusterRoles {
 
     pub(super) fn remove(&mut self, name: &str) -> Option<Arc<ClusterRole>> {
         let role = self.by_name.remove(name)?;
-        self.count_change(&role);
+        self.invalidate_cached_parts(&role);
 
         for key in role.required_keys() {
             let Entry::Occupied(mut count) = self.selectors_by_key.entry(key) else { continue };
@@ -168,7 +168,7 @@ impl ClusterRoles {
     }
 
     /// Invalidates the cached parts of all aggregated roles, unless no selector can match `role`.
-    fn count_change(&mut self, role: &ClusterRole) {
+    fn invalidate_cached_parts(&mut self, role: &ClusterRole) {
         let mut keys = role.labels.keys().cloned().map(Some).chain([None]);
         self.changes += u64::from(keys.any(|key| self.selectors_by_key.contains_key(&key)));
     }
@@ -177,15 +177,15 @@ impl ClusterRoles {
     pub(super) fn any(&self, name: &str, test: impl Fn(&PolicyRule) -> bool) -> Option<bool> {
         let role = self.by_name.get(name)?;
         Some(match &role.content {
-            Content::Rules(rules) => rules.iter().any(test),
-            Content::Aggregation(..) => {
+            RoleContent::Rules(rules) => rules.iter().any(test),
+            RoleContent::Aggregation(..) => {
                 self.parts(role).rules.iter().any(|it| it.iter().any(&test))
             }
         })
     }
 
     /// The rules of a role; `None` if there is no such role.
-    pub(super) fn find(&self, name: &str) -> Option<Parts> {
+    pub(super) fn find(&self, name: &str) -> Option<RuleSnapshot> {
         Some(self.parts(self.by_name.get(name)?))
     }
 
@@ -193,15 +193,18 @@ impl ClusterRoles {
         self.find(name).map(|parts| parts.iter().cloned().collect()).unwrap_or_default()
     }
 
-    fn parts(&self, role: &ClusterRole) -> Parts {
+    fn parts(&self, role: &ClusterRole) -> RuleSnapshot {
         let found = match &role.content {
-            Content::Rules(rules) => return Parts::of(rules),
-            Content::Aggregation(.., found) => found,
+            RoleContent::Rules(rules) => return RuleSnapshot::of(rules),
+            RoleContent::Aggregation(.., found) => found,
         };
         let mut found = found.lock();
         found.take_if(|found| found.changes != self.changes);
-        let search = || Found { changes: self.changes, rules: self.search(role).into() };
-        Parts { rules: Arc::clone(&found.get_or_insert_with(search).rules), is_aggregated: true }
+        let search = || CachedParts { changes: self.changes, rules: self.search(role).into() };
+        RuleSnapshot {
+            rules: Arc::clone(&found.get_or_insert_with(search).rules),
+            is_aggregated: true,
+        }
     }
 
     /// The rules of a role's parts, in the order of their names. Aggregation can nest and form
@@ -218,8 +221,8 @@ impl ClusterRoles {
                 continue;
             }
             match &role.content {
-                Content::Rules(rules) => found.push(Arc::clone(rules)),
-                Content::Aggregation(own, selectors, _) => {
+                RoleContent::Rules(rules) => found.push(Arc::clone(rules)),
+                RoleContent::Aggregation(own, selectors, _) => {
                     if !own.is_empty() {
                         found.push(Arc::clone(own));
                     }
@@ -264,12 +267,12 @@ impl ClusterRoles {
 }
 
 /// A snapshot of a role's rules, which can be read after the policy's lock is released.
-pub(super) struct Parts {
+pub(super) struct RuleSnapshot {
     rules: Arc<[Rules]>,
     is_aggregated: bool,
 }
 
-impl Parts {
+impl RuleSnapshot {
     pub(super) fn of(rules: &Rules) -> Self {
         Self { rules: Arc::new([Arc::clone(rules)]), is_aggregated: false }
     }

@@ -36,7 +36,7 @@ pub struct BootstrapError {
 /// [`BootstrapError`] if the data is broken.
 pub fn objects_for(features: Features) -> impl Iterator<Item = Result<Value, BootstrapError>> {
     POLICY.lines().enumerate().filter_map(move |(index, line)| {
-        object(line, &features).map_err(|error| at(index, error.into())).transpose()
+        object(line, &features).map_err(|error| error_at_line(index, error.into())).transpose()
     })
 }
 
@@ -47,14 +47,16 @@ pub(crate) fn policy_mentioning(
 ) -> Result<PolicyObjects, BootstrapError> {
     let mut policy = PolicyObjects::default();
     for (index, line) in POLICY.lines().enumerate().filter(|(_, line)| line.contains(text)) {
-        if let Some(object) = object(line, features).map_err(|error| at(index, error.into()))? {
-            policy.add(&object).map_err(|error| at(index, error))?;
+        if let Some(object) =
+            object(line, features).map_err(|error| error_at_line(index, error.into()))?
+        {
+            policy.add(&object).map_err(|error| error_at_line(index, error))?;
         }
     }
     Ok(policy)
 }
 
-fn at(index: usize, source: ObjectError) -> BootstrapError {
+fn error_at_line(index: usize, source: ObjectError) -> BootstrapError {
     BootstrapError { line: index + 1, source }
 }
 
@@ -91,21 +93,21 @@ fn parse(line: &str) -> Result<Map<String, Value>, serde_json::Error> {
 }
 
 fn object(line: &str, features: &Features) -> Result<Option<Value>, serde_json::Error> {
-    Ok(fields(line, features)?.map(complete))
+    Ok(fields(line, features)?.map(complete_object))
 }
 
-fn complete(mut fields: Map<String, Value>) -> Value {
+fn complete_object(mut fields: Map<String, Value>) -> Value {
     let mut object = Map::new();
     object.insert("kind".to_owned(), fields.remove("kind").unwrap_or_default());
     object.insert("apiVersion".to_owned(), json!(API_VERSION));
     if let Some(Value::Object(metadata)) = fields.get_mut("metadata") {
-        mark(metadata);
+        add_bootstrap_metadata(metadata);
     }
     object.extend(fields);
     Value::Object(object)
 }
 
-fn mark(metadata: &mut Map<String, Value>) {
+fn add_bootstrap_metadata(metadata: &mut Map<String, Value>) {
     let autoupdate = json!({"rbac.authorization.kubernetes.io/autoupdate": "true"});
     metadata.insert("annotations".to_owned(), autoupdate);
     let labels = metadata.entry("labels").or_insert_with(|| json!({}));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use validation::text::go_quote;
 
-use super::held::{Held, Right};
+use super::held::{HeldRules, Right};
 use super::rule::PolicyRule;
 use crate::authorize::UserRules;
 
@@ -13,7 +13,7 @@ use crate::authorize::UserRules;
 const RIGHTS_MAX: usize = 100_000;
 const RIGHTS_BYTES_MAX: usize = 16 << 20;
 /// The maximum number of missing permissions that are reported.
-const TOLD_MAX: usize = 2_000;
+const REPORTED_RIGHTS_MAX: usize = 2_000;
 
 /// The rules expand to more permissions than the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -32,14 +32,14 @@ pub fn uncovered(own: &UserRules, rules: &[PolicyRule]) -> Result<Vec<String>, T
         return Err(TooManyRights);
     }
 
-    let held = Held::new(own);
-    Ok(describe(all().filter(|right| !held.has(*right)).take(TOLD_MAX)))
+    let held = HeldRules::new(own);
+    Ok(describe(all().filter(|right| !held.has(*right)).take(REPORTED_RIGHTS_MAX)))
 }
 
 /// Whether the rules allow every verb on every resource and path.
 #[must_use]
 pub fn has_every_right(own: &UserRules) -> bool {
-    let held = Held::new(own);
+    let held = HeldRules::new(own);
     held.has(Right::Resource { group: "*", resource: "*", name: None, verb: "*" })
         && held.has(Right::Path { path: "*", verb: "*" })
 }

@@ -30,12 +30,12 @@ pub(super) struct IndexedBinding {
     /// The text that names the binding and its role in the reason of an Allow decision.
     description: String,
     /// The distinct subjects, each with the text that names it in the reason of an Allow decision.
-    holders: BTreeMap<Holder, Arc<str>>,
+    holders: BTreeMap<SubjectKey, Arc<str>>,
 }
 
 /// The user or group name under which a subject is indexed. A service account is indexed as a user.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Holder {
+enum SubjectKey {
     User(Arc<str>),
     Group(Arc<str>),
 }
@@ -83,16 +83,16 @@ impl IndexedBinding {
 }
 
 /// Returns a subject's index key and description, or `None` if the subject can match no user.
-fn holder(subject: &Subject, binding_namespace: &str) -> Option<(Holder, Arc<str>)> {
+fn holder(subject: &Subject, binding_namespace: &str) -> Option<(SubjectKey, Arc<str>)> {
     let name = subject.name.as_str();
     let namespace =
         if subject.namespace.is_empty() { binding_namespace } else { &subject.namespace };
     let (holder, quoted) = match subject.kind.as_str() {
-        "User" => (Holder::User(name.into()), go_quote(name)),
-        "Group" => (Holder::Group(name.into()), go_quote(name)),
+        "User" => (SubjectKey::User(name.into()), go_quote(name)),
+        "Group" => (SubjectKey::Group(name.into()), go_quote(name)),
         "ServiceAccount" if !namespace.is_empty() => {
             let user = ServiceAccountName { namespace, name }.user_name();
-            (Holder::User(user.into()), go_quote(&format!("{name}/{namespace}")))
+            (SubjectKey::User(user.into()), go_quote(&format!("{name}/{namespace}")))
         }
         _ => return None,
     };
@@ -130,10 +130,10 @@ impl Grants {
     }
 
     /// Returns the map that holds a subject's grants, and the subject's key in that map.
-    fn place<'h>(&mut self, holder: &'h Holder) -> (&mut BySubject, &'h Arc<str>) {
+    fn place<'h>(&mut self, holder: &'h SubjectKey) -> (&mut BySubject, &'h Arc<str>) {
         match holder {
-            Holder::User(name) => (&mut self.by_user, name),
-            Holder::Group(name) => (&mut self.by_group, name),
+            SubjectKey::User(name) => (&mut self.by_user, name),
+            SubjectKey::Group(name) => (&mut self.by_group, name),
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use validation::text::go_quote;
 
-use super::aggregate::{ClusterRole, Parts};
+use super::aggregate::{ClusterRole, RuleSnapshot};
 use super::grants::{Grant, Grants, IndexedBinding};
 use super::name_key::NameKey;
 use super::objects::{Binding, PolicyChange, PolicyObjects, RoleRef};
@@ -30,9 +30,9 @@ pub struct RbacIndex {
 
 /// A change of one object, ready to be applied. The expensive work is done when it is created, so
 /// that applying it holds the authorizer's lock only briefly.
-pub(super) struct Prepared(Edit);
+pub(super) struct PreparedChange(IndexEdit);
 
-enum Edit {
+enum IndexEdit {
     ClusterRole(Arc<ClusterRole>),
     Role { namespace: String, name: String, rules: Rules },
     Binding { is_cluster_wide: bool, binding: Arc<IndexedBinding> },
@@ -41,20 +41,20 @@ enum Edit {
 
 /// The objects that changes have removed from the index, to be freed after the lock is released.
 #[derive(Default)]
-pub(super) struct Replaced {
+pub(super) struct ReplacedObjects {
     cluster_roles: Vec<Arc<ClusterRole>>,
     roles: Vec<Rules>,
     bindings: Vec<Arc<IndexedBinding>>,
 }
 
-impl Prepared {
+impl PreparedChange {
     pub(super) fn all(changes: Vec<PolicyChange>) -> Vec<Self> {
         let mut edits = Vec::new();
         for change in changes {
             match change {
-                PolicyChange::Put(objects) => edits.extend(Edit::puts(objects)),
+                PolicyChange::Put(objects) => edits.extend(IndexEdit::puts(objects)),
                 PolicyChange::Delete { kind, namespace, name } => {
-                    edits.push(Edit::Delete { kind, namespace, name });
+                    edits.push(IndexEdit::Delete { kind, namespace, name });
                 }
             }
         }
@@ -62,7 +62,7 @@ impl Prepared {
     }
 }
 
-impl Edit {
+impl IndexEdit {
     fn puts(objects: PolicyObjects) -> impl Iterator<Item = Self> {
         let PolicyObjects { cluster_roles, cluster_role_bindings, roles, role_bindings } = objects;
         let cluster_roles = cluster_roles.into_iter().map(ClusterRole::new).map(Arc::new);
@@ -84,9 +84,9 @@ impl Edit {
 }
 
 /// The rules of each role that is bound to a user, or the `roleRef` if the role does not exist.
-pub(super) struct Granted(Vec<Result<Parts, RoleRef>>);
+pub(super) struct GrantedRoles(Vec<Result<RuleSnapshot, RoleRef>>);
 
-impl Granted {
+impl GrantedRoles {
     pub(super) fn list(&self) -> UserRules {
         let mut found = UserRules::default();
         let mut errors = Vec::new();
@@ -112,22 +112,22 @@ impl RbacIndex {
     #[must_use]
     pub fn build(objects: &PolicyObjects) -> Self {
         let mut index = Self::default();
-        index.apply(Prepared::all(vec![PolicyChange::Put(objects.clone())]));
+        index.apply(PreparedChange::all(vec![PolicyChange::Put(objects.clone())]));
         index
     }
 
-    pub(super) fn apply(&mut self, changes: Vec<Prepared>) -> Replaced {
-        let mut replaced = Replaced::default();
+    pub(super) fn apply(&mut self, changes: Vec<PreparedChange>) -> ReplacedObjects {
+        let mut replaced = ReplacedObjects::default();
 
-        for Prepared(edit) in changes {
+        for PreparedChange(edit) in changes {
             match edit {
-                Edit::ClusterRole(role) => {
+                IndexEdit::ClusterRole(role) => {
                     replaced.cluster_roles.extend(self.roles.cluster_wide.put(role));
                 }
-                Edit::Role { namespace, name, rules } => {
+                IndexEdit::Role { namespace, name, rules } => {
                     replaced.roles.extend(self.roles.put(namespace, name, rules));
                 }
-                Edit::Binding { is_cluster_wide, binding } => {
+                IndexEdit::Binding { is_cluster_wide, binding } => {
                     let namespace = &binding.namespace;
                     let all = match is_cluster_wide {
                         true => &mut self.cluster_wide,
@@ -135,7 +135,7 @@ impl RbacIndex {
                     };
                     replaced.bindings.extend(all.put(binding));
                 }
-                Edit::Delete { kind, namespace, name } => {
+                IndexEdit::Delete { kind, namespace, name } => {
                     self.remove(&kind, &namespace, &name, &mut replaced);
                 }
             }
@@ -144,7 +144,7 @@ impl RbacIndex {
         replaced
     }
 
-    fn remove(&mut self, kind: &str, namespace: &str, name: &str, replaced: &mut Replaced) {
+    fn remove(&mut self, kind: &str, namespace: &str, name: &str, replaced: &mut ReplacedObjects) {
         match kind {
             "ClusterRole" => replaced.cluster_roles.extend(self.roles.cluster_wide.remove(name)),
             "Role" => replaced.roles.extend(self.roles.remove(namespace, name)),
@@ -205,7 +205,7 @@ impl RbacIndex {
         self.granted(user, namespace).list()
     }
 
-    pub(super) fn granted(&self, user: &User, namespace: &str) -> Granted {
+    pub(super) fn granted(&self, user: &User, namespace: &str) -> GrantedRoles {
         let mut listings = BTreeMap::new();
         let mut roles = Vec::new();
         for Grant { binding, .. } in self.grants(user, namespace) {
@@ -216,7 +216,7 @@ impl RbacIndex {
                 roles.push(found.ok_or_else(|| binding.role_ref.clone()));
             }
         }
-        Granted(roles)
+        GrantedRoles(roles)
     }
 
     fn grants<'a>(&'a self, user: &'a User, namespace: &str) -> impl Iterator<Item = &'a Grant> {

@@ -80,10 +80,10 @@ impl RbacAuthorizer {
         changes: Vec<PolicyChange>,
         amend: impl FnOnce(&RbacIndex) -> Vec<PolicyChange>,
     ) {
-        let prepared = index::Prepared::all(changes);
+        let prepared = index::PreparedChange::all(changes);
         let mut index = self.index.write();
         let replaced = index.apply(prepared);
-        let amendments = index::Prepared::all(amend(&index));
+        let amendments = index::PreparedChange::all(amend(&index));
         let amended = index.apply(amendments);
         drop(index);
         // Free the replaced objects only after the lock is released.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::aggregate::{ClusterRoles, Parts};
+use super::aggregate::{ClusterRoles, RuleSnapshot};
 use super::objects::RoleRef;
 use super::rule::PolicyRule;
 
@@ -19,10 +19,10 @@ pub(super) struct Roles {
 
 impl Roles {
     /// The rules that a binding in a namespace refers to; `None` if there is no such role.
-    pub(super) fn find(&self, role: &RoleRef, namespace: &str) -> Option<Parts> {
+    pub(super) fn find(&self, role: &RoleRef, namespace: &str) -> Option<RuleSnapshot> {
         match role.kind.as_str() {
             "ClusterRole" => self.cluster_wide.find(&role.name),
-            _ => Some(Parts::of(self.namespaced.get(namespace)?.get(&role.name)?)),
+            _ => Some(RuleSnapshot::of(self.namespaced.get(namespace)?.get(&role.name)?)),
         }
     }
 

@@ -30,7 +30,7 @@ impl PolicyRule {
     /// Whether the rule allows the request.
     #[must_use]
     pub fn allows(&self, attributes: &Attributes<'_>) -> bool {
-        has_or_any(&self.verbs, attributes.verb)
+        has_value_or_wildcard(&self.verbs, attributes.verb)
             && match attributes.target {
                 Target::Resource(target) => self.covers_resource(&target),
                 Target::NonResource { path } => self.covers_path(path),
@@ -38,8 +38,8 @@ impl PolicyRule {
     }
 
     fn covers_resource(&self, target: &ResourceTarget<'_>) -> bool {
-        has_or_any(&self.api_groups, target.group)
-            && self.resources.iter().any(|own| is_resource(own, target))
+        has_value_or_wildcard(&self.api_groups, target.group)
+            && self.resources.iter().any(|own| matches_resource(own, target))
             && (self.resource_names.is_empty()
                 || self.resource_names.iter().any(|name| name == target.name))
     }
@@ -51,13 +51,13 @@ impl PolicyRule {
     }
 }
 
-fn has_or_any(own: &[String], asked: &str) -> bool {
+fn has_value_or_wildcard(own: &[String], asked: &str) -> bool {
     own.iter().any(|entry| entry == "*" || entry == asked)
 }
 
 /// Whether an entry of a rule's `resources`, such as `pods/status`, matches the target. This avoids
 /// allocating the string `resource/subresource`.
-fn is_resource(own: &str, target: &ResourceTarget<'_>) -> bool {
+fn matches_resource(own: &str, target: &ResourceTarget<'_>) -> bool {
     if own == "*" {
         return true;
     }

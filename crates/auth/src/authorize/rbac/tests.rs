@@ -387,20 +387,20 @@ fn changes_give_the_index_that_a_rebuild_gives() {
 
     let mut index = RbacIndex::default();
     let lists = |index: &RbacIndex, who| may(index, who, "GET", "/api/v1/namespaces/n/pods");
-    index.apply(index::Prepared::all(vec![put(binding("alice")), put(role("get"))]));
+    index.apply(index::PreparedChange::all(vec![put(binding("alice")), put(role("get"))]));
     assert!(!lists(&index, "alice"));
 
-    index.apply(index::Prepared::all(vec![put(role("list"))]));
+    index.apply(index::PreparedChange::all(vec![put(role("list"))]));
     assert!(lists(&index, "alice"));
 
-    index.apply(index::Prepared::all(vec![put(binding("bob"))]));
+    index.apply(index::PreparedChange::all(vec![put(binding("bob"))]));
     assert!(lists(&index, "bob") && !lists(&index, "alice"));
     assert_eq!(format!("{index:?}"), format!("{:?}", index_of(&[role("list"), binding("bob")])));
 
-    index.apply(index::Prepared::all(vec![delete("Role", "r")]));
+    index.apply(index::PreparedChange::all(vec![delete("Role", "r")]));
     assert!(!lists(&index, "bob"));
 
-    index.apply(index::Prepared::all(vec![delete("RoleBinding", "b")]));
+    index.apply(index::PreparedChange::all(vec![delete("RoleBinding", "b")]));
     assert_eq!(format!("{index:?}"), format!("{:?}", RbacIndex::default()));
 }
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use validation::text::go_quote;
 
-use super::super::edges::{MIRROR, needs};
+use super::super::edges::{MIRROR_ANNOTATION, needs};
 use super::super::graph::VertexKind;
 use super::{Lookup, Refusal, Write, items};
 
@@ -22,10 +22,10 @@ const API_SOURCES: [(&str, &str); 7] = [
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let quoted = go_quote(node);
     let pod = write.object;
-    if pod["metadata"]["annotations"][MIRROR].is_null() {
+    if pod["metadata"]["annotations"][MIRROR_ANNOTATION].is_null() {
         let why = format!(
             "pod does not have {} annotation, node {quoted} can only create mirror pods",
-            go_quote(MIRROR)
+            go_quote(MIRROR_ANNOTATION)
         );
         return Err(why.into());
     }
@@ -36,7 +36,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
     }
 
     owner(node, pod, lookup)?;
-    if let Some(what) = reference(pod) {
+    if let Some(what) = first_api_reference(pod) {
         return Err(format!("node {quoted} can not create pods that reference {what}").into());
     }
 
@@ -54,7 +54,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
 }
 
 /// Describes the first kind of API object that the pod references, for the error message.
-fn reference(pod: &Value) -> Option<&'static str> {
+fn first_api_reference(pod: &Value) -> Option<&'static str> {
     let needs = needs("", pod);
     for (kind, what) in [
         (VertexKind::ServiceAccount, "a service account"),

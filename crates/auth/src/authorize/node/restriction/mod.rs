@@ -11,7 +11,7 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 use super::edges::POD_CERTIFICATE_REQUESTS;
-use super::{LEASES, NODE_PREFIX, identity};
+use super::{LEASE_NAMESPACE, NODE_PREFIX, kubelet_node_name};
 use crate::authenticate::requested_subject;
 use crate::authorize::ResourceTarget;
 use crate::user::User;
@@ -97,7 +97,7 @@ const KUBELET_SIGNERS: [&str; 2] =
 /// # Errors
 /// [`Refusal`], with kube-apiserver's message.
 pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
-    let Some(node) = identity(user) else { return Ok(()) };
+    let Some(node) = kubelet_node_name(user) else { return Ok(()) };
     if node.is_empty() {
         let user = go_quote(&user.name);
         return Err(format!("could not determine node from user {user}").into());
@@ -117,7 +117,7 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
             ))
         }
         (("", "pods"), "") => pod(node, write, lookup),
-        (("", "pods"), "status") => pod_status(node, write),
+        (("", "pods"), "status") => check_pod_status(node, write),
         (("", "pods"), "eviction") if write.old["spec"]["nodeName"] == node => Ok(()),
         (("", "pods"), "eviction") => {
             let why = "can only evict pods with spec.nodeName set to itself";
@@ -128,14 +128,16 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
             go_quote(other)
         )
         .into()),
-        (("", "nodes"), _) => own_node(node, write),
-        (("", "persistentvolumeclaims"), "status") => claim_status(&quoted, write),
+        (("", "nodes"), _) => check_own_node(node, write),
+        (("", "persistentvolumeclaims"), "status") => check_claim_status(&quoted, write),
         (("", "persistentvolumeclaims"), _) => Err("may only update PVC status".to_owned().into()),
         (("", "serviceaccounts"), "token") => token::check(node, write, lookup),
-        (("certificates.k8s.io", "certificatesigningrequests"), "") => signing_request(node, write),
+        (("certificates.k8s.io", "certificatesigningrequests"), "") => {
+            check_signing_request(node, write)
+        }
         (POD_CERTIFICATE_REQUESTS, _) => Ok(pod_certificate::check(node, write, lookup)?),
-        (("resource.k8s.io", "resourceslices"), _) => resource_slice(node, write),
-        (("coordination.k8s.io", "leases"), _) => lease(node, write),
+        (("resource.k8s.io", "resourceslices"), _) => check_resource_slice(node, write),
+        (("coordination.k8s.io", "leases"), _) => check_lease(node, write),
         (("storage.k8s.io", "csinodes"), _) if write.name != node => {
             let why = "can only access CSINode with the same name as the requesting node";
             Err(why.to_owned().into())
@@ -160,7 +162,7 @@ fn pod(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal
     }
 }
 
-fn pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+fn check_pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let quoted = go_quote(node);
     let old = write.old;
     let new = write.object;
@@ -184,7 +186,7 @@ fn pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+fn check_own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let quoted = go_quote(node);
     if write.name != node {
         let other = go_quote(write.name);
@@ -195,7 +197,7 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let new = write.object;
     let forbidden = || -> Vec<String> {
         let modified = modified_labels(old, new);
-        modified.into_iter().filter(|label| is_forbidden(label)).collect()
+        modified.into_iter().filter(|label| is_forbidden_label(label)).collect()
     };
     let source = &new["spec"]["configSource"];
     let has_new_source = !source.is_null() && *source != old["spec"]["configSource"];
@@ -258,7 +260,7 @@ fn modified_labels(old: &Value, new: &Value) -> BTreeSet<String> {
 
 /// Whether kubelets are forbidden to set this label, with which they could attract pods to their
 /// node.
-fn is_forbidden(label: &str) -> bool {
+fn is_forbidden_label(label: &str) -> bool {
     let Some((domain, _)) = label.split_once('/') else { return false };
     let is_in = |of: &str| {
         domain.strip_suffix(of).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
@@ -268,7 +270,7 @@ fn is_forbidden(label: &str) -> bool {
     is_in(RESTRICTED_DOMAIN) || (is_kubernetes && !is_kubelet)
 }
 
-fn claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
+fn check_claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let kept = |claim: &Value| {
         let mut claim = claim.clone();
         for (place, members) in [
@@ -294,7 +296,7 @@ fn claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
     Err(format!("node {quoted} {why}").into())
 }
 
-fn resource_slice(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+fn check_resource_slice(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let (verb, slice) = match write.operation {
         Operation::Create => ("create", write.object),
         Operation::Delete => ("delete", write.old),
@@ -308,7 +310,7 @@ fn resource_slice(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         .into())
 }
 
-fn signing_request(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+fn check_signing_request(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let text = |member: &str| write.object["spec"][member].as_str().unwrap_or_default();
     if write.operation != Operation::Create || !KUBELET_SIGNERS.contains(&text("signerName")) {
         return Ok(());
@@ -321,9 +323,9 @@ fn signing_request(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     Err(format!("can only create a node CSR with CN={NODE_PREFIX}{node}").into())
 }
 
-fn lease(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
-    if write.namespace != LEASES {
-        let namespace = go_quote(LEASES);
+fn check_lease(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+    if write.namespace != LEASE_NAMESPACE {
+        let namespace = go_quote(LEASE_NAMESPACE);
         return Err(format!("can only access leases in the {namespace} system namespace").into());
     }
     if write.name != node {

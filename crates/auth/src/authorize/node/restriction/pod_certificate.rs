@@ -4,7 +4,7 @@
 use serde_json::Value;
 use validation::text::go_quote;
 
-use super::super::edges::MIRROR;
+use super::super::edges::MIRROR_ANNOTATION;
 use super::{Lookup, Operation, Write, items};
 use crate::authorize::ResourceTarget;
 
@@ -55,7 +55,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
             "pod {pod_name} is not running on node {quoted} named in the PodCertificateRequest"
         ));
     }
-    if !pod["metadata"]["annotations"][MIRROR].is_null() {
+    if !pod["metadata"]["annotations"][MIRROR_ANNOTATION].is_null() {
         return Err(format!("pod {pod_name} is a mirror pod"));
     }
     agrees(

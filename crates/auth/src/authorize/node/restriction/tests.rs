@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::super::NODES_GROUP;
-use super::super::edges::MIRROR;
+use super::super::edges::MIRROR_ANNOTATION;
 use super::*;
 
 /// The stored objects: Node `n1` with UID `u1`, its pod `p` with UID `up`, and the pod's volumes.
@@ -56,7 +56,7 @@ fn ask(
     let write = Write {
         resource: (group, plural),
         subresource,
-        namespace: if plural == "leases" { LEASES } else { "ns" },
+        namespace: if plural == "leases" { LEASE_NAMESPACE } else { "ns" },
         name,
         operation,
         object,
@@ -72,7 +72,7 @@ fn ask(
 fn mirror() -> Value {
     json!({
         "metadata": {
-            "annotations": { MIRROR: "x" },
+            "annotations": { MIRROR_ANNOTATION: "x" },
             "ownerReferences": [{
                 "apiVersion": "v1", "kind": "Node", "name": "n1", "uid": "u1",
                 "controller": true,

@@ -12,7 +12,7 @@ use crate::authorize::ResourceTarget;
 const AUDIENCE_VERB: &str = "request-serviceaccounts-token-audience";
 
 /// The in-tree volume sources that have been migrated to CSI, each with its CSI driver.
-const MIGRATED: [(&str, &str); 7] = [
+const CSI_MIGRATED_SOURCES: [(&str, &str); 7] = [
     ("awsElasticBlockStore", "ebs.csi.aws.com"),
     ("azureDisk", "disk.csi.azure.com"),
     ("azureFile", "file.csi.azure.com"),
@@ -99,7 +99,7 @@ fn check_audience(
 /// PersistentVolume.
 fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
     let of = |source: &Value| {
-        let migrated = MIGRATED.iter().find(|(field, _)| source[field].is_object());
+        let migrated = CSI_MIGRATED_SOURCES.iter().find(|(field, _)| source[field].is_object());
         let name = source["csi"]["driver"].as_str().or(migrated.map(|(_, driver)| *driver))?;
         lookup.find("storage.k8s.io", "csidrivers", "", name)
     };

@@ -6,7 +6,7 @@ use api::internal::{Order, push_value};
 use features::Features;
 use serde_json::Value;
 
-use super::{BootstrapError, POLICY, at, complete, fields, parse};
+use super::{BootstrapError, POLICY, complete_object, error_at_line, fields, parse};
 
 /// One default role or binding.
 #[derive(Debug)]
@@ -23,8 +23,9 @@ pub fn policy_lines(
         if !line.contains(r#""when":"#) {
             return Some(Ok(PolicyLine { index, text: line.into() }));
         }
-        let fields =
-            fields(line, &features).map_err(|error| at(index, error.into())).transpose()?;
+        let fields = fields(line, &features)
+            .map_err(|error| error_at_line(index, error.into()))
+            .transpose()?;
         Some(fields.map(|fields| {
             let mut text = String::new();
             push_value(&mut text, &Value::Object(fields), Order::Kept);
@@ -40,7 +41,9 @@ impl PolicyLine {
     ///
     /// [`BootstrapError`] if the data is broken.
     pub fn object(&self) -> Result<Value, BootstrapError> {
-        parse(&self.text).map(complete).map_err(|error| at(self.index, error.into()))
+        parse(&self.text)
+            .map(complete_object)
+            .map_err(|error| error_at_line(self.index, error.into()))
     }
 
     /// A key that is equal for objects that differ only in their names and in their rules or
